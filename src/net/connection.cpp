@@ -328,7 +328,17 @@ void Connection::complete(Pending& pending, Response response, std::function<voi
     pending.written = std::move(written);
     pending.gone = {};
     pending_.ready(pending);
-    if (!processing_) flush();
+    if (!processing_) flush_soon();
+}
+
+/// The answers of one commit wait in a row on the loop. Behind them, one write takes them all.
+void Connection::flush_soon() {
+    if (pending_.size() == 1) return flush();
+    if (writing_ || std::exchange(flushing_, true)) return;
+    boost::asio::post(io_, [self = shared_from_this()] {
+        self->flushing_ = false;
+        self->flush();
+    });
 }
 
 /// Writes all responses that are next in order, unless others are being written.

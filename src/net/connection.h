@@ -72,6 +72,7 @@ private:
     std::optional<Portion> take_over(const Request& request);
     bool hold_answers(std::size_t more);
     void take_turn();
+    void flush_soon();
     void flush();
     void write();
     void end();
@@ -104,7 +105,8 @@ private:
     std::shared_ptr<const ClientSession> session_;
     std::vector<std::function<void(bool)>> to_tell_;  // called when out_ is written
     Steady request_since_, write_since_, idle_since_;
-    bool reading_ = false, writing_ = false, processing_ = false, closed_ = false;
+    bool reading_ = false, writing_ = false, processing_ = false, flushing_ = false,
+         closed_ = false;
     bool last_ = false;       // takes no more requests
     bool ended_ = false;      // the last response is written, or being written
     bool surplus_ = false;    // bytes were received that will not be used, or may still come

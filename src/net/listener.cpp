@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/post.hpp>
+#include <future>
 
 #include "base/log.h"
 #include "base/text.h"
@@ -72,19 +73,22 @@ void Acceptor::accept(Take take) {
 
 void Acceptor::next() {
     const auto loop = turn_++ % loops_.loops.size();
-    acceptor_.async_accept(loops_.loops[loop]->io, [self = shared_from_this(), loop](
-                                                       Failure failure, tcp::socket socket) {
-        if (failure == asio::error::operation_aborted || !self->acceptor_.is_open()) return;
-        self->on_accepted(failure, loop, std::move(socket));
-    });
+    acceptor_.async_accept(loops_.loops[loop]->io,
+                           [self = shared_from_this(), loop](Failure failure, tcp::socket socket) {
+                               self->on_accepted(failure, loop, std::move(socket));
+                           });
 }
 
 void Acceptor::on_accepted(Failure failure, std::size_t loop, tcp::socket socket) {
+    if (!failure && take_) pass_on(loop, std::move(socket));
+    if (!acceptor_.is_open()) return;
     // A client that has already gone is no reason to pause.
     if (failure && failure != asio::error::connection_aborted) return rest(failure);
     complained_ = false;
     next();
-    if (failure) return;
+}
+
+void Acceptor::pass_on(std::size_t loop, tcp::socket socket) {
     auto remote = remote_of(socket);
     Failure ignored;  // it is then slower, or fails at its first read
     socket.set_option(tcp::no_delay(true), ignored);
@@ -107,6 +111,24 @@ void Acceptor::stop() {
         self->rest_.cancel();
         self->take_ = {};
     });
+}
+
+void Acceptor::finish() {
+    std::promise<void> finished;
+    const auto end = finished.get_future();
+    asio::post(acceptor_.get_executor(), [this, finished = std::move(finished)]() mutable {
+        Failure failure;  // none is left, or none can be taken
+        acceptor_.non_blocking(true, failure);
+        for (int left = backlog; left > 0 && !failure; --left) {
+            tcp::socket socket = acceptor_.accept(failure);
+            if (!failure) pass_on(0, std::move(socket));
+        }
+        acceptor_.close(failure);
+        // Behind the handler of a connection that `next` has just accepted.
+        asio::post(acceptor_.get_executor(),
+                   [finished = std::move(finished)]() mutable { finished.set_value(); });
+    });
+    end.wait();
 }
 
 std::string address_of(const std::string& remote) {
@@ -147,9 +169,9 @@ void Listener::leave(Places::Number place) {
     if (places_.taken() == 0) empty_.notify_all();
 }
 
-bool Listener::close() {
+void Listener::close() {
     const std::lock_guard lock(mutex_);
-    return !stopping.exchange(true);
+    stopping = true;
 }
 
 bool Listener::wait_empty(std::chrono::milliseconds patience) {
@@ -172,7 +194,7 @@ void Listener::note_other(const std::string& remote, std::string_view protocol) 
 
 void Share::admit(boost::asio::ip::tcp::socket socket, Guest guest) {
     const auto place = guest.place;
-    if (listener->stopping) return listener->leave(place);
+    if (stopped_) return listener->leave(place);
     const auto self = shared_from_this();
     const auto connection = listener->tls
                                 ? make_tls_connection(self, std::move(socket), std::move(guest),
@@ -196,6 +218,7 @@ void Share::remove(Places::Number place) {
 }
 
 void Share::stop() {
+    stopped_ = true;
     const auto present = connections_;
     for (const auto& [place, connection] : present) connection->end_when_idle();
 }

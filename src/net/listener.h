@@ -42,12 +42,16 @@ public:
     Result<std::uint16_t> listen(const std::string& address, std::uint16_t port);
     void accept(Take take);  // from now on
     void stop();             // any thread; afterwards `take` runs once more at most
+    /// Stops listening, but first takes the connections that the system has accepted already:
+    /// their clients may have sent a request. Returns when that is done; not on a loop's thread.
+    void finish();
 
 private:
     using Failure = boost::system::error_code;
 
     void next();
     void on_accepted(Failure failure, std::size_t loop, boost::asio::ip::tcp::socket socket);
+    void pass_on(std::size_t loop, boost::asio::ip::tcp::socket socket);
     void rest(const Failure& why);
 
     Loops::Parts& loops_;
@@ -69,7 +73,7 @@ struct Listener {
     void keep(Places::Number place);
     void offer(Places::Number place);
     void leave(Places::Number place);
-    bool close();  // refuses new connections; returns false if it was closed before
+    void close();  // refuses new connections
     bool wait_empty(std::chrono::milliseconds patience);
     std::size_t open();
     /// Logs that a client speaks `protocol`, which this listener does not.
@@ -118,7 +122,7 @@ private:
 
     std::unordered_map<Places::Number, std::shared_ptr<Connection>> connections_;
     boost::asio::steady_timer timer_;
-    bool sweeping_ = false;
+    bool sweeping_ = false, stopped_ = false;
     std::chrono::sys_seconds date_of_;
     std::string date_;
 };

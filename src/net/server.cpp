@@ -175,14 +175,17 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
 
 std::uint16_t Server::port() const { return parts_->port; }
 
+/// In this order: a client that is told to close connects again at once. If the port were still
+/// open, its next request would end with a reset, and it could not know that nothing was done.
 void Server::dismiss() {
-    if (!parts_->listener->close()) return;
-    for (const auto& acceptor : parts_->acceptors) acceptor->stop();
+    for (const auto& acceptor : parts_->acceptors) acceptor->finish();
+    parts_->listener->close();
 }
 
 void Server::stop() {
-    dismiss();
     if (std::exchange(parts_->stopped, true)) return;
+    parts_->listener->close();
+    for (const auto& acceptor : parts_->acceptors) acceptor->stop();
     for (const auto& share : parts_->shares) asio::post(share->io, [share] { share->stop(); });
 }
 

@@ -345,6 +345,23 @@ TEST_SUITE("unit/net") {
         CHECK(here.server().wait_drained(1min));
     }
 
+    SCENARIO("clients that connected before a server dismissed them get an answer") {
+        ServerFixture here;
+        std::promise<void> may_go_on;  // until then nobody is accepted
+        here.loops().post([busy = may_go_on.get_future().share()] { busy.wait(); });
+        std::vector<RawClient> clients;
+        for (int count = 0; count < 100; ++count) {
+            clients.push_back(here.client());
+            clients.back().write(get("/"));
+        }
+        may_go_on.set_value();
+        here.server().dismiss();
+        REQUIRE(here.server().counts().connections == clients.size());
+        for (std::size_t count = 0; count < clients.size(); ++count)
+            here.next().answer.send(text("x"));
+        for (auto& client : clients) CHECK(client.read_answer().body == "x");
+    }
+
     SCENARIO("the last answer says close, though it was ready before the server stopped") {
         ServerFixture here;
         auto client = here.client();

@@ -33,6 +33,7 @@ public:
     ~ServerFixture() { loops_.stop(); }  // before what the handler uses
 
     Server& server() { return *server_; }
+    Loops& loops() { return loops_; }
     RawClient client() const { return RawClient(server_->port()); }
 
     /// The next request, when it has come.
