@@ -65,11 +65,13 @@ std::uint64_t Decoder::u64() { return fixed(8); }
 
 std::uint64_t Decoder::varint() {
     std::uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        const std::uint64_t byte = u8();
+    for (std::size_t at = 0, shift = 0; at < in_.size(); ++at, shift += 7) {
+        const std::uint64_t byte = static_cast<unsigned char>(in_[at]);
         if (shift == 63 && byte > 1) break;
         value |= (byte & 0x7f) << shift;
-        if (byte < 0x80) return ok_ ? value : 0;
+        if (byte >= 0x80) continue;
+        in_.remove_prefix(at + 1);
+        return value;
     }
     ok_ = false;
     in_ = {};

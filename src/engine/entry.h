@@ -29,6 +29,7 @@ namespace cmq::engine {
 class EntryWriter {
 public:
     EntryWriter(Stamp stamp, broker::FormatVersion format);
+    void reserve(std::size_t more) { payload_.reserve(payload_.size() + more); }
     void add(std::string_view command);
     std::string take() && { return std::move(payload_); }
 

@@ -32,14 +32,20 @@ void Proposals::add_first(std::string command) {
 
 Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter writer,
                            std::size_t most) {
-    Batch batch{index, term, {}};
-    std::size_t weight = 0;
-    for (; !pending_.empty(); pending_.pop_front()) {
-        auto& next = pending_.front();
-        if (!batch.origins.empty() && weight + next.weight > most) break;
+    std::size_t count = 0, weight = 0, bytes = 0;
+    for (const auto& next : pending_) {
+        if (count > 0 && weight + next.weight > most) break;
+        ++count;
         weight += next.weight;
-        writer.add(next.command);
-        batch.origins.push_back(std::move(next.origin));
+        bytes += next.command.size() + length_bytes;
+    }
+    // An entry that grew would be copied again and again, and keep up to twice its size in caches.
+    writer.reserve(bytes);
+    Batch batch{index, term, {}};
+    batch.origins.reserve(count);
+    for (; count > 0; --count, pending_.pop_front()) {
+        writer.add(pending_.front().command);
+        batch.origins.push_back(std::move(pending_.front().origin));
     }
     pending_bytes_ -= weight;
     batches_.push_back(std::move(batch));

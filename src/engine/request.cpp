@@ -14,8 +14,13 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
                     false,
                     std::string(command.caller),
                     receive->visibility_timeout};
+    constexpr std::size_t usual_head_bytes = 128, length_bytes = 3;
+    const auto& bodies = broker::bodies_of(command.action);
+    auto bytes = usual_head_bytes;
+    for (const auto body : bodies) bytes += length_bytes + body.size();
     Proposal proposal;
-    proposal.stores = !broker::bodies_of(command.action).empty();
+    proposal.stores = !bodies.empty();
+    proposal.command.reserve(bytes);
     broker::encode(command, proposal.command);
     return proposal;
 }

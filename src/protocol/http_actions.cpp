@@ -276,13 +276,15 @@ std::vector<std::string_view> action_names() {
     return names;
 }
 
-std::string encode(const Parsed& parsed, const Call& call, const broker::Answer& answer,
+bool asks_for_route(const Parsed& parsed) { return parsed.action->encode == encoders::route; }
+
+std::string encode(const Parsed& parsed, const broker::Answer& answer,
                    const EncodeOptions& options) {
     const auto refused = [&](const WireError& error) {
         return encode_error({error, parsed.client_request_id, parsed.api}, options.request_id);
     };
     if (!answer.outcome) return refused(wire_error(answer.outcome.error()));
-    if (std::holds_alternative<RouteQuery>(call.what) && options.tcp_addresses.empty())
+    if (asks_for_route(parsed) && options.tcp_addresses.empty())
         return refused(wire_error(Row::no_tcp));
     if (parsed.api == Api::v3) return v3::encode(parsed, answer, options);
     const auto* deleted = std::get_if<broker::Deleted>(&*answer.outcome);

@@ -94,12 +94,13 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space);
 
 std::string_view action_name(const Parsed& parsed);  // as in the table, however the client wrote it
 std::vector<std::string_view> action_names();
+bool asks_for_route(const Parsed& parsed);  // its call is a RouteQuery
 
 struct EncodeOptions {
     std::string_view request_id;
     std::vector<std::string> tcp_addresses;  // for RouteQuery
 };
-std::string encode(const Parsed& parsed, const Call& call, const broker::Answer& answer,
+std::string encode(const Parsed& parsed, const broker::Answer& answer,
                    const EncodeOptions& options);
 std::string encode_error(const Refused& refused, std::string_view request_id);
 

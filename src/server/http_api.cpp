@@ -30,7 +30,7 @@ public:
         : server::Exchange(api.service_, std::move(its_request), its_time), api_(api) {}
 
     /// Checks the signature first: a request without a valid one learns nothing else.
-    protocol::Decoded<void> admit(std::chrono::seconds timestamp_window) {
+    protocol::Decoded<protocol::Call> admit(std::chrono::seconds timestamp_window) {
         auto read = protocol::parse(http_request());
         if (!read) {
             parsed_.client_request_id = std::move(read.error().client_request_id);
@@ -45,22 +45,23 @@ public:
         }
         key = caller->id;
         action = protocol::action_name(parsed_);
-        decoded = CMQ_TRY(protocol::decode(parsed_, caller->space));
-        is_admitted = true;
-        return {};
+        auto decoded = protocol::decode(parsed_, caller->space);
+        is_admitted = decoded.has_value();
+        return decoded;
     }
 
     net::Response response(const broker::Answer& answer) const override {
-        protocol::EncodeOptions options{request_id, {}};
-        if (std::holds_alternative<protocol::RouteQuery>(decoded.what))
+        const auto id = std::to_string(request_id);
+        protocol::EncodeOptions options{id, {}};
+        if (protocol::asks_for_route(parsed_))
             if (auto address = api_.options_.tcp_address(host_of(request.header("Host"))))
                 options.tcp_addresses = {*std::move(address)};
-        return {200, "application/json", protocol::encode(parsed_, decoded, answer, options), false,
-                true};
+        return {200, "application/json", protocol::encode(parsed_, answer, options), false, true};
     }
     net::Response refusal(const protocol::WireError& error) const override {
         return {200, "application/json",
-                protocol::encode_error({error, parsed_.client_request_id, parsed_.api}, request_id),
+                protocol::encode_error({error, parsed_.client_request_id, parsed_.api},
+                                       std::to_string(request_id)),
                 false, is_admitted};
     }
 
@@ -203,8 +204,8 @@ void HttpApi::on_packet(net::Request request, const auth::Caller& caller, net::R
 
 void HttpApi::begin(const std::shared_ptr<FormExchange>& exchange,
                     std::chrono::seconds timestamp_window) {
-    const auto admitted = exchange->admit(timestamp_window);
-    admitted ? service_.serve(exchange) : service_.refuse(*exchange, admitted.error());
+    auto call = exchange->admit(timestamp_window);
+    call ? service_.serve(exchange, *std::move(call)) : service_.refuse(*exchange, call.error());
 }
 
 }  // namespace cmq::server

@@ -117,23 +117,22 @@ std::optional<protocol::WireError> Service::objection_to(const protocol::Call& c
 }
 
 /// Faults are errors that a client asked for, to test itself (server/faults.h).
-void Service::serve(const Shared& exchange) {
+void Service::serve(const Shared& exchange, protocol::Call call) {
     using enum protocol::Fault::Kind;
-    if (const auto objection = objection_to(exchange->decoded))
-        return refuse(*exchange, *objection);
-    if (exchange->decoded.for_development) return submit(exchange);
+    if (const auto objection = objection_to(call)) return refuse(*exchange, *objection);
+    if (call.for_development) return submit(exchange, std::move(call));
     const auto fault = faults.next({refusal, delay, lost_answer}, exchange->action);
-    if (!fault) return submit(exchange);
+    if (!fault) return submit(exchange, std::move(call));
     if (fault->kind == refusal) return refuse(*exchange, fault->error);
     exchange->loses_answer = fault->kind == lost_answer;
-    if (fault->kind != delay) return submit(exchange);
-    options_.later(fault->delay, [this, exchange] { submit(exchange); });
+    if (fault->kind != delay) return submit(exchange, std::move(call));
+    options_.later(fault->delay, [this, exchange, call] { submit(exchange, call); });
 }
 
 /// Answers what this node can answer alone. All other calls go to the router, which calls
 /// `exchange->answered` itself.
-void Service::submit(const Shared& exchange) {
-    auto& what = exchange->decoded.what;
+void Service::submit(const Shared& exchange, protocol::Call call) {
+    auto& what = call.what;
     const auto done = [exchange](const broker::Answer& answer) { exchange->answered(answer); };
     const auto* wish = std::get_if<protocol::InjectFault>(&what);
     if (wish) faults.take(*wish);
@@ -144,8 +143,7 @@ void Service::submit(const Shared& exchange) {
             return done({tl::unexpected(broker::Refusal{*reason, {}}), {}});
         return options_.on_own(*own, done);
     }
-    exchange->call = {routed(what), exchange->decoded.polling_wait, exchange->request.remote,
-                      exchange->key};
+    exchange->call = {routed(what), call.polling_wait, exchange->request.remote, exchange->key};
     if (cluster::receive_in(exchange->call)) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));

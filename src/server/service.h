@@ -64,8 +64,7 @@ public:
 
     Service& service;
     const net::Request request;
-    const std::string request_id;
-    protocol::Call decoded{};   // points into the request, as do `action` and `key`
+    const std::uint64_t request_id;
     std::string_view action{};  // empty: not known, or not authenticated
     std::string_view key{};     // id of the client's key
     bool is_admitted = false;   // the client is authenticated
@@ -98,10 +97,10 @@ public:
 
     using Shared = std::shared_ptr<Exchange>;
 
-    /// Executes the decoded call of an authenticated client.
-    void serve(const Shared& exchange);
+    /// Executes the call of an authenticated client. It points into the exchange.
+    void serve(const Shared& exchange, protocol::Call call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
-    std::string next_request_id() { return std::to_string(++request_ids_); }
+    std::uint64_t next_request_id() { return ++request_ids_; }
 
     const Clock& clock;
     cluster::Router& router;
@@ -110,7 +109,7 @@ public:
 
 private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
-    void submit(const Shared& exchange);
+    void submit(const Shared& exchange, protocol::Call call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 
     const ServiceOptions options_;

@@ -99,8 +99,7 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
     exchange->action = tcp::action_name(exchange->packet);
     auto call = tcp::decode(exchange->packet, known->caller.space);
     if (!call) return service_.refuse(*exchange, call.error());
-    exchange->decoded = *std::move(call);
-    service_.serve(exchange);
+    service_.serve(exchange, *std::move(call));
 }
 
 void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {

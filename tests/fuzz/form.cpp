@@ -48,7 +48,7 @@ void answer(const protocol::HttpRequest& request) {
     read_all(*call);
     const broker::Answer refused{
         tl::unexpected(broker::Refusal{broker::Reason::out_of_range, "queueName"}), {}};
-    check_answer(protocol::encode(*parsed, *call, refused, {"1", {}}));
+    check_answer(protocol::encode(*parsed, refused, {"1", {}}));
     const auto* command = std::get_if<broker::Command>(&call->what);
     if (!command) return;
     if (const auto* remove = std::get_if<broker::DeleteMessages>(&command->action))

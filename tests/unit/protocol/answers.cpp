@@ -200,7 +200,7 @@ TEST_SUITE("unit/protocol") {
         const auto bytes = make_blob("a\xff\xfe z");
         const broker::Answer answer{broker::Reply{broker::Received{{broker::Delivery{}}}},
                                     {broker::Body{bytes, *bytes}}};
-        const auto json = Json::parse(encode(*parsed, *call, answer, {"1", {}}));
+        const auto json = Json::parse(encode(*parsed, answer, {"1", {}}));
         CHECK(json["msgBody"] == "a\xef\xbf\xbd\xef\xbf\xbd z");
         CHECK(json["msgBodyBase64"] == base64_encode("a\xff\xfe z"));
     }

@@ -37,7 +37,7 @@ public:
         if (!parsed) return encode_error(parsed.error(), request_id);
         const auto call = decode(*parsed, space);
         if (!call) return encode_error({call.error(), parsed->client_request_id}, request_id);
-        return encode(*parsed, *call, perform(*call), {request_id, tcp_addresses});
+        return encode(*parsed, perform(*call), {request_id, tcp_addresses});
     }
 
     template <class Request>

@@ -26,7 +26,7 @@ struct Far : broker::test::Broker {
         const auto& action = std::get<broker::Command>(call->what).action;
         auto outcome = apply(action);
         if (outcome) keep(std::get<broker::Send>(action), std::get<broker::Sent>(*outcome));
-        const auto json = protocol::encode(*parsed, *call, {std::move(outcome), {}}, {"1", {}});
+        const auto json = protocol::encode(*parsed, {std::move(outcome), {}}, {"1", {}});
         return net::HttpClient::Response{200, "application/json", json};
     }
     /// What it had before are the first ones.
