@@ -115,6 +115,7 @@ void print_verdict(std::ostream& out, const LoadReport& report, Color color) {
 void print_load_text(std::ostream& out, const LoadReport& report, Color color) {
     print_sends(out, report);
     print_round_trips(out, report);
+    if (!report.failure.empty()) out << "one failure  " << printable(report.failure) << '\n';
     print_latencies(out, report);
     print_costs(out, report);
     if (report.verdict) print_verdict(out, report, color);
@@ -181,6 +182,7 @@ Json json_of(const load::LoadOptions& options) {
     if (options.duration) seconds = std::chrono::duration<double>(*options.duration).count();
     json["duration_s"] = or_null(seconds);
     json["count"] = or_null(options.count);
+    json["rate"] = or_null(options.rate);
     json["verify"] = options.verify == load::Verify::yes;
     return json;
 }
@@ -219,7 +221,7 @@ std::vector<std::string> load_keys() {
     all.verdict.emplace();
     load::LoadOptions options;
     options.duration.emplace();
-    options.count = 0;
+    options.count = options.rate = 0;
     return keys_of(json_of(options, all));
 }
 
@@ -245,7 +247,7 @@ struct Bench final : Command {
     Size size{1024};
     unsigned receivers = 0;
     std::optional<std::chrono::milliseconds> duration;
-    std::optional<std::uint64_t> count;
+    std::optional<std::uint64_t> count, rate;
     bool verify = false;
     bool tcp = false;
 
@@ -278,6 +280,9 @@ struct Bench final : Command {
         arguments.option("--receivers", receivers, "up to 1024; what they get is deleted");
         arguments.option("--duration", duration, "how long to send (default: 10s)");
         arguments.option("--count", count, "how many messages to send");
+        arguments.option("--rate", rate,
+                         "messages a second, of all senders together; latencies then count from "
+                         "when a message was due (default: as fast as possible)");
         arguments.flag("--tcp", tcp, "over CMQ's TCP protocol in place of HTTP");
         arguments.flag("--verify", verify, "check loss, duplicates and order; exit 1 if wrong");
         arguments.connects();
@@ -319,6 +324,7 @@ struct Bench final : Command {
         options.body_bytes = size.bytes;
         options.duration = duration;
         options.count = count;
+        options.rate = rate;
         options.verify = verify ? load::Verify::yes : load::Verify::no;
         options.over = tcp ? load::Over::tcp : load::Over::endpoints;
         options.loops = default_loops();

@@ -1217,6 +1217,7 @@ _cmq() {
                 --receivers) COMPREPLY=(); return;;
                 --duration) COMPREPLY=(); return;;
                 --count) COMPREPLY=(); return;;
+                --rate) COMPREPLY=(); return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -1227,7 +1228,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--queue --senders --window --batch --size --receivers --duration --count --tcp --verify --context --endpoint --ca-file --secret-id --secret-key-file --timeout --output -o --color --help -h'
+                _cmq_words '--queue --senders --window --batch --size --receivers --duration --count --rate --tcp --verify --context --endpoint --ca-file --secret-id --secret-key-file --timeout --output -o --color --help -h'
             fi;;
         'doctor')
             case "$before" in

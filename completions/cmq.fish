@@ -896,6 +896,7 @@ complete -c cmq -n '__cmq_begins bench' -l size -x -d 'of a body, from 53 bytes 
 complete -c cmq -n '__cmq_begins bench' -l receivers -x -d 'up to 1024; what they get is deleted'
 complete -c cmq -n '__cmq_begins bench' -l duration -x -d 'how long to send (default: 10s)'
 complete -c cmq -n '__cmq_begins bench' -l count -x -d 'how many messages to send'
+complete -c cmq -n '__cmq_begins bench' -l rate -x -d 'messages a second, of all senders together; latencies then count from when a message was due (default: as fast as possible)'
 complete -c cmq -n '__cmq_begins bench' -l tcp -d 'over CMQ'\''s TCP protocol in place of HTTP'
 complete -c cmq -n '__cmq_begins bench' -l verify -d 'check loss, duplicates and order; exit 1 if wrong'
 complete -c cmq -n '__cmq_begins bench' -l context -xa '(__cmq_names context list)' -d 'a context of the user file, see cmq context list'

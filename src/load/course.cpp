@@ -51,8 +51,13 @@ check::Moment LoadCourse::now() const {
     return std::chrono::duration_cast<check::Moment>(std::chrono::steady_clock::now() - start_);
 }
 
+bool LoadCourse::sending() const {
+    if (senders_stop_.load(std::memory_order_relaxed) || (end_ && now() >= *end_)) return false;
+    return !counted_ || tickets_ > 0;
+}
+
 std::uint64_t LoadCourse::take(std::uint64_t wanted) {
-    if (senders_stop_.load(std::memory_order_relaxed) || (end_ && now() >= *end_)) return 0;
+    if (!sending()) return 0;
     if (!counted_) return wanted;
     const auto asked = static_cast<std::int64_t>(wanted);
     const auto left = tickets_.fetch_sub(asked);

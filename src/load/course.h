@@ -27,6 +27,7 @@ public:
     std::uint32_t run() const { return run_; }
     std::chrono::milliseconds lease() const { return lease_; }
 
+    bool sending() const;  // false: it is over
     /// How many messages may be sent now, up to `wanted`; 0: sending is over.
     std::uint64_t take(std::uint64_t wanted);
     /// Whether receivers may send further polls.

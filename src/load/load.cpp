@@ -37,6 +37,7 @@ Status check_options(const LoadOptions& options) {
     CMQ_TRY(check_between("receivers", options.receivers, 0, parties_max));
     CMQ_TRY(check_between("window", options.window, 1, parties_max));
     CMQ_TRY(check_between("batch", options.batch, 1, load_batch_max));
+    CMQ_TRY(check_between("rate", options.rate.value_or(1), 1, 100'000'000));
     CMQ_TRY(check_between("loops", options.loops, 1, 64));
     CMQ_TRY(check_between("size", options.body_bytes, load_body_bytes_min,
                           static_cast<std::uint64_t>(broker::batch_bytes_max) / options.batch));
@@ -148,7 +149,10 @@ private:
             lanes_.push_back(std::make_unique<net::Loops>(1));
     }
 
-    LoadShape shape() const { return {options_.window, options_.batch, options_.body_bytes}; }
+    LoadShape shape() const {
+        return {options_.window, options_.batch, options_.body_bytes, options_.senders,
+                options_.rate};
+    }
     static std::vector<LoadTarget> targets_of(const LoadOptions& options,
                                               const std::vector<client::Endpoint>& endpoints) {
         std::vector<LoadTarget> targets;
@@ -214,12 +218,14 @@ LoadReport LoadMachine::report() {
         report.sent += sender->counts().sent;
         report.refused += sender->counts().refused;
         report.unknown += sender->counts().unknown;
+        if (report.failure.empty()) report.failure = sender->counts().failure;
         report.send.merge(sender->counts().took);
     }
     for (const auto& receiver : receivers_) {
         report.received += receiver->counts().received;
         report.deleted += receiver->counts().deleted;
         report.failed += receiver->counts().failed;
+        if (report.failure.empty()) report.failure = receiver->counts().failure;
         report.receive.merge(receiver->counts().receive);
         report.remove.merge(receiver->counts().remove);
         report.delivery.merge(receiver->counts().delivery);

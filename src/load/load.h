@@ -41,6 +41,9 @@ struct LoadOptions {
     std::size_t body_bytes = 1024;  // load_body_bytes_min .. 1 MiB / batch
     std::optional<std::chrono::milliseconds> duration;  // of sending; 10 s if there is no count
     std::optional<std::uint64_t> count;                 // messages to send
+    /// Messages a second, of all senders together; nothing: as many as the broker takes. Latencies
+    /// then count from when a message was due, so a pause shows in all messages that it held up.
+    std::optional<std::uint64_t> rate;
     Verify verify = Verify::no;
     std::chrono::seconds patience{60};  // with a broker that does not answer, or serves no receive
     unsigned loops = 1;                 // threads of this process that make the load
@@ -66,6 +69,7 @@ struct LoadReport {
     std::uint64_t received = 0;
     std::uint64_t deleted = 0;
     std::uint64_t failed = 0;  // receives and deletes: refused, or without an answer
+    std::string failure;       // why one of the requests failed; empty: none did
     std::chrono::duration<double>
         send_time{};  // until the last acknowledgement, or the end of sending
     std::chrono::duration<double> round_trip_time{};  // until the last delete

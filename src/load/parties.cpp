@@ -37,6 +37,8 @@ constexpr int http_ok = 200;
 constexpr int no_message = 7000;
 // Short, so that receivers notice soon that a run is over.
 constexpr auto poll_wait = 1s;
+// The same for senders that wait for their turn.
+constexpr auto pause_max = 100ms;
 
 // The name of messages that another run left behind; they are deleted, too.
 constexpr check::Name foreign{65'535, 0};
@@ -53,7 +55,7 @@ Result<LoadAnswer> answer_in(net::HttpClient::Response& response) {
 Result<LoadLine> LoadLine::open(net::Loops& loops, const std::vector<LoadTarget>& targets,
                                 std::size_t first, const client::Signer& signer,
                                 net::HttpClient::Options options) {
-    LoadLine line(targets);
+    LoadLine line(loops, targets);
     line.current_ = first % targets.size();
     options.backoff_max = backoff_max;
     if (targets.size() > 1) {
@@ -106,7 +108,13 @@ void LoadLine::turn() {
 }
 
 LoadSender::LoadSender(std::uint16_t number, LoadShape shape, LoadCourse& course, LoadLine line)
-    : number_(number), shape_(shape), course_(course), line_(std::move(line)) {
+    : number_(number),
+      shape_(shape),
+      course_(course),
+      line_(std::move(line)),
+      alarm_(line_.loops(), [this] {
+          if (!over_) fill();
+      }) {
     course_.join(LoadCourse::Party::sender);
 }
 
@@ -116,15 +124,26 @@ void LoadSender::start() {
 
 void LoadSender::fill() {
     while (!over_ && outstanding_ < shape_.window) {
+        const auto due = next_due();
+        if (const auto left = due - course_.now(); left > 0us && course_.sending())
+            return alarm_.ring_at(Clock::now() + std::min<check::Moment>(left, pause_max));
         const auto count = course_.take(shape_.batch);
         over_ = count == 0;
-        if (!over_) send(count);
+        if (!over_) send(count, due);
     }
     if (over_ && outstanding_ == 0) course_.leave(LoadCourse::Party::sender);
 }
 
-void LoadSender::send(std::uint64_t count) {
-    const Sent sent{next_, count, course_.now()};
+/// At a fixed rate the senders take turns.
+check::Moment LoadSender::next_due() const {
+    if (!shape_.rate) return course_.now();
+    const auto earlier = next_ * shape_.senders + std::uint64_t{number_} * shape_.batch;
+    return check::Moment{1s} * static_cast<std::int64_t>(earlier) /
+           static_cast<std::int64_t>(*shape_.rate);
+}
+
+void LoadSender::send(std::uint64_t count, check::Moment due) {
+    const Sent sent{next_, count, due};
     next_ += count;
     auto sequence = sent.first;
     for (const auto& body : bodies_of(sent))
@@ -161,12 +180,15 @@ void LoadSender::answered(const Sent& sent, Result<net::HttpClient::Response> re
 LoadOutcome LoadSender::judge(Result<net::HttpClient::Response>& response) {
     if (!response) {
         course_.unanswered(response.error());
+        counts_.failure = "send: " + response.error().message;
         return response.error().code == Code::unknown_outcome ? LoadOutcome::unknown
                                                               : LoadOutcome::refused;
     }
     course_.answered();
-    if (response->status != http_ok) return LoadOutcome::unknown;
-    const auto answer = read_load_answer(response->body);
+    const auto answer = answer_in(*response);
+    if (!answer || answer->code != 0)
+        counts_.failure =
+            "send: " + (answer ? std::string(answer->message) : answer.error().message);
     if (!answer) return LoadOutcome::unknown;
     const auto outcome = outcome_of(*answer);
     if (outcome == LoadOutcome::hopeless)
@@ -235,20 +257,19 @@ void LoadReceiver::poll() {
 
 void LoadReceiver::polled(check::Moment asked, Response response) {
     const auto unknown_receive = [&] {
-        ++counts_.failed;
         course_.received_unknown();
         course_.record(check::ReceiveUnknown{{asked, course_.now()}});
     };
     if (!response) {
         course_.unanswered(response.error());
-        if (response.error().code == Code::unknown_outcome) return unknown_receive();
-        ++counts_.failed;
-        return;
+        if (response.error().code == Code::unknown_outcome) unknown_receive();
+        return failed("receive", response.error().message);
     }
     course_.answered();
     const auto answer = answer_in(*response);
     if (!answer) {
         unknown_receive();
+        failed("receive", answer.error().message);
         return course_.receive_failed(answer.error());
     }
     if (answer->code == no_message) {
@@ -259,11 +280,8 @@ void LoadReceiver::polled(check::Moment asked, Response response) {
     if (outcome == LoadOutcome::done) return take(asked, *answer);
     const auto error = client::error_of(answer->code, answer->message);
     if (outcome == LoadOutcome::hopeless) return course_.give_up(error);
-    if (outcome == LoadOutcome::unknown) {
-        unknown_receive();
-    } else {
-        ++counts_.failed;
-    }
+    if (outcome == LoadOutcome::unknown) unknown_receive();
+    failed("receive", answer->message);
     course_.receive_failed(error);
 }
 
@@ -311,13 +329,13 @@ void LoadReceiver::removed(const Leased& leased, Response response) {
     if (!response) {
         course_.unanswered(response.error());
         // A delete that was never sent did nothing: the message comes back when its lease is over.
-        if (response.error().code == Code::unknown_outcome) return unknown(leased);
-        ++counts_.failed;
-        return;
+        if (response.error().code == Code::unknown_outcome)
+            return unknown(leased, response.error().message);
+        return failed("delete", response.error().message);
     }
     course_.answered();
     const auto answer = answer_in(*response);
-    if (!answer) return unknown(leased);
+    if (!answer) return unknown(leased, answer.error().message);
     settle(leased, *answer);
 }
 
@@ -325,10 +343,10 @@ void LoadReceiver::settle(const Leased& leased, const LoadAnswer& answer) {
     constexpr int in_part = 6010, not_one = 6020;
     const bool of_batch = answer.code == in_part || answer.code == not_one;
     const auto outcome = of_batch ? LoadOutcome::done : outcome_of(answer);
-    if (outcome == LoadOutcome::unknown) return unknown(leased);
+    if (outcome == LoadOutcome::unknown) return unknown(leased, answer.message);
     if (outcome == LoadOutcome::hopeless)
         return course_.give_up(client::error_of(answer.code, answer.message));
-    if (outcome == LoadOutcome::refused) ++counts_.failed;
+    if (outcome == LoadOutcome::refused) failed("delete", answer.message);
     const check::Span span{leased.asked, course_.now()};
     const auto was_refused = [&](const std::string& handle) {
         return outcome == LoadOutcome::refused ||
@@ -350,8 +368,13 @@ void LoadReceiver::settle(const Leased& leased, const LoadAnswer& answer) {
     course_.deleted(gone);
 }
 
-void LoadReceiver::unknown(const Leased& leased) {
+void LoadReceiver::failed(std::string_view what, std::string_view why) {
     ++counts_.failed;
+    counts_.failure.assign(what).append(": ").append(why);
+}
+
+void LoadReceiver::unknown(const Leased& leased, std::string_view why) {
+    failed("delete", why);
     counts_.remove.add(course_.now() - leased.asked);
     for (std::size_t at = 0; at < leased.handles.size(); ++at)
         course_.record(check::DeleteUnknown{leased.names[at], xxh3(leased.handles[at])});

@@ -42,6 +42,7 @@ public:
                                  net::HttpClient::Options options);
 
     void post(std::function<void()> task);  // any thread; runs on the loop
+    net::Loops& loops() const { return *loops_; }
 
     /// Makes the request for one endpoint; called again for a repetition at another one.
     using Make = std::function<net::HttpClient::Request(const LoadRequests&)>;
@@ -57,7 +58,8 @@ private:
         std::chrono::steady_clock::time_point give_up;  // no repetition after that
     };
 
-    explicit LoadLine(const std::vector<LoadTarget>& targets) : targets_(&targets) {}
+    LoadLine(net::Loops& loops, const std::vector<LoadTarget>& targets)
+        : loops_(&loops), targets_(&targets) {}
 
     bool has_others() const { return clients_.size() > 1; }
     std::size_t next() const { return (current_ + 1) % clients_.size(); }
@@ -66,6 +68,7 @@ private:
     void on_answered(Question question, Response response);
     void turn();
 
+    net::Loops* loops_;
     const std::vector<LoadTarget>* targets_;
     std::vector<net::HttpClient> clients_;  // by target
     std::size_t current_ = 0;
@@ -78,6 +81,8 @@ struct LoadShape {
     unsigned window = 1;
     unsigned batch = 1;
     std::size_t body_bytes = 0;
+    unsigned senders = 1;
+    std::optional<std::uint64_t> rate;  // as in LoadOptions
 };
 
 /// One producer.
@@ -85,6 +90,7 @@ class LoadSender {
 public:
     struct Counts {
         std::uint64_t sent = 0, refused = 0, unknown = 0;
+        std::string failure;  // the latest
         Latency took;
     };
 
@@ -99,7 +105,8 @@ private:
         check::Moment at{};
     };
     void fill();
-    void send(std::uint64_t count);
+    check::Moment next_due() const;
+    void send(std::uint64_t count, check::Moment due);
     const std::vector<std::string>& bodies_of(const Sent& sent);
     void answered(const Sent& sent, Result<net::HttpClient::Response> response);
     LoadOutcome judge(Result<net::HttpClient::Response>& response);
@@ -118,6 +125,7 @@ private:
     std::vector<std::string> bodies_;            // of the latest request, kept for a repetition
     std::optional<std::uint64_t> bodies_first_;  // its first sequence
     Counts counts_;
+    net::Alarm alarm_;  // for the next request that is due
 };
 
 /// One consumer. Long polls and deletes have a line each, so that a parked poll never holds up a
@@ -127,6 +135,7 @@ public:
     struct Counts {
         std::uint64_t received = 0, deleted = 0;
         std::uint64_t failed = 0;  // requests that were refused, or not answered
+        std::string failure;       // the latest
         Latency receive, remove, delivery;
     };
 
@@ -152,7 +161,8 @@ private:
     void remove(Leased leased);
     void removed(const Leased& leased, Response response);
     void settle(const Leased& leased, const LoadAnswer& answer);
-    void unknown(const Leased& leased);
+    void unknown(const Leased& leased, std::string_view why);
+    void failed(std::string_view what, std::string_view why);
 
     const LoadShape shape_;
     LoadCourse& course_;

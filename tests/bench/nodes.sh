@@ -15,7 +15,7 @@ rows=${ROWS:-.}
 
 header() {
     printf '%-42s %9s %9s %8s %8s %8s %8s %8s %8s %8s\n' "$nodes x ${COPIES:-in-sync}, $size bytes, $rounds x $seconds s" \
-        'sends/s' 'lives/s' 'p50 ms' 'p99 ms' 'max ms' 'fsyncs' 'written' 'broker' 'client'
+        'sends/s' 'trips/s' 'p50 ms' 'p99 ms' 'max ms' 'fsyncs' 'written' 'broker' 'client'
     printf '%-42s %9s %9s %8s %8s %8s %8s %8s %8s %8s\n' '' '' '' 'send' 'send' 'send' \
         '/message' '/message' 'us' 'us'
 }
@@ -41,9 +41,9 @@ runs = sorted((json.load(open(file)) for file in files), key=lambda run: run["se
 run = runs[len(runs) // 2]
 each, send = run["per_message"], run["send"]
 def show(value, digits): return "-" if value is None else f"{value:.{digits}f}"
-lives = show(run["round_trips_per_second"], 0) if run["deleted"] else "-"
+trips = show(run["round_trips_per_second"], 0) if run["deleted"] else "-"
 spread = f"  ({runs[0]['sends_per_second']:.0f} to {runs[-1]['sends_per_second']:.0f})" if len(runs) > 1 else ""
-print(f"{name:42} {run['sends_per_second']:9.0f} {lives:>9} {send['p50_ms']:8.2f} {send['p99_ms']:8.2f}"
+print(f"{name:42} {run['sends_per_second']:9.0f} {trips:>9} {send['p50_ms']:8.2f} {send['p99_ms']:8.2f}"
       f" {send['max_ms']:8.1f} {show(each.get('fsyncs'), 4):>8} {show(each.get('bytes_written'), 0):>8}"
       f" {show(each.get('broker_cpu_us'), 1):>8} {show(each.get('client_cpu_us'), 1):>8}{spread}")
 PY
@@ -57,8 +57,8 @@ for scheme in http https; do
     row $scheme 'sends, 8 x 32, batch 16'       --senders 8  --window 32 --batch 16
     row $scheme 'sends, 64 x 1, single'         --senders 64 --window 1  --batch 1
     row $scheme 'sends, 64 x 1, batch 16'       --senders 64 --window 1  --batch 16
-    row $scheme 'lives, 8 x 32, single'         --senders 8  --window 32 --batch 1  --receivers 8
-    row $scheme 'lives, 8 x 32, batch 16'       --senders 8  --window 32 --batch 16 --receivers 8
-    row $scheme 'lives, 64 x 1, single'         --senders 64 --window 1  --batch 1  --receivers 64
-    row $scheme 'lives, 64 x 1, batch 16'       --senders 64 --window 1  --batch 16 --receivers 64
+    row $scheme 'trips, 8 x 32, single'         --senders 8  --window 32 --batch 1  --receivers 8
+    row $scheme 'trips, 8 x 32, batch 16'       --senders 8  --window 32 --batch 16 --receivers 8
+    row $scheme 'trips, 64 x 1, single'         --senders 64 --window 1  --batch 1  --receivers 64
+    row $scheme 'trips, 64 x 1, batch 16'       --senders 64 --window 1  --batch 16 --receivers 64
 done

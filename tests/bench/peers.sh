@@ -61,7 +61,7 @@ start_cmq() {
     CMQ_ENDPOINT="http://127.0.0.1:$(port_file http)"
 }
 load_cmq() {
-    "$cmq" bench --senders "$1" --receivers "$2" --window "$3" --batch "$4" --size $size --duration "${5}s" -o json
+    "$cmq" bench --tcp --senders "$1" --receivers "$2" --window "$3" --batch "$4" --size $size --duration "${5}s" -o json
 }
 
 # rabbitmq NUMBER PORT PORT_BETWEEN_NODES
@@ -240,7 +240,7 @@ machine's CPU includes the clients.
 - RabbitMQ ${rabbitmq[0]##*-}: a quorum queue, AMQP. It confirms when two of three copies are synced.
 - NATS $("$peers/usr/sbin/nats-server" -v | grep -o '[0-9.]*$'): JetStream, three replicas in files, at its default durability: it confirms what is **not synced**,
   and a power cut of all nodes loses it.
-- cmq $("$cmq" --version | grep -o '[0-9][0-9.]*' | head -n 1): HTTP; where 256 are outstanding, 16 requests of 16 messages. It confirms when $copies synced.
+- cmq $("$cmq" --version | grep -o '[0-9][0-9.]*' | head -n 1): CMQ's TCP protocol; where 256 are outstanding, 16 requests of 16 messages. It confirms when $copies synced.
 - limit: no broker, no network: appended to three files, answered when $copies synced.
 NOTES
     $counts_fsyncs || echo '- fsyncs are not counted: that needs perf, and the right to trace system calls (root).'

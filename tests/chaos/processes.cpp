@@ -61,7 +61,9 @@ TEST_SUITE("chaos") {
         const auto report = story.end();
         for (const auto* each : {&report, &piped}) {
             CHECK(each->sent > 0);
-            if (planned) CHECK(each->refused + each->unknown + each->failed == 0);
+            if (!planned) continue;
+            CHECK(each->failure == "");
+            CHECK(each->refused + each->unknown + each->failed == 0);
         }
     }
 }

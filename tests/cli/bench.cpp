@@ -57,6 +57,20 @@ TEST_SUITE("cli") {
         CHECK(report["seconds"].get<double>() + 3.5 < took.count());
     }
 
+    TEST_CASE("bench sends no faster than --rate, and ends although a send is due much later") {
+        cmq::net::Loops loops{1};
+        FakeQueue queue(loops, Exists::yes, 1s);
+        const auto paced = bench(queue.url(), {"--count", "101", "--rate", "200", "--window", "8"});
+        REQUIRE_MESSAGE(paced.status == 0, paced.err);
+        CHECK(Json::parse(paced.out)["sent"] == 101);
+        CHECK(Json::parse(paced.out)["seconds"] >= 0.5);
+        const auto rare = bench(
+            queue.url(), {"--count", "16", "--rate", "1", "--batch", "16", "--senders", "200"});
+        REQUIRE_MESSAGE(rare.status == 0, rare.err);
+        CHECK(Json::parse(rare.out)["sent"] == 16);
+        CHECK(bench(queue.url(), {"--rate", "0"}).status == 2);
+    }
+
     TEST_CASE("a stall at the end of a run is in all its figures") {
         cmq::net::Loops loops{1};
         FakeQueue queue(loops, Exists::yes, 1s, {.mute = 1});
