@@ -3,11 +3,14 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <ostream>
 
+#include "base/text.h"
 #include "cluster/identity.h"
 #include "cmd/text.h"
 #include "config/contexts.h"
@@ -20,12 +23,30 @@ namespace {
 
 namespace fs = std::filesystem;
 
+bool has_configuration(store::Files& files, const fs::path& directory) {
+    return files.exists(directory / "cmq.yaml").value_or(true);
+}
+
 /// Whether the development broker of `data` does not run. False also for a broker with a
-/// configuration: its context was written by a person.
+/// configuration, whose context a person wrote, and for a node of a cluster, whose context leads to
+/// the other nodes, too.
 bool is_gone(store::Files& files, const fs::path& data) {
-    if (files.exists(data / "cmq.yaml").value_or(true)) return false;
+    if (has_configuration(files, data)) return false;
     if (!files.exists(data / "lock").value_or(true)) return true;
+    if (const auto known = node::read_nodes(files, data); known && known->nodes.size() > 1)
+        return false;
     return cluster::DirectoryLock::try_take(files, data).has_value();
+}
+
+/// Whether `url` has a port of the broker of `data`, as far as that directory tells.
+bool has_port_of(store::Files& files, const fs::path& data, const std::string& url) {
+    constexpr auto usual = node::default_port;
+    const auto stored = node::read_ports(files, data).value_or(std::nullopt);
+    const auto ports =
+        stored.value_or(node::StoredPorts{usual, usual + 1, usual + 3, usual + 2, usual + 4});
+    return std::ranges::any_of(
+        std::array{ports.https, ports.http, ports.tcp, ports.tcps},
+        [&](std::uint16_t port) { return url.ends_with(':' + std::to_string(port)); });
 }
 
 /// As a context has them: this broker's first.
@@ -138,6 +159,35 @@ Status remember_others(const Served& served) {
     });
 }
 
+std::string data_option(const fs::path& data) {
+    const auto usual = config::dev_directory(config::surroundings_of_process());
+    return usual && *usual == data ? "" : " --data " + shell_quoted(data.string());
+}
+
+std::optional<std::string> how_to_restart(const std::string& url, const fs::path& ca_file) {
+    const auto where = parse_url(url.starts_with("tcp") ? "http" + url.substr(3) : url);
+    if (!where ||
+        !(where->host == "localhost" || where->host == "::1" || where->host.starts_with("127.")))
+        return {};
+    const auto files = store::system_files();
+    const auto own = config::data_of(ca_file);
+    if (!own.empty() && has_configuration(*files, own))  // that of the package belongs to its user
+        return config::check_own(own)
+                   ? "cmq serve --config " + shell_quoted((own / "cmq.yaml").string())
+                   : "systemctl start cmq";
+    std::vector<fs::path> directories{own};
+    // This is only advice: a file that cannot be read gives none.
+    if (const auto file = config::user_file(config::surroundings_of_process()))
+        if (const auto contexts = config::read_contexts(*file))
+            for (const auto& context : contexts->all)
+                directories.push_back(config::data_of(context.ca_file));
+    for (const auto& data : directories)
+        if (!data.empty() && cluster::has_identity(*files, data).value_or(false) &&
+            !has_configuration(*files, data) && has_port_of(*files, data, url))
+            return "cmq serve --dev --background" + data_option(data);
+    return {};
+}
+
 void print_summary(const Served& served, const std::optional<std::string>& options,
                    const std::string& stop, std::ostream& err) {
     const auto& access = served.access;
@@ -153,6 +203,8 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
     row("secret id", access.secret_id);
     row("secret key", "in " + access.secret_key_file.string());
     row("data", served.data.string());
+    if (!served.others.empty())
+        row("cluster", "serves while a majority of its nodes runs: cmq cluster status");
     if (options)
         row("try", served.queues.empty()
                        ? "cmq queue create orders" + *options

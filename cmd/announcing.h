@@ -47,6 +47,13 @@ std::string remember(store::Files& files, const Served& served, bool is_used, st
 /// Writes the present `others` into that context, so that commands survive the loss of this node.
 Status remember_others(const Served& served);
 
+/// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty if they find it without.
+std::string data_option(const std::filesystem::path& data);
+/// Returns the command that starts the broker at `url` again, with its messages. Its data directory
+/// is that of a context, or of `ca_file`. Nothing: no such directory is on this machine.
+std::optional<std::string> how_to_restart(const std::string& url,
+                                          const std::filesystem::path& ca_file);
+
 /// Prints what to know about a development broker, in a few lines.
 /// options  what `remember` returned; nothing: it was not called.
 /// stop     how to stop the broker.

@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "base/text.h"
+#include "cmd/announcing.h"
 #include "cmd/arguments.h"
 #include "cmd/errors.h"
 #include "cmd/help.h"
@@ -182,9 +183,21 @@ Error with_advice_on_key(const Context& context, Error error) {
     return error;
 }
 
+/// A new broker is the last choice: it is empty, which looks as if the messages were lost.
+std::string how_to_start(const Context& context) {
+    const auto options = context.unsigned_options().value_or(client::Options{});
+    if (options.endpoints.find(',') != options.endpoints.npos)
+        return "how to start its nodes: cmq doctor";
+    const auto again = how_to_restart(options.endpoints, options.ca_file);
+    return again ? "to start it again: " + *again
+                 : "to start a broker: cmq serve --dev --background";
+}
+
 /// Adds advice after a failed connection: the broker may not be running, or the address be wrong.
 Error with_advice(const Context& context, Error error) {
     if (error.code == Code::unauthenticated) return with_advice_on_key(context, std::move(error));
+    if (error.code == Code::unavailable)
+        if (auto client = context.connect()) return with_reason(*client, std::move(error));
     if (error.code != Code::unreachable || !error.message.starts_with("cannot connect"))
         return error;
     const bool is_other =
@@ -192,7 +205,7 @@ Error with_advice(const Context& context, Error error) {
     if (is_other) {
         error.message += "; another broker may be there than was meant: cmq context list";
     } else if (error.message.find("//127.0.0.1:") != error.message.npos) {
-        error.message += "; to start a broker: cmq serve --dev --background";
+        error.message += "; " + how_to_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";
     return error;

@@ -152,7 +152,7 @@ struct ClusterStatus final : Command {
         options.patience = std::chrono::seconds{2};  // it may be asked because there is no leader
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
         const auto cluster = client.admin().cluster();
-        if (!cluster) return tl::unexpected(with_reason(client, cluster.error()));
+        if (!cluster) return tl::unexpected(cluster.error());
         if (form.format == Format::json) {
             print_json(context.out, *cluster);
             return {};

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "client/connection.h"
 #include "cluster/identity.h"
+#include "cmd/announcing.h"
 #include "cmd/commands.h"
 #include "cmd/errors.h"
 #include "cmd/print.h"
@@ -169,11 +170,6 @@ bool listens(client::Endpoint endpoint, milliseconds limit = soon) {
 
 // ---- a data directory without its broker
 
-std::string data_option(const fs::path& data) {
-    const auto usual = config::dev_directory(config::surroundings_of_process());
-    return usual && *usual == data ? "" : " --data " + shell_quoted(data.string());
-}
-
 void check_ports(const fs::path& data, store::Files& files, Findings& findings) {
     const auto stored = node::read_ports(files, data);
     if (!stored || !*stored) return;
@@ -212,19 +208,20 @@ Status check_data(const fs::path& data, Findings& findings) {
     return check_room(data, *files, findings);
 }
 
-Finding unreachable(const client::Endpoint& endpoint, const Error& error, const fs::path& ca_file,
-                    milliseconds limit) {
+/// `endpoints`: how many the broker has.
+Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
+                    const fs::path& ca_file, milliseconds limit) {
     const bool is_here = net::is_private_host(endpoint.host) &&
                          (endpoint.host == "localhost" || endpoint.host.starts_with("127."));
     if (endpoint.secure && listens(endpoint, limit))
         return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
-    const auto folder = ca_file.parent_path();  // as `serve --dev` makes it
-    const bool is_dev = folder.filename() == "identity";
+    const auto* remedy =
+        endpoints > 1 ? "cmq cluster status   # is that node down?"
+        : is_here     ? "cmq serve --dev --background"
+                      : "cmq config explain   # is it the right address? does a broker run there?";
     return {"unreachable", error.message, "no command works without a broker",
-            is_here
-                ? "cmq serve --dev --background" + (is_dev ? data_option(folder.parent_path()) : "")
-                : "cmq config explain   # is it the right address? does a broker run there?"};
+            how_to_restart(endpoint.url(), ca_file).value_or(remedy)};
 }
 
 void check_certificates(const Page& page, Findings& findings) {
@@ -307,11 +304,12 @@ void check_cluster(const client::ClusterDetails& cluster, Findings& findings) {
     for (const auto& node : cluster.nodes) {
         const auto name = "node " + std::to_string(node.number);
         if (node.state == "down") {
-            findings.push_back(
-                {"node-down", name + " (" + node.endpoint + ") is down",
-                 "there is one copy fewer, and another failure may stop the cluster",
-                 "systemctl start cmq   # there; if it has a new address: cmq serve --peer; if it "
-                 "is lost: cmq cluster replace"});
+            findings.push_back({"node-down", name + " (" + node.endpoint + ") is down",
+                                "there is one copy fewer, and another failure may stop the cluster",
+                                how_to_restart(node.endpoint, {})
+                                    .value_or("systemctl start cmq   # there; if it has a new "
+                                              "address: cmq serve --peer; if it "
+                                              "is lost: cmq cluster replace")});
         } else if (!node.in_sync) {
             findings.push_back({"node-behind",
                                 name + " is not in sync" +
@@ -482,18 +480,18 @@ private:
             if (auto page = ask_page(endpoint, options->ca_file, limit)) {
                 pages.push_back(*std::move(page));
             } else {
-                findings.push_back(
-                    is_known ? unreachable(endpoint, page.error(), options->ca_file, limit)
-                             : Finding{"settings", page.error().message,
-                                       "what is wrong with the broker cannot be seen",
-                                       "cmq config explain"});
+                findings.push_back(is_known
+                                       ? unreachable(endpoint, endpoints->size(), page.error(),
+                                                     options->ca_file, limit)
+                                       : Finding{"settings", page.error().message,
+                                                 "what is wrong with the broker cannot be seen",
+                                                 "cmq config explain"});
             }
         }
         if (!pages.empty()) {
             for (auto& finding : findings) {
                 if (finding.kind != "unreachable") continue;
                 finding.why = "commands use the other endpoints";
-                finding.remedy = "cmq cluster status   # is that node down?";
             }
             options->patience = milliseconds{0};
             options->answer_time = options->connect_time = soon;

@@ -34,12 +34,13 @@ std::string advice_about(client::Client& client, const std::string& kind, const 
 Error with_reason(client::Client& client, Error error) {
     if (!error.message.ends_with(no_leader)) return error;
     const auto ready = client.admin().ready();
-    return ready || ready.error().code != Code::unavailable ? error : ready.error();
+    if (ready || ready.error().code != Code::unavailable) return error;
+    error.message += ". " + ready.error().message;
+    return error;
 }
 
 tl::unexpected<Error> explained(client::Client& client, std::string_view attempt,
                                 const std::string& queue, Error error, Advice advice) {
-    error = with_reason(client, std::move(error));
     // These are about the connection or the key, not about the queue.
     if (error.code == Code::unreachable || error.code == Code::unauthenticated)
         return tl::unexpected(std::move(error));

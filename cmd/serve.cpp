@@ -420,9 +420,7 @@ struct Serve final : Command {
     std::string how_to_stop(const fs::path& directory) const {
         const bool has_terminal = isatty(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == getpgrp();
         if (has_terminal && !background) return "stop with Ctrl-C";
-        const auto usual = config::dev_directory(config::surroundings_of_process());
-        return "stop with: cmq stop" +
-               (usual && *usual == directory ? "" : " --data " + shell_quoted(directory.string()));
+        return "stop with: cmq stop" + data_option(directory);
     }
 
     Status plant(const Context& context, const Access& access) const {

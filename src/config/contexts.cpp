@@ -115,24 +115,25 @@ Status change_contexts(const std::filesystem::path& file,
     });
 }
 
+std::filesystem::path data_of(const std::filesystem::path& ca_file) {
+    const auto folder = ca_file.parent_path();
+    const bool is_made = ca_file.filename() == "ca.pem" && folder.filename() == "identity";
+    return is_made ? folder.parent_path() : std::filesystem::path();
+}
+
 std::string name_for_dev(const Contexts& contexts, const std::filesystem::path& data,
                          const std::function<bool(const std::filesystem::path& data)>& is_gone) {
     const auto numbered = [](std::size_t number) {
         return number == 1 ? std::string("dev") : "dev-" + std::to_string(number);
     };
-    const auto data_of = [](const NamedContext& context) -> std::filesystem::path {
-        const std::filesystem::path ca_file(context.ca_file);
-        const auto folder = ca_file.parent_path();
-        const bool is_made = ca_file.filename() == "ca.pem" && folder.filename() == "identity";
-        return is_made ? folder.parent_path() : std::filesystem::path();
-    };
     const auto last = contexts.all.size() + 1;  // one name more than contexts, so one is free
     for (std::size_t number = 1; number < last; ++number)
-        if (const auto* known = contexts.find(numbered(number)); known && data_of(*known) == data)
+        if (const auto* known = contexts.find(numbered(number));
+            known && data_of(known->ca_file) == data)
             return known->name;
     for (std::size_t number = 1; number < last; ++number) {
         const auto* known = contexts.find(numbered(number));
-        const auto its_data = known ? data_of(*known) : std::filesystem::path();
+        const auto its_data = known ? data_of(known->ca_file) : std::filesystem::path();
         if (!known || (!its_data.empty() && is_gone(its_data))) return numbered(number);
     }
     return numbered(last);

@@ -42,6 +42,9 @@ Status write_contexts(const std::filesystem::path& file, const Contexts& context
 Status change_contexts(const std::filesystem::path& file,
                        const std::function<Status(Contexts&)>& change);
 
+/// Returns the data directory of the broker that made `ca_file` for itself; empty: none did.
+std::filesystem::path data_of(const std::filesystem::path& ca_file);
+
 /// Returns the name under which `cmq serve --dev` remembers its broker: "dev", or "dev-2" and so on
 /// if others have that. A name is used again if its context is for the same `data` directory, or
 /// for that of a broker that `is_gone`.

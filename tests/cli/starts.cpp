@@ -222,6 +222,22 @@ TEST_SUITE("cli") {
         await_both();
         end(*first);
         end(*second);
+
+        INFO("once all are down, each is named, and a new broker does not take their place");
+        const auto endpoints = home.current("endpoint");
+        CHECK(has(home.cmq({"queue", "list"}).err, "how to start its nodes: cmq doctor"));
+        const auto found = home.cmq({"doctor", "-o", "json"}).out;
+        for (const auto* node : {"one", "two"})
+            CHECK_MESSAGE(has(found, "--data " + home.place(node)), found);
+        end(*home.serve("three"));
+        CHECK(home.current("endpoint") == endpoints);
+    }
+
+    SCENARIO("the advice for a broker that is down starts that broker, not an empty one") {
+        const Home home;
+        end(*home.serve("one"));
+        const auto said = home.cmq({"queue", "list"}).err;
+        CHECK_MESSAGE(has(said, "cmq serve --dev --background --data " + home.place("one")), said);
     }
 
     SCENARIO("what cannot be used is named before anything is said to be ready") {
