@@ -1,5 +1,6 @@
 #include "cluster/router.h"
 
+#include <map>
 #include <utility>
 
 #include "broker/codec.h"
@@ -277,19 +278,44 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
 }
 
-void Router::end_polls(std::chrono::milliseconds age) {
-    const auto begin = clock_.steady() - age;
+/// Returns the receives that have waited at another node for `age`, which then counts anew.
+std::vector<Router::Shared> Router::take_polls(std::chrono::milliseconds age) {
+    const std::lock_guard lock(mutex_);
+    const auto now = clock_.steady();
     std::vector<Shared> old;
-    {
-        const std::lock_guard lock(mutex_);
-        for (const auto& [errand, since] : polls_)
-            if (since < begin) old.push_back(errand);
-        for (const auto& errand : old) polls_.erase(errand);
+    for (auto& [errand, since] : polls_) {
+        if (errand->has_ended_ || now - since < age) continue;
+        old.push_back(errand);
+        since = now;
     }
-    for (const auto& errand : old)
-        if (!errand->has_ended_.exchange(true))
-            errand->answered(refused(broker::Reason::no_message));
+    return old;
 }
+
+void Router::cut_short(const std::vector<Shared>& polls, broker::Reason reason) {
+    for (const auto& errand : polls) {
+        drop(errand);
+        end(errand, refused(reason));
+    }
+}
+
+void Router::end_idle_polls(std::chrono::milliseconds age) {
+    std::map<std::pair<broker::Namespace, std::string_view>, std::vector<Shared>> by_queue;
+    for (const auto& errand : take_polls(age)) {
+        const auto space = std::get<broker::Command>(errand->call.what).space;
+        by_queue[{space, receive_in(errand->call)->queue}].push_back(errand);
+    }
+    for (auto& [queue, polls] : by_queue) {
+        const auto heard = [this, polls = std::move(polls)](const broker::Answer& answer) {
+            const auto* view =
+                answer.outcome ? std::get_if<broker::QueueView>(&*answer.outcome) : nullptr;
+            if (view && view->ready == 0) cut_short(polls, broker::Reason::no_message);
+        };
+        const broker::Query query{queue.first, broker::GetQueue{queue.second}};
+        ask(std::make_shared<OwnErrand>(clock_.steady(), Call{query}, heard));
+    }
+}
+
+void Router::refuse_polls() { cut_short(take_polls({}), broker::Reason::stopping); }
 
 /// Asks the present leader, which also knows the leases that earlier leaders granted.
 void Router::give_back(const engine::GiveBack& receives) {

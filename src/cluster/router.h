@@ -19,6 +19,7 @@
 #include <string_view>
 #include <unordered_map>
 #include <variant>
+#include <vector>
 
 #include "auth/verify.h"
 #include "base/clock.h"
@@ -81,6 +82,19 @@ private:
     std::atomic<bool> has_ended_ = false;
 };
 
+/// A call of the node itself. `done` keeps alive what the call points into.
+class OwnErrand final : public Errand {
+public:
+    OwnErrand(Steady now, Call its_call, engine::Continuation done)
+        : Errand(now), done_(std::move(done)) {
+        call = std::move(its_call);
+    }
+    void answered(const broker::Answer& answer) override { done_(answer); }
+
+private:
+    const engine::Continuation done_;
+};
+
 /// Returns the leases of the messages in `answer`, to give back if it does not reach the client.
 std::optional<engine::GiveBack> leases_in(const Call& call, const broker::Answer& answer);
 
@@ -121,8 +135,11 @@ public:
     /// Handles a call that another node forwards (cluster/call_codec.h).
     void on_call(std::string request, const Responder& reply);
     /// For a node that stops: ends receives that have waited at another node for longer than `age`,
-    /// without a message. Messages that still arrive for them are given back.
-    void end_polls(std::chrono::milliseconds age);
+    /// without a message, once the leader says that their queue has none. Their age alone does not
+    /// tell: the leader may be slow. Messages that still arrive for them are given back.
+    void end_idle_polls(std::chrono::milliseconds age);
+    /// Refuses all that still wait at another node, so that their clients ask elsewhere.
+    void refuse_polls();
 
 private:
     /// Asks this node's engine. `tried` is as in Engine::submit.
@@ -136,6 +153,8 @@ private:
     void on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text);
     void on_text(const Shared& errand, std::string_view answered);
     void end(const Shared& errand, const broker::Answer& answer);
+    std::vector<Shared> take_polls(std::chrono::milliseconds age);
+    void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
 
     const Options options_;
     const Clock& clock_;

@@ -22,7 +22,9 @@ namespace {
 
 /// How long open connections may take to read their last answer.
 constexpr std::chrono::milliseconds drain_time{500};
-/// A receive that has waited at another node for this long found no message there.
+/// How long the leader may take to answer the last requests that this node forwarded.
+constexpr std::chrono::milliseconds forward_time{2'000};
+/// A receive that has waited at another node for this long has probably found no message there.
 constexpr std::chrono::milliseconds poll_time{200};
 constexpr std::chrono::milliseconds glance{20};  // between two checks for open connections
 /// How long clients have for one more request, whose answer tells them to connect elsewhere.
@@ -408,10 +410,11 @@ void Node::Parts::stop() {
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)
         if (listener.server) listener.server->stop();
-    if (engine && led_elsewhere()) drain_listeners(drain_time);  // the leader still sends answers
+    if (engine && led_elsewhere()) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
     if (pushing) pushing->stop();
     if (engine) engine->stop();
+    if (router) router->refuse_polls();  // no new ones are forwarded now
     drain_listeners(drain_time);
     if (loops) loops->stop();
     neighbours.reset();  // nothing that uses it runs any more
@@ -432,7 +435,7 @@ void Node::Parts::drain_listeners(std::chrono::milliseconds patience) {
     const auto end = clock.steady() + patience;
     for (const auto& listener : listeners)
         while (listener.server && !listener.server->wait_drained(glance) && clock.steady() < end)
-            router->end_polls(poll_time);
+            router->end_idle_polls(poll_time);
 }
 
 raft::NodeId Node::id() const { return parts_->identity.node; }

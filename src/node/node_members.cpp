@@ -3,22 +3,6 @@
 #include "node/node_parts.h"
 
 namespace cmq::node {
-namespace {
-
-/// Asks the leader to admit a new node.
-class Joining final : public cluster::Errand {
-public:
-    Joining(Steady now, const engine::AddNode& node, engine::Continuation done)
-        : Errand(now), done_(std::move(done)) {
-        call.what = engine::ClusterRequest{node};
-    }
-    void answered(const broker::Answer& answer) override { done_(answer); }
-
-private:
-    const engine::Continuation done_;
-};
-
-}  // namespace
 
 void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation& done) {
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
@@ -77,7 +61,8 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
         nodes.push_back({node, request.peer_address, request.endpoint, request.zone, key});
         done(cluster::welcome(house, request, node, std::move(nodes), clock.wall()));
     };
-    router->ask(std::make_shared<Joining>(clock.steady(), add, answered));
+    router->ask(std::make_shared<cluster::OwnErrand>(
+        clock.steady(), cluster::Call{engine::ClusterRequest{add}}, answered));
 }
 
 }  // namespace cmq::node

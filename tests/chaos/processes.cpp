@@ -57,7 +57,7 @@ TEST_SUITE("chaos") {
         const bool planned = restart_nodes(story, amount(40, 2));
         const auto piped = pipelined.finish();
         say("over HTTP, pipelined: " + text_of(piped));
-        CHECK(piped.verdict->good());
+        if (!piped.verdict->good()) FAIL_CHECK(text_of(*piped.verdict));
         const auto report = story.end();
         for (const auto* each : {&report, &piped}) {
             CHECK(each->sent > 0);

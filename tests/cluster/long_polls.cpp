@@ -152,4 +152,20 @@ TEST_SUITE("cluster") {
             std::this_thread::sleep_for(20ms);
         none_waits_anew(waiting);
     }
+
+    SCENARIO("a node that stops does not call a queue empty because the leader is silent") {
+        chaos::Nodes nodes;
+        auto any = client::Client::open(nodes.broker());
+        REQUIRE(any);
+        REQUIRE(any->create_queue("orders", {}));
+        Waiting waiting(nodes);
+        const auto leader = nodes.await_leader();
+        const auto stops = nodes.other(leader);
+        waiting.begin(stops, 1, 30s);
+        waiting.await_parked(1);
+        nodes.pause(nodes.other(leader, 2));
+        nodes.pause(leader);
+        nodes.stop(stops);
+        CHECK(waiting.end(stops).front().what != "no message");
+    }
 }
