@@ -55,19 +55,21 @@ void on(Step& step, const Leave&) {
 }
 
 /// The successor needs our whole log, or it could lose the election. All proposals must be secured
-/// first, because their clients get no answer once this node stops leading; a slow copy may delay
-/// this for half an election timeout at most. TimeoutNow may be lost, so each heartbeat repeats it.
+/// first, because their clients get no answer once this node stops leading. A slow copy delays this
+/// until it is out of sync at most, which does not count against the successor's time. TimeoutNow
+/// may be lost, so each heartbeat repeats it.
 void hand_over_when_ready(Step& step) {
-    const auto& state = step.state;
-    const auto& handover = state.leading.handover;
+    auto& state = step.state;
+    auto& handover = state.leading.handover;
     if (!handover) return;
     const auto* peer = find_peer(state, handover->to);
     if (!peer) return;
     const auto last = state.log.last();
-    const bool waits_for_copies = step.now < handover->until - state.options.election / 2;
-    const auto answered = waits_for_copies ? secured(state) : state.commit;
-    const bool ready = (peer->match == last && answered == last) ||
-                       planted(state, Planted::timeout_now_ignores_log);
+    const bool can_win = peer->match == last && state.commit == last;
+    const bool waits_for_copies = secured(state) < last && !lacks_copies(state);
+    if (can_win && waits_for_copies) handover->until = step.now + state.options.election;
+    const bool ready =
+        (can_win && !waits_for_copies) || planted(state, Planted::timeout_now_ignores_log);
     if (ready) send(step, peer->id, state.hard.term, TimeoutNow{});
 }
 

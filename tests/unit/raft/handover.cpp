@@ -51,9 +51,14 @@ TEST_SUITE("unit/raft") {
             THEN("it waits for it") {
                 CHECK(sent<TimeoutNow>(hand.acknowledge(three, 2), two).size() == 1);
             }
-            THEN("but not for long") {
-                CHECK(sent<TimeoutNow>(hand.tick(149ms), two).empty());
-                CHECK(sent<TimeoutNow>(hand.tick(51ms), two).size() == 1);
+            THEN("but only until it is out of sync, and the clients have their answers") {
+                int heartbeats = 0;
+                for (bool is_offered = false; !is_offered && heartbeats < 20; ++heartbeats) {
+                    hand.tick(50ms);
+                    is_offered = !sent<TimeoutNow>(hand.acknowledge(two, 2), two).empty();
+                }
+                CHECK(heartbeats == 7);
+                CHECK(secured(hand.state) == Index{2});
             }
         }
     }
