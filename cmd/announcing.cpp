@@ -3,18 +3,17 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
 #include <cerrno>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <ostream>
 
-#include "base/text.h"
+#include "client/endpoint.h"
 #include "cluster/identity.h"
 #include "cmd/text.h"
 #include "config/contexts.h"
 #include "config/files.h"
+#include "config/server.h"
 #include "net/addresses.h"
 #include "node/setup.h"
 
@@ -23,30 +22,38 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool has_configuration(store::Files& files, const fs::path& directory) {
-    return files.exists(directory / "cmq.yaml").value_or(true);
-}
-
 /// Whether the development broker of `data` does not run. False also for a broker with a
 /// configuration, whose context a person wrote, and for a node of a cluster, whose context leads to
 /// the other nodes, too.
 bool is_gone(store::Files& files, const fs::path& data) {
-    if (has_configuration(files, data)) return false;
+    if (files.exists(data / "cmq.yaml").value_or(true)) return false;
     if (!files.exists(data / "lock").value_or(true)) return true;
     if (const auto known = node::read_nodes(files, data); known && known->nodes.size() > 1)
         return false;
     return cluster::DirectoryLock::try_take(files, data).has_value();
 }
 
-/// Whether `url` has a port of the broker of `data`, as far as that directory tells.
-bool has_port_of(store::Files& files, const fs::path& data, const std::string& url) {
+/// Returns the command that starts the broker of `directory`, if that has `port` and does not run.
+std::optional<std::string> start_command(store::Files& files, const fs::path& directory,
+                                         std::uint16_t port) {
+    const auto file = directory / "cmq.yaml";
+    const auto configured = config::read_server_file(file);
+    const auto data = configured ? configured->data : directory;
+    if (cluster::DirectoryLock::holder(files, data).value_or(std::nullopt)) return {};
+    const auto is_among = [port](auto... ports) { return ((ports == port) || ...); };
+    if (configured) {
+        if (!is_among(configured->https_port, configured->http_port, configured->tcp_port,
+                      configured->tcps_port))
+            return {};
+        if (directory == "/var/lib/cmq") return "systemctl start cmq";  // that of the package
+        return "cmq serve --config " + shell_quoted(file.string());
+    }
     constexpr auto usual = node::default_port;
     const auto stored = node::read_ports(files, data).value_or(std::nullopt);
-    const auto ports =
-        stored.value_or(node::StoredPorts{usual, usual + 1, usual + 3, usual + 2, usual + 4});
-    return std::ranges::any_of(
-        std::array{ports.https, ports.http, ports.tcp, ports.tcps},
-        [&](std::uint16_t port) { return url.ends_with(':' + std::to_string(port)); });
+    const bool has_port = stored ? is_among(stored->https, stored->http, stored->tcp)
+                                 : is_among(usual, usual + 1, usual + 2);
+    if (!has_port || !cluster::has_identity(files, data).value_or(false)) return {};
+    return "cmq serve --dev --background" + data_option(data);
 }
 
 /// As a context has them: this broker's first.
@@ -164,27 +171,26 @@ std::string data_option(const fs::path& data) {
     return usual && *usual == data ? "" : " --data " + shell_quoted(data.string());
 }
 
+bool is_on_this_machine(const std::string& url) {
+    const auto where = client::parse_endpoint(url);
+    return where && (where->host == "localhost" || where->host == "::1" ||
+                     (where->host.starts_with("127.") && net::is_private_host(where->host)));
+}
+
+/// This is only advice: a file that cannot be read gives none.
 std::optional<std::string> how_to_restart(const std::string& url, const fs::path& ca_file) {
-    const auto where = parse_url(url.starts_with("tcp") ? "http" + url.substr(3) : url);
-    if (!where ||
-        !(where->host == "localhost" || where->host == "::1" || where->host.starts_with("127.")))
-        return {};
-    const auto files = store::system_files();
-    const auto own = config::data_of(ca_file);
-    if (!own.empty() && has_configuration(*files, own))  // that of the package belongs to its user
-        return config::check_own(own)
-                   ? "cmq serve --config " + shell_quoted((own / "cmq.yaml").string())
-                   : "systemctl start cmq";
-    std::vector<fs::path> directories{own};
-    // This is only advice: a file that cannot be read gives none.
+    if (!is_on_this_machine(url)) return {};
+    std::error_code none;
+    std::vector<fs::path> directories{config::data_of(fs::absolute(ca_file, none))};
     if (const auto file = config::user_file(config::surroundings_of_process()))
         if (const auto contexts = config::read_contexts(*file))
             for (const auto& context : contexts->all)
                 directories.push_back(config::data_of(context.ca_file));
-    for (const auto& data : directories)
-        if (!data.empty() && cluster::has_identity(*files, data).value_or(false) &&
-            !has_configuration(*files, data) && has_port_of(*files, data, url))
-            return "cmq serve --dev --background" + data_option(data);
+    std::erase(directories, fs::path());
+    const auto files = store::system_files();
+    const auto port = client::parse_endpoint(url)->port;
+    for (const auto& directory : directories)
+        if (auto command = start_command(*files, directory, port)) return command;
     return {};
 }
 

@@ -232,6 +232,19 @@ void print_load(std::ostream& out, const load::LoadOptions& options, const LoadR
     print(out, json_of(options, report), form);
 }
 
+/// Messages that were due and never sent are in no latency, which then looks too good.
+void warn_of_unsent(std::ostream& err, const load::LoadOptions& options, const LoadReport& report) {
+    if (!options.rate || !options.duration) return;
+    const auto time = std::min<std::chrono::duration<double>>(report.send_time, *options.duration);
+    const auto by_rate =
+        static_cast<std::uint64_t>(time.count() * static_cast<double>(*options.rate));
+    const auto due = std::min(by_rate, options.count.value_or(by_rate));
+    const auto begun = report.sent + report.refused + report.unknown;
+    if (due <= begun + due / 100 + options.batch) return;
+    err << "cmq: warning: --rate was not reached: " << due - begun
+        << " messages were due but not sent, and are in no figure\n";
+}
+
 /// A quarter of the cores, since the broker may run on this machine, too.
 unsigned default_loops() { return std::max(1u, std::thread::hardware_concurrency() / 4); }
 
@@ -298,18 +311,23 @@ struct Bench final : Command {
         const auto form = CMQ_TRY(context.form());
         Interrupt interrupt([] {});
         Progress shown(context.err, context.progress(), "sent");
+        bool is_late = false;
         const auto report = CMQ_TRY(load::run_load(options, [&](const auto& progress) {
             show(shown, progress, options);
-            return interrupt.happened() ? load::LoadWish::end : load::LoadWish::go_on;
+            const auto& deadline = options.broker.deadline;
+            is_late = deadline && std::chrono::steady_clock::now() >= *deadline;
+            return interrupt.happened() || is_late ? load::LoadWish::end : load::LoadWish::go_on;
         }));
         shown.clear();
         if (!options.duration && !options.count) options.duration = load::load_duration_default;
         print_load(context.out, options, report, form);
+        warn_of_unsent(context.err, options, report);
         if (interrupt.happened()) context.status = exit_code::interrupted;
         CMQ_TRY(context.flush());
         if (report.verdict && (!report.verdict->good() || !report.drained))
             return fail(Code::internal, "the queue \"" + options.queue +
                                             "\" did not do what it promised; see the verdict");
+        if (is_late) return fail(Code::timed_out, "--timeout ended the run early");
         return {};
     }
 

@@ -184,28 +184,38 @@ Error with_advice_on_key(const Context& context, Error error) {
 }
 
 /// A new broker is the last choice: it is empty, which looks as if the messages were lost.
-std::string how_to_start(const Context& context) {
+std::string advice_on_start(const Context& context) {
     const auto options = context.unsigned_options().value_or(client::Options{});
-    if (options.endpoints.find(',') != options.endpoints.npos)
-        return "how to start its nodes: cmq doctor";
-    const auto again = how_to_restart(options.endpoints, options.ca_file);
-    return again ? "to start it again: " + *again
-                 : "to start a broker: cmq serve --dev --background";
+    const auto first = options.endpoints.substr(0, options.endpoints.find(','));
+    if (!is_on_this_machine(first)) return {};
+    if (first != options.endpoints) return "; how to start its nodes: cmq doctor";
+    const auto again = how_to_restart(first, options.ca_file);
+    return again ? "; to start it again: " + *again
+                 : "; to start a new broker: cmq serve --dev --background";
+}
+
+/// Asks without the key, which may come from a pipe that can be read only once.
+Error with_advice_on_leader(const Context& context, Error error) {
+    auto options = context.unsigned_options().value_or(client::Options{});
+    const bool is_hurried = context.timeout().value_or(std::nullopt).has_value();
+    options.deadline =
+        std::chrono::steady_clock::now() + std::chrono::milliseconds{is_hurried ? 200 : 3'000};
+    auto client = client::Client::open(std::move(options));
+    return client ? with_reason(*client, std::move(error)) : error;
 }
 
 /// Adds advice after a failed connection: the broker may not be running, or the address be wrong.
 Error with_advice(const Context& context, Error error) {
     if (error.code == Code::unauthenticated) return with_advice_on_key(context, std::move(error));
-    if (error.code == Code::unavailable)
-        if (auto client = context.connect()) return with_reason(*client, std::move(error));
+    if (error.code == Code::unavailable) return with_advice_on_leader(context, std::move(error));
     if (error.code != Code::unreachable || !error.message.starts_with("cannot connect"))
         return error;
     const bool is_other =
         error.message.find("its certificate is not trusted") != error.message.npos;
     if (is_other) {
         error.message += "; another broker may be there than was meant: cmq context list";
-    } else if (error.message.find("//127.0.0.1:") != error.message.npos) {
-        error.message += "; " + how_to_start(context);
+    } else {
+        error.message += advice_on_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";
     return error;

@@ -211,15 +211,14 @@ Status check_data(const fs::path& data, Findings& findings) {
 /// `endpoints`: how many the broker has.
 Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
                     const fs::path& ca_file, milliseconds limit) {
-    const bool is_here = net::is_private_host(endpoint.host) &&
-                         (endpoint.host == "localhost" || endpoint.host.starts_with("127."));
+    const bool is_here = is_on_this_machine(endpoint.url());
     if (endpoint.secure && listens(endpoint, limit))
         return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
     const auto* remedy =
         endpoints > 1 ? "cmq cluster status   # is that node down?"
-        : is_here     ? "cmq serve --dev --background"
-                      : "cmq config explain   # is it the right address? does a broker run there?";
+        : is_here ? "cmq serve --dev --background   # a new broker; for an old one add --data DIR"
+                  : "cmq config explain   # is it the right address? does a broker run there?";
     return {"unreachable", error.message, "no command works without a broker",
             how_to_restart(endpoint.url(), ca_file).value_or(remedy)};
 }

@@ -37,7 +37,7 @@ constexpr std::array modules{
     Module{10080, Code::unauthenticated, "the secret id is disabled"},
     Module{10091, Code::disk_full, ""},
     Module{10092, Code::unavailable,
-           "the broker has no leader or is stopping; try again, or see why: cmq health"},
+           "the broker has no leader or is stopping; try again, or see what to do: cmq doctor"},
     Module{10093, Code::unknown_outcome, "the outcome is unknown, it may have been done"},
     Module{10094, Code::unavailable,
            "a node is missing and `copies: all` is set; see: cmq cluster status"},

@@ -21,6 +21,11 @@ constexpr milliseconds pause_first{50}, pause_most{400};
 /// whole seconds.
 constexpr std::chrono::seconds date_error{1};
 
+std::chrono::seconds ahead_of(Stamp date, Stamp now) {
+    const auto ahead = std::chrono::round<std::chrono::seconds>(date - now);
+    return std::chrono::abs(ahead) > date_error ? ahead : std::chrono::seconds{0};
+}
+
 Result<Connection::Answer> checked(Result<Connection::Answer> answer, std::uint64_t nonce,
                                    const Endpoint& endpoint) {
     if (!answer) return answer;
@@ -145,6 +150,7 @@ Result<std::string> Session::ask_each(const Question& question, Post post,
                                       std::optional<Error>& lost) {
     std::optional<Result<std::string>> unanswered;
     const Connection* corrected = nullptr;  // only once: nodes behind one address may differ
+    std::optional<std::size_t> hurried;     // was silent for its share of the time; gets the rest
     for (auto left = connections_.size(); left > 0 && !is_over(question.end); --left) {
         auto& connection = connections_[current_];
         const auto& endpoint = connection.endpoint();
@@ -156,19 +162,17 @@ Result<std::string> Session::ask_each(const Question& question, Post post,
         const auto form = form_for(endpoint, question.action, std::move(parameters),
                                    options_.signer, {clock_.wall() + options_.clock_behind, nonce});
         connection.set_connect_time(connect_time(question, left));
-        auto answer =
-            checked(judged(question, post(connection, form, left), left), nonce, endpoint);
+        auto answer = post(connection, form, left);
+        const bool is_silent = !answer && answer.error().code == Code::timed_out;
+        if (is_silent && left > 1 && question.end && !question.receives) hurried = current_;
+        answer = checked(judged(question, std::move(answer), left), nonce, endpoint);
         if (answer && corrected != &connection && corrects_clock(*answer, endpoint)) {
             corrected = &connection;
             ++left;  // the same broker again
             continue;
         }
         has_answered_ = has_answered_ || answer;
-        if (answer && answer->date) {
-            const auto ahead =
-                std::chrono::round<std::chrono::seconds>(*answer->date - clock_.wall());
-            ahead_ = std::chrono::abs(ahead) > date_error ? ahead : std::chrono::seconds{0};
-        }
+        if (answer && answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
         const bool is_refused = answer && is_for_later(answer->body);
         if (answer && !is_refused) return std::move(answer->body);
         // Later requests begin with the next endpoint, too, unless we ended this one ourselves.
@@ -186,6 +190,9 @@ Result<std::string> Session::ask_each(const Question& question, Post post,
         } else if (!unanswered || (is_unknown && !*unanswered)) {
             unanswered = tl::unexpected(std::move(answer).error());
         }
+        if (left > 1 || !hurried || *unanswered) continue;
+        current_ = *std::exchange(hurried, {});
+        ++left;
     }
     if (unanswered) return *std::move(unanswered);
     return fail(Code::timed_out, "the time was up before the broker was asked");

@@ -45,6 +45,7 @@ Status check_options(const LoadOptions& options) {
         return fail(Code::invalid, "without senders and receivers there is nothing to do");
     if (options.senders == 0 && options.verify == Verify::yes)
         return fail(Code::invalid, "verify needs senders: it judges what it sent itself");
+    if (options.senders == 0 && options.rate) return fail(Code::invalid, "a rate needs senders");
     if (options.count && *options.count == 0) return fail(Code::invalid, "count must not be 0");
     return {};
 }
@@ -57,7 +58,7 @@ public:
         auto found = client.queue(options.queue);
         if (found) {
             CMQ_TRY(check_found(options, *found));
-            return LoadQueue(std::move(client),
+            return LoadQueue(options.broker,
                              std::chrono::seconds{found->attributes.visibility_timeout});
         }
         if (found.error().code != Code::not_found) return tl::unexpected(found.error());
@@ -68,17 +69,24 @@ public:
         attributes.max_message_bytes =
             std::max(message_bytes_of_new_queue, static_cast<std::int64_t>(options.body_bytes));
         CMQ_TRY(client.create_queue(options.queue, attributes));
-        LoadQueue made(std::move(client), lease);
+        LoadQueue made(options.broker, lease);
         made.created_ = options.queue;
         return made;
     }
 
     std::chrono::seconds lease() const { return lease_; }
-    Status close() { return created_.empty() ? Status{} : client_.delete_queue(created_); }
+    /// Also after the deadline, or the queue would stay.
+    Status close() {
+        if (created_.empty()) return {};
+        if (auto& end = broker_.deadline)
+            end = std::max(*end, std::chrono::steady_clock::now() + broker_.settle_time);
+        auto client = CMQ_TRY(client::Client::open(broker_));
+        return client.delete_queue(created_);
+    }
 
 private:
-    LoadQueue(client::Client client, std::chrono::seconds lease)
-        : client_(std::move(client)), lease_(lease) {}
+    LoadQueue(client::Options broker, std::chrono::seconds lease)
+        : broker_(std::move(broker)), lease_(lease) {}
 
     static Status check_found(const LoadOptions& options, const client::QueueDetails& found) {
         if (static_cast<std::uint64_t>(found.attributes.max_message_bytes) < options.body_bytes)
@@ -98,7 +106,7 @@ private:
         return {};
     }
 
-    client::Client client_;
+    client::Options broker_;
     std::chrono::seconds lease_;
     std::string created_;
 };

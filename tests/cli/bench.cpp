@@ -71,6 +71,16 @@ TEST_SUITE("cli") {
         CHECK(bench(queue.url(), {"--rate", "0"}).status == 2);
     }
 
+    TEST_CASE("--timeout ends bench with its figures, and a rate that is missed is said") {
+        const Broker broker;
+        const auto outcome = broker.cmq(
+            {"bench", "--duration", "1h", "--rate", "50000000", "--timeout", "3s", "-o", "json"});
+        CHECK_MESSAGE(outcome.status == 5, outcome.err);
+        CHECK(Json::parse(outcome.out)["sent"] > 0);
+        CHECK(outcome.err.find("--rate was not reached") != std::string::npos);
+        CHECK(broker.cmq({"queue", "list"}).out.find("bench-") == std::string::npos);
+    }
+
     TEST_CASE("a stall at the end of a run is in all its figures") {
         cmq::net::Loops loops{1};
         FakeQueue queue(loops, Exists::yes, 1s, {.mute = 1});

@@ -238,6 +238,11 @@ TEST_SUITE("cli") {
         end(*home.serve("one"));
         const auto said = home.cmq({"queue", "list"}).err;
         CHECK_MESSAGE(has(said, "cmq serve --dev --background --data " + home.place("one")), said);
+        const auto url = home.current("endpoint");
+        const auto port = std::to_string(std::stoi(url.substr(url.rfind(':') + 1)));
+        const auto named =
+            home.cmq({"queue", "list", "--endpoint", "https://localhost:" + port + '/'});
+        CHECK_MESSAGE(has(named.err, "--data " + home.place("one")), named.err);
     }
 
     SCENARIO("what cannot be used is named before anything is said to be ready") {

@@ -60,6 +60,13 @@ TEST_SUITE("cli") {
         CHECK(received.outcome.err.find("does it speak HTTPS") == std::string::npos);
     }
 
+    TEST_CASE("a slow endpoint gets the time that dead ones did not need") {
+        const RawServer silent;
+        const auto listed = timed(silent.url() + ",http://127.0.0.1:1,http://127.0.0.1:2",
+                                  {"queue", "list", "--timeout", "1500ms"});
+        CHECK_MESSAGE(listed.outcome.status == 5, listed.outcome.err);
+    }
+
     TEST_CASE("a silent endpoint leaves time for the next one") {
         const RawServer silent;
         REQUIRE(broker().cmq({"queue", "create", "second"}).status == 0);
