@@ -228,7 +228,7 @@ TEST_SUITE("cli") {
         CHECK(has(home.cmq({"queue", "list"}).err, "how to start its nodes: cmq doctor"));
         const auto found = home.cmq({"doctor", "-o", "json"}).out;
         for (const auto* node : {"one", "two"})
-            CHECK_MESSAGE(has(found, "--data " + home.place(node)), found);
+            CHECK_MESSAGE(has(found, "--data '" + home.place(node)), found);
         end(*home.serve("three"));
         CHECK(home.current("endpoint") == endpoints);
     }
@@ -237,12 +237,12 @@ TEST_SUITE("cli") {
         const Home home;
         end(*home.serve("one"));
         const auto said = home.cmq({"queue", "list"}).err;
-        CHECK_MESSAGE(has(said, "cmq serve --dev --background --data " + home.place("one")), said);
+        CHECK_MESSAGE(has(said, "cmq serve --dev --background --data '" + home.place("one")), said);
         const auto url = home.current("endpoint");
         const auto port = std::to_string(std::stoi(url.substr(url.rfind(':') + 1)));
         const auto named =
             home.cmq({"queue", "list", "--endpoint", "https://localhost:" + port + '/'});
-        CHECK_MESSAGE(has(named.err, "--data " + home.place("one")), named.err);
+        CHECK_MESSAGE(has(named.err, "--data '" + home.place("one")), named.err);
     }
 
     SCENARIO("what cannot be used is named before anything is said to be ready") {
