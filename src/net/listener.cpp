@@ -114,9 +114,7 @@ void Acceptor::stop() {
 }
 
 void Acceptor::finish() {
-    std::promise<void> finished;
-    const auto end = finished.get_future();
-    asio::post(acceptor_.get_executor(), [this, finished = std::move(finished)]() mutable {
+    const auto take_last = [this] {
         Failure failure;  // none is left, or none can be taken
         acceptor_.non_blocking(true, failure);
         for (int left = backlog; left > 0 && !failure; --left) {
@@ -124,9 +122,15 @@ void Acceptor::finish() {
             if (!failure) pass_on(0, std::move(socket));
         }
         acceptor_.close(failure);
+    };
+    auto& io = loops_.loops.front()->io;
+    if (io.get_executor().running_in_this_thread()) return take_last();
+    std::promise<void> finished;
+    const auto end = finished.get_future();
+    asio::post(io, [&io, take_last, finished = std::move(finished)]() mutable {
+        take_last();
         // Behind the handler of a connection that `next` has just accepted.
-        asio::post(acceptor_.get_executor(),
-                   [finished = std::move(finished)]() mutable { finished.set_value(); });
+        asio::post(io, [finished = std::move(finished)]() mutable { finished.set_value(); });
     });
     end.wait();
 }

@@ -43,7 +43,7 @@ public:
     void accept(Take take);  // from now on
     void stop();             // any thread; afterwards `take` runs once more at most
     /// Stops listening, but first takes the connections that the system has accepted already:
-    /// their clients may have sent a request. Returns when that is done; not on a loop's thread.
+    /// their clients may have sent a request. Any thread; returns when that is done.
     void finish();
 
 private:

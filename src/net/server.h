@@ -68,7 +68,7 @@ public:
 
     /// Accepts no new connections. Each open one ends with the answer to its next request (which
     /// says `Connection: close`), so that no client writes into a connection that is being closed.
-    /// Returns when the port is closed. The loops must run, and this is none of their threads.
+    /// Returns when the port is closed. Any thread, while the loops run.
     void dismiss();
     /// Accepts no new connections. Closes idle ones at once, and busy ones after the answer to
     /// their last request (which says `Connection: close`). Returns at once.
