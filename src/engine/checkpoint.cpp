@@ -18,10 +18,8 @@ constexpr auto schema =
 constexpr auto select_row = "SELECT value FROM row WHERE kind = ? AND major = ? AND minor = ?";
 constexpr auto select_rows =
     "SELECT major, minor, value FROM row WHERE kind = ? ORDER BY major, minor";
-constexpr auto select_all = "SELECT kind, major, minor, value FROM row";
-// Of the tables that is_summed() names: all but blocks.
-constexpr auto select_summed =
-    "SELECT kind, major, minor, value FROM row WHERE kind <> 3 ORDER BY kind, major, minor";
+// Walks the tree from end to end, without a search.
+constexpr auto select_all = "SELECT kind, major, minor, value FROM row ORDER BY kind, major, minor";
 constexpr auto put_row = "INSERT OR REPLACE INTO row VALUES(?, ?, ?, ?)";
 constexpr auto drop_row = "DELETE FROM row WHERE kind = ? AND major = ? AND minor = ?";
 constexpr auto put_position = "INSERT OR REPLACE INTO position VALUES(1, ?)";
@@ -143,18 +141,19 @@ Result<RowName> name_in(const store::Statement& rows, const std::filesystem::pat
 
 }  // namespace
 
+/// Rows are read by searching for their names, and a single name that is damaged or out of order
+/// can make a search miss other rows. So every name is checked, also of rows that are not summed.
 Result<RowSum> CheckpointReader::sum() {
-    auto rows = CMQ_TRY(store::Statement::prepare(database_, select_summed));
+    auto rows = CMQ_TRY(store::Statement::prepare(database_, select_all));
     RowSum sum;
     std::optional<std::tuple<std::int64_t, std::int64_t, std::int64_t>> last;
     while (CMQ_TRY(rows.step())) {
         const auto name = CMQ_TRY(name_in(rows, file_));
-        // If an inner page of the tree is damaged, a row may not be found, and be written twice.
         const std::tuple place{rows.number(0), rows.number(1), rows.number(2)};
         if (last && place <= *last)
             return fail(Code::corrupt, file_.string() + ": rows are doubled, or out of order");
         last = place;
-        sum.add(name, rows.bytes(3));
+        if (is_summed(name.table)) sum.add(name, rows.bytes(3));
     }
     return sum;
 }

@@ -69,6 +69,32 @@ struct Checkpoint {
     std::uint64_t flushes = 0;
 };
 
+using broker::Table;
+
+/// Rows of several tables, on more than one page. Most of their bytes are zeros.
+std::vector<broker::Row> some_rows() {
+    std::vector<broker::Row> rows{{Table::state, {}, "state"}};
+    for (const auto table : {Table::queue, Table::block, Table::held})
+        for (std::uint64_t minor = 0; minor < 8; ++minor)
+            rows.push_back({table, {1 + minor / 4, minor}, std::string(250, '\0')});
+    return rows;
+}
+
+/// Reads as a node does from its start on. Returns whether it gets other rows than `written`, and
+/// is not told of any damage.
+bool misleads(support::Disk& disk, const std::filesystem::path& file,
+              const std::vector<broker::Row>& written) {
+    bool is_told = false;
+    const auto reader = CheckpointReader::open(disk, file, [&](const Error&) { is_told = true; });
+    if (!reader || !(*reader)->check_whole(broker::State(1, **reader, {}))) return false;
+    std::size_t wrong = 0;
+    for (const auto& row : written) wrong += (*reader)->read(row.table, row.key) != row.value;
+    for (const auto table : {Table::queue, Table::held})
+        wrong += std::ssize((*reader)->scan(table)) !=
+                 std::ranges::count(written, table, &broker::Row::table);
+    return wrong > 0 && !is_told;
+}
+
 }  // namespace
 
 TEST_SUITE("unit/engine") {
@@ -141,6 +167,27 @@ TEST_SUITE("unit/engine") {
         auto database = checkpoint.open();  // one bit makes a 0 an empty text
         REQUIRE(database.run("UPDATE row SET minor = x'' WHERE kind = 3"));
         CHECK_FALSE(checkpoint.verifies());
+    }
+
+    SCENARIO("no flipped bit in the structure of a page hides a row unnoticed") {
+        constexpr std::size_t page_bytes = 4'096, page_header_bytes = 12;
+        Checkpoint checkpoint;
+        FlushJob job;
+        job.position = {raft::Index{5}, raft::Term{2}, 1};
+        job.rows = some_rows();
+        REQUIRE(checkpoint.writer->write(job));
+        const auto bytes = checkpoint.disk.content_of(checkpoint.file);
+        REQUIRE(bytes.size() >= 5 * page_bytes);  // schema, position, and a tree of two levels
+        REQUIRE(checkpoint.reader->check_whole(broker::State(1, *checkpoint.reader, {})));
+        for (auto at = page_bytes; at < bytes.size(); ++at) {
+            if (bytes[at] == 0 && at % page_bytes >= page_header_bytes) continue;
+            for (unsigned bit = 0; bit < 8; ++bit) {
+                const auto disk = checkpoint.disk.copy();
+                disk->flip_bit(checkpoint.file, at, bit);
+                if (misleads(*disk, checkpoint.file, job.rows))
+                    FAIL_CHECK("bit " << bit << " of byte " << at);
+            }
+        }
     }
 
     SCENARIO("no sum is left of blocks that are gone") {
