@@ -125,7 +125,7 @@ Result<bool> Pool::make_blank() {
 /// Writes real bytes, so that the file system has nothing to allocate when the log overwrites them.
 Status Pool::extend(Filling& filling) {
     const auto count = std::min(piece_bytes, options_.segment_bytes - filling.bytes);
-    CMQ_TRY(filling.file->write(filling.bytes, std::string(count, '\0')));
+    CMQ_TRY(filling.file->write_zeros(filling.bytes, count));
     CMQ_TRY(filling.file->sync());
     filling.bytes += count;
     return {};
@@ -173,12 +173,11 @@ Result<bool> Claim::cover(std::uint64_t bytes) {
 /// If not everything could be written, the written part still counts.
 Status Claim::extend(std::uint64_t bytes) {
     auto file = CMQ_TRY(files_->open(wal_, store::Open::existing));
-    const std::string zeros(written_at_once, '\0');
     Status written;
     auto at = bytes_;
     while (written && at < bytes) {
-        const auto count = std::min<std::uint64_t>(zeros.size(), bytes - at);
-        written = file->write(at, std::string_view(zeros).substr(0, count));
+        const auto count = std::min(written_at_once, bytes - at);
+        written = file->write_zeros(at, count);
         if (written) at += count;
     }
     if (at == bytes_) return written;

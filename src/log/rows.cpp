@@ -40,7 +40,7 @@ Error in_file(const std::string& name, Error error) {
 /// The writer does not read its commits again, so the cache is small. It is not spilled before the
 /// transaction ends, so that each page is written to the WAL only once.
 Result<Rows> Rows::open_segment(store::Files& files, const std::filesystem::path& path) {
-    auto database = CMQ_TRY(store::Database::open(path, files.vfs(), store::Access::read_write));
+    auto database = CMQ_TRY(store::Database::open(path, files.vfs(), store::Access::append));
     CMQ_TRY(database.keep_wal_on_close());
     CMQ_TRY(run(database, path, exclusive));
     constexpr auto settings =

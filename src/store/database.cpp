@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "base/result.h"
+#include "store/appender.h"
 
 namespace cmq::store {
 namespace {
@@ -122,6 +123,9 @@ Result<Database> Database::open(const std::filesystem::path& path, const char* v
         case Access::create:
             return open_name(plain, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI,
                              vfs);
+        case Access::append:
+            return open_name(plain + '?' + appends_parameter + "=1",
+                             SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, vfs);
         case Access::read_only:
             return open_name(plain, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, vfs);
         case Access::immutable:

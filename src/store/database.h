@@ -23,6 +23,8 @@ namespace cmq::store {
 enum class Access {
     read_write,  // the file must exist
     create,      // as read_write, but makes the file if it is missing
+    append,      // as read_write, for a WAL that is never checkpointed or spilled to, and synced
+                 // with each commit: it may then be written faster (store/appender.h)
     read_only,
     immutable,  // no process may change the file: SQLite takes no locks and reads no WAL, so rows
                 // that are only in a WAL would be missing without an error

@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
+#include "store/appender.h"
 #include "store/files.h"
 
 namespace cmq::store {
@@ -72,6 +74,7 @@ public:
         : path_(std::move(path)), descriptor_(std::move(descriptor)) {}
 
     Result<std::string> read(std::uint64_t offset, std::size_t count) override {
+        CMQ_TRY(use_cache());
         std::string bytes(count, '\0');
         std::size_t done = 0;
         while (done < count) {
@@ -88,6 +91,7 @@ public:
     }
 
     Status write(std::uint64_t offset, std::string_view bytes) override {
+        CMQ_TRY(use_cache());
         while (!bytes.empty()) {
             const auto put = uninterrupted([&] {
                 return ::pwrite(descriptor_.get(), bytes.data(), bytes.size(),
@@ -97,6 +101,31 @@ public:
             bytes.remove_prefix(static_cast<std::size_t>(put));
             offset += static_cast<std::uint64_t>(put);
         }
+        return {};
+    }
+
+    /// A file system may refuse direct I/O altogether, or need larger blocks. Then the
+    /// write is an ordinary one, and so is the rest of a short write.
+    Status write_blocks(std::uint64_t offset, std::string_view blocks) override {
+        if (!is_direct_ && may_be_direct_)
+            may_be_direct_ = is_direct_ = ::fcntl(descriptor_.get(), F_SETFL, O_DIRECT) == 0;
+        if (!is_direct_) return write(offset, blocks);
+        const auto put = uninterrupted([&] {
+            return ::pwrite(descriptor_.get(), blocks.data(), blocks.size(),
+                            static_cast<off_t>(offset));
+        });
+        if (put < 0 && errno != EINVAL) return failure(path_, "write");
+        may_be_direct_ = put >= 0;
+        const auto done = put < 0 ? 0 : static_cast<std::size_t>(put);
+        return done == blocks.size() ? Status{} : write(offset + done, blocks.substr(done));
+    }
+
+    Status write_zeros(std::uint64_t offset, std::size_t count) override {
+        // Not const: it would take up room in the executable.
+        alignas(block_bytes) static std::array<char, 1 << 20> zeros;
+        const auto end = whole_blocks(offset + count);
+        for (auto at = whole_blocks(offset); at < end; at += zeros.size())
+            CMQ_TRY(write_blocks(at, {zeros.data(), std::min(zeros.size(), end - at)}));
         return {};
     }
 
@@ -132,8 +161,17 @@ public:
     }
 
 private:
+    Status use_cache() {
+        if (is_direct_ && ::fcntl(descriptor_.get(), F_SETFL, 0) < 0)
+            return failure(path_, "fcntl");
+        is_direct_ = false;
+        return {};
+    }
+
     std::filesystem::path path_;
     Descriptor descriptor_;
+    bool is_direct_ = false;     // O_DIRECT is set
+    bool may_be_direct_ = true;  // the file system has not refused it
 };
 
 class SystemFiles final : public Files {
@@ -213,7 +251,7 @@ public:
         return static_cast<std::uint64_t>(about.f_bavail) * about.f_frsize;
     }
 
-    const char* vfs() const override { return nullptr; }
+    const char* vfs() const override { return appending_vfs(); }
 };
 
 }  // namespace

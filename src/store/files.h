@@ -13,6 +13,13 @@
 
 namespace cmq::store {
 
+/// The unit of writes that bypass the page cache.
+inline constexpr std::size_t block_bytes = 4'096;
+/// Rounds `bytes` up.
+constexpr std::uint64_t whole_blocks(std::uint64_t bytes) {
+    return (bytes + block_bytes - 1) / block_bytes * block_bytes;
+}
+
 /// An open file. All errors of File and Files name the path: io, disk_full, or not_found if a file
 /// or directory is missing. Opening and listing also return disk_full if too many files are open:
 /// nothing was changed, and a later attempt may succeed. A failed sync is always io: the data may
@@ -27,6 +34,17 @@ public:
     virtual Result<std::uint64_t> size() = 0;
     virtual Status truncate(std::uint64_t size) = 0;
     virtual Status lock() = 0;  // exclusive, released on close; errors  busy
+
+    // These two bypass the page cache where the file system allows it. They do not sync.
+    /// As write. The offset, the size and the address of `blocks` are multiples of block_bytes.
+    virtual Status write_blocks(std::uint64_t offset, std::string_view blocks) {
+        return write(offset, blocks);
+    }
+    /// Has the disk allocate `count` bytes from `offset`, where the content of the file ends, by
+    /// writing zeros. The file may grow to the end of the last block.
+    virtual Status write_zeros(std::uint64_t offset, std::size_t count) {
+        return write(offset, std::string(count, '\0'));
+    }
 };
 
 enum class Open {
