@@ -175,6 +175,12 @@ struct AttributesSet {
     Attributes attributes;  // all of them, as they are now
 };
 
+/// How producers are asked about transactions that they have not decided.
+struct TransactionPolicy {
+    std::int64_t query_interval = 0;  // s
+    std::int64_t max_queries = 0;
+};
+
 struct QueueView {
     QueueId id;
     std::string name;
@@ -187,6 +193,8 @@ struct QueueView {
     std::uint64_t rewindable = 0;
     Stamp oldest;  // enqueue time of the oldest undeleted message; the state's clock when none
     std::vector<std::pair<QueueId, std::string>> sources{};  // whose dead letters it gets
+    /// Nothing: the queue was neither set up for transactions nor used for one.
+    std::optional<TransactionPolicy> transactions{};
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging

@@ -1,5 +1,6 @@
 #include "cluster/call_codec.h"
 
+#include <algorithm>
 #include <concepts>
 #include <tuple>
 #include <type_traits>
@@ -11,7 +12,10 @@
 namespace cmq::cluster {
 namespace {
 
-constexpr auto call_version = broker::byte_of(broker::call_format);
+constexpr AnswerVersion policy_answers{6};
+static_assert(first_answers.value == broker::call_format.value);
+
+AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
 
 template <class T, class Of>
 concept is = std::same_as<std::remove_const_t<T>, Of>;
@@ -69,7 +73,10 @@ auto members(is<broker::SubscriptionAttributes> auto& r) {
     return std::tie(r.parallel, r.max_messages, r.max_bytes);
 }
 auto members(is<broker::AttributesSet> auto& r) { return std::tie(r.id, r.attributes); }
-auto members(is<broker::QueueView> auto& r) {
+auto members(is<broker::TransactionPolicy> auto& r) {
+    return std::tie(r.query_interval, r.max_queries);
+}
+auto members(is<broker::QueueView> auto& r) {  // of the first version
     return std::tie(r.id, r.name, r.attributes, r.created, r.modified, r.ready, r.in_flight,
                     r.delayed, r.rewindable, r.oldest, r.sources);
 }
@@ -126,7 +133,9 @@ auto members(is<broker::TrackFound> auto& r) { return std::tie(r.lines); }
 
 class Writer {
 public:
-    explicit Writer(std::string& out) : out_(out) {}
+    Writer(std::string& out, AnswerVersion version) : out_(out), version_(version) {
+        out_.u8(static_cast<std::uint8_t>(version.value));
+    }
 
     void put(std::unsigned_integral auto number) { out_.varint(number); }
     void put(std::signed_integral auto number) { out_.zigzag(number); }
@@ -174,20 +183,27 @@ public:
         broker::encode(command, bytes);
         out_.text(bytes);
     }
+    void put(const broker::QueueView& view) {
+        put_members(view);
+        if (version_ >= policy_answers) put(view.transactions);
+    }
     template <class T>
     requires std::is_class_v<T>
-    void put(const T& all) {
+    void put(const T& all) { put_members(all); }
+
+private:
+    void put_members(const auto& all) {
         std::apply([this](const auto&... each) { (put(each), ...); }, members(all));
     }
 
-private:
     Encoder out_;
+    const AnswerVersion version_;
 };
 
 /// Texts that it reads may point into the bytes.
 class Reader {
 public:
-    explicit Reader(std::string_view bytes) : in_(bytes) {}
+    explicit Reader(std::string_view bytes) : in_(bytes.substr(1)), version_(version_in(bytes)) {}
 
     bool is_good() const { return is_good_ && in_.ok(); }
     bool done() const { return is_good_ && in_.done(); }
@@ -246,22 +262,29 @@ public:
         is_good_ &= read.has_value();
         if (read) command = *std::move(read);
     }
+    void get(broker::QueueView& view) {
+        get_members(view);
+        if (version_ >= policy_answers) get(view.transactions);
+    }
     template <class T>
     requires std::is_class_v<T>
-    void get(T& all) {
+    void get(T& all) { get_members(all); }
+
+private:
+    void get_members(auto& all) {
         std::apply([this](auto&... each) { (get(each), ...); }, members(all));
     }
 
-private:
     Decoder in_;
+    const AnswerVersion version_;
     bool is_good_ = true;
 };
 
 }  // namespace
 
 std::string encode(const Call& call, std::chrono::milliseconds waited) {
-    std::string bytes(1, static_cast<char>(call_version));
-    Writer out(bytes);
+    std::string bytes;
+    Writer out(bytes, newest_answers);
     out.put(waited);
     out.put(call.wait);
     out.put(call.remote);
@@ -270,14 +293,13 @@ std::string encode(const Call& call, std::chrono::milliseconds waited) {
     return bytes;
 }
 
-bool is_call(std::string_view request) {
-    return !request.empty() && static_cast<std::uint8_t>(request.front()) >= call_version;
-}
+bool is_call(std::string_view request) { return version_in(request) >= first_answers; }
 
 Result<WaitingCall> decode_call(std::string_view bytes) {
     if (!is_call(bytes)) return fail(Code::corrupt, "not a call");
-    Reader in(bytes.substr(1));
+    Reader in(bytes);
     WaitingCall read;
+    read.version = std::min(version_in(bytes), newest_answers);
     in.get(read.waited);
     in.get(read.call.wait);
     in.get(read.call.remote);
@@ -287,13 +309,12 @@ Result<WaitingCall> decode_call(std::string_view bytes) {
     return read;
 }
 
-std::string encode(const broker::Answer& answer) {
+std::string encode(const broker::Answer& answer, AnswerVersion version) {
     std::size_t size = 256;
     for (const auto& body : answer.bodies) size += body.text.size() + body.properties.size() + 16;
     std::string bytes;
     bytes.reserve(size);
-    bytes.push_back(static_cast<char>(call_version));
-    Writer out(bytes);
+    Writer out(bytes, version);
     out.put(answer.outcome.has_value());
     answer.outcome ? out.put(*answer.outcome) : out.put(answer.outcome.error());
     out.put(answer.bodies.size());
@@ -321,7 +342,7 @@ Result<broker::Answer> decode_answer(std::string bytes) {
     const auto owner = make_blob(std::move(bytes));
     const auto corrupt = [] { return fail(Code::corrupt, "not an answer to a call"); };
     if (!is_call(*owner)) return corrupt();
-    Reader in(std::string_view(*owner).substr(1));
+    Reader in(*owner);
     bool is_good = false;
     in.get(is_good);
     broker::Answer answer;

@@ -3,11 +3,15 @@
 //     call     u8 version | ms waited | wait | remote | key | what
 //     answer   u8 version | outcome | bodies
 //
-// The version is the cluster format that introduced these messages (broker::call_format). Numbers
-// are varints, texts and lists begin with their length, and a variant begins with the index of its
-// alternative. The members of each struct are listed in call_codec.cpp. Both orders are contracts
-// between releases: new alternatives go last, and a struct with a new member cannot be read by
-// nodes of the other release.
+// Numbers are varints, texts and lists begin with their length, and a variant begins with the index
+// of its alternative. The members of each struct are listed in call_codec.cpp. Both orders are
+// contracts between releases: new alternatives go last.
+//
+// A call names the newest version of answers that its node can read, and the leader answers in that
+// version or an older one. So answers can get new members while two releases run together:
+//
+//     5   the first, named after the cluster format that introduced calls (broker::call_format)
+//     6   the view of a queue has its transaction policy
 #pragma once
 
 #include <chrono>
@@ -20,9 +24,13 @@
 
 namespace cmq::cluster {
 
+using AnswerVersion = Id<struct AnswerVersionTag>;
+inline constexpr AnswerVersion first_answers{5}, newest_answers{6};
+
 struct WaitingCall {
     Call call;
-    std::chrono::milliseconds waited{0};  // since the client asked
+    std::chrono::milliseconds waited{0};     // since the client asked
+    AnswerVersion version = newest_answers;  // in which to answer
 };
 
 std::string encode(const Call& call, std::chrono::milliseconds waited);
@@ -31,7 +39,7 @@ bool is_call(std::string_view request);
 /// Points into `bytes`. errors  corrupt.
 Result<WaitingCall> decode_call(std::string_view bytes);
 
-std::string encode(const broker::Answer& answer);
+std::string encode(const broker::Answer& answer, AnswerVersion version = newest_answers);
 /// errors  corrupt.
 Result<broker::Answer> decode_answer(std::string bytes);
 

@@ -68,8 +68,13 @@ std::optional<broker::Namespace> customer_of(const Call& call) {
 /// A call that another node forwarded.
 class Forwarded final : public Errand {
 public:
-    Forwarded(Router& router, const Responder& reply, Steady its_time, Blob bytes)
-        : Errand(its_time), router_(router), reply_(reply), bytes_(std::move(bytes)) {}
+    Forwarded(Router& router, const Responder& reply, Steady its_time, Blob bytes,
+              AnswerVersion its_version)
+        : Errand(its_time),
+          router_(router),
+          reply_(reply),
+          bytes_(std::move(bytes)),
+          version_(its_version) {}
 
     void answered(const broker::Answer& answer) override {
         std::function<void(bool)> sent = [](bool) {};
@@ -77,13 +82,14 @@ public:
             sent = [&router = router_, leases = *std::move(leases)](bool arrives) {
                 if (!arrives) router.give_back(leases);
             };
-        reply_.send_made([answer] { return encode(answer); }, std::move(sent));
+        reply_.send_made([answer, as = version_] { return encode(answer, as); }, std::move(sent));
     }
 
 private:
     Router& router_;
     const Responder reply_;
     const Blob bytes_;  // `call` points into them
+    const AnswerVersion version_;
 };
 
 }  // namespace
@@ -198,7 +204,7 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
         const auto now = clock_.steady();
         if (reason == broker::Reason::not_leader) {
             const raft::NodeId leader{answer.outcome.error().leader.value};
-            return go_on(errand, route.no_leader(leader, now));
+            return go_on(errand, route.refused_here(leader, now));
         }
         if (reason == broker::Reason::unknown_outcome)
             return go_on(errand, route.failed(Code::unknown_outcome, now));
@@ -255,7 +261,7 @@ void Router::on_answered_there(const Shared& errand, Result<std::string> answere
     if (!answer) return end(errand, refused(broker::Reason::unknown_outcome));
     const auto reason = reason_of(*answer);
     if (reason == broker::Reason::not_leader || reason == broker::Reason::stopping)
-        return go_on(errand, route.not_leading(now));
+        return go_on(errand, route.refused_there(now));
     if (reason == broker::Reason::unknown_outcome)
         return go_on(errand, route.failed(Code::unknown_outcome, now));
     end(errand, *answer);
@@ -264,7 +270,7 @@ void Router::on_answered_there(const Shared& errand, Result<std::string> answere
 void Router::on_text(const Shared& errand, std::string_view answered) {
     auto relayed = decode_relayed(answered);
     if (!relayed) return end(errand, refused(broker::Reason::unknown_outcome));
-    if (relayed->leads_not) return go_on(errand, errand->routing_->not_leading(clock_.steady()));
+    if (relayed->leads_not) return go_on(errand, errand->routing_->refused_there(clock_.steady()));
     if (!errand->has_ended_.exchange(true)) return errand->answered_in_text(*std::move(relayed));
     if (const auto given = decode_given(relayed->given)) give_back(*given);
 }
@@ -343,8 +349,8 @@ void Router::on_call(std::string request, const Responder& reply) {
     if (!read) return void(reply.fail(read.error()));
     if (is_internal(read->call))
         return void(reply.fail({Code::invalid, "only a leader does that"}));
-    const auto errand =
-        std::make_shared<Forwarded>(*this, reply, clock_.steady() - read->waited, bytes);
+    const auto errand = std::make_shared<Forwarded>(*this, reply, clock_.steady() - read->waited,
+                                                    bytes, read->version);
     errand->call = std::move(read->call);
     if (receive_in(errand->call))
         reply.on_gone([this, weak = std::weak_ptr<Errand>(errand)] {

@@ -25,7 +25,7 @@ bool is_certain(const broker::Answer& answer) {
 
 }  // namespace
 
-Routing::Next Routing::no_leader(raft::NodeId leader, Steady now) {
+Routing::Next Routing::refused_here(raft::NodeId leader, Steady now) {
     if (leader == raft::NodeId{} || attempts_ > attempts_max)
         return may_be_done() ? broker::Reason::unknown_outcome : broker::Reason::not_leader;
     asked_ = leader;
@@ -40,7 +40,7 @@ Routing::Next Routing::try_again(Steady now) {
     return Here{tried};
 }
 
-Routing::Next Routing::not_leading(Steady now) { return try_again(now); }
+Routing::Next Routing::refused_there(Steady now) { return try_again(now); }
 
 Routing::Next Routing::failed(Code code, Steady now) {
     if (code == Code::unreachable) return try_again(now);

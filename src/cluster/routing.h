@@ -42,10 +42,10 @@ public:
     using Next = std::variant<Here, There, broker::Reason>;
 
     /// This node's engine refused the request because `leader` leads; 0: no leader is known.
-    Next no_leader(raft::NodeId leader, Steady now);
+    Next refused_here(raft::NodeId leader, Steady now);
     /// The other node refused the request because it does not lead. Nothing was done. This node's
     /// engine says whom to ask next, not the one that refused.
-    Next not_leading(Steady now);
+    Next refused_there(Steady now);
     /// There was no answer: from the other node, with a code of cluster/links.h, or from this
     /// node's engine, with unknown_outcome.
     Next failed(Code code, Steady now);

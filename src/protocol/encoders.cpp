@@ -210,7 +210,12 @@ void attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
         .number("qps", 5'000)
         .begin_list("tags")
         .end_list()
-        .number("transaction", 0);
+        .number("transaction", view.transactions ? 1 : 0);
+    if (const auto& policy = view.transactions)
+        json.begin_object("transactionPolicy")
+            .number("firstQueryInterval", policy->query_interval)
+            .number("maxQueryCount", policy->max_queries)
+            .end_object();
     if (view.sources.empty()) return;
     json.begin_list("deadLetterSource");
     write_queues(json, view.sources);

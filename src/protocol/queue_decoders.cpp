@@ -20,9 +20,8 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
         (*policy == 0 ? changes.max_age : changes.max_receives) = 0;
     changes.fifo = CMQ_TRY(truth(fields, "fifo"));
     changes.trace = CMQ_TRY(truth(fields, "trace"));
-    // `transaction` has no effect: every queue takes them. SDKs send 0 for intervals that are not
-    // set.
-    CMQ_TRY(truth(fields, "transaction"));
+    CMQ_TRY(truth(fields, "transaction"));  // only checked: it cannot be turned off
+    // SDKs send 0 for what is not set.
     for (const auto& [name, change] :
          {std::pair{"firstQueryInterval", &broker::AttributeChanges::query_interval},
           std::pair{"maxQueryCount", &broker::AttributeChanges::max_queries}})
@@ -47,7 +46,12 @@ namespace decoders {
 
 Decoded<Call> create_queue(const Fields& fields, broker::Namespace space) {
     const auto queue = CMQ_TRY(queue_name(fields));
-    const auto attributes = CMQ_TRY(attributes_of(fields));
+    auto attributes = CMQ_TRY(attributes_of(fields));
+    // Any queue but a FIFO queue takes transactions. One that is created for them says so at once.
+    if (CMQ_TRY(truth(fields, "transaction")).value_or(false)) {
+        if (attributes.fifo.value_or(false)) return refuse(broker::Reason::no_transactions, "");
+        if (!attributes.query_interval) attributes.query_interval = broker::query_interval.usual;
+    }
     return call_of(space, broker::Action{broker::CreateQueue{queue, attributes}});
 }
 

@@ -51,11 +51,16 @@ void write(JsonWriter& json, const broker::QueueView& queue, Unit unit) {
         .count("RewindMsgNum", queue.rewindable)
         .number("MinMsgTime", time_of(queue.oldest, Unit::seconds))
         .number("CreateUin", 0)
-        .truth("Transaction", false)
+        .truth("Transaction", queue.transactions.has_value())
         .truth("Trace", attributes.trace)
         .begin_list("DeadLetterSource");
     write_names(json, queue.sources);
     json.end_list().begin_list("Tags").end_list();
+    if (const auto& policy = queue.transactions)
+        json.begin_object("TransactionPolicy")
+            .number("FirstQueryInterval", policy->query_interval)
+            .number("MaxQueryCount", policy->max_queries)
+            .end_object();
     if (!attributes.dead_letters.empty())
         json.begin_object("DeadLetterPolicy")
             .text("DeadLetterQueue", attributes.dead_letters)

@@ -89,6 +89,19 @@ for product, middle in (("cmq", ""), ("tdmq", "Cmq")):
           and one["PollingWaitSeconds"] == 3, shown)
     check("its size", one["MaxMsgSize"] == (65536 if product == "cmq" else 1048576), one)
     check("its time", abs(one["CreateTime"] / unit - time.time()) < 60, one)
+    check("no transactions", one["Transaction"] is False and "TransactionPolicy" not in one, one)
+
+    def policy_of(name):
+        shown = call(product, detail, QueueName=name)
+        one = shown.get("QueueSet", shown.get("QueueList"))[0]
+        return one["Transaction"] and one["TransactionPolicy"]
+
+    deals = "deals-" + product
+    call(product, f"Create{middle}Queue", QueueName=deals, Transaction=1)
+    check("transactions", policy_of(deals) == {"FirstQueryInterval": 10, "MaxQueryCount": 15}, policy_of(deals))
+    call(product, f"Modify{middle}QueueAttribute", QueueName=deals, FirstQueryInterval=5, MaxQueryCount=3)
+    check("their policy", policy_of(deals) == {"FirstQueryInterval": 5, "MaxQueryCount": 3}, policy_of(deals))
+    call(product, f"Delete{middle}Queue", QueueName=deals)
     dead, source = product + "-dead", {("SourceQueueName" if middle else "QueueName"): queue}
     call(product, f"Create{middle}Queue", QueueName=dead)
     bound = call(product, f"Modify{middle}QueueAttribute", QueueName=queue, DeadLetterQueueName=dead,

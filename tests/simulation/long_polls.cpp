@@ -76,7 +76,7 @@ void LongPolls::ask_here(const Shared& poll, raft::NodeId tried) {
             if (poll->over || step != poll->step) return;
             const auto now = cluster_.now();
             if (is(answer, Reason::not_leader))
-                return go_on(poll, poll->route.no_leader(
+                return go_on(poll, poll->route.refused_here(
                                        raft::NodeId{answer.outcome.error().leader.value}, now));
             if (is(answer, Reason::unknown_outcome))
                 return go_on(poll, poll->route.failed(Code::unknown_outcome, now));
@@ -102,7 +102,7 @@ void LongPolls::ask_there(const Shared& poll, raft::NodeId leader) {
 void LongPolls::answered_there(const Shared& poll, const broker::Answer& answer) {
     const auto now = cluster_.now();
     if (is(answer, Reason::not_leader) || is(answer, Reason::stopping))
-        return go_on(poll, poll->route.not_leading(now));
+        return go_on(poll, poll->route.refused_there(now));
     if (is(answer, Reason::unknown_outcome))
         return go_on(poll, poll->route.failed(Code::unknown_outcome, now));
     end(poll, answer);

@@ -80,6 +80,22 @@ TEST_SUITE("unit/cluster") {
         CHECK(refusal->outcome.error().field == "orders");
     }
 
+    SCENARIO("a node gets answers in a version that it can read") {
+        auto call = encode(Call{broker::Query{{2}, broker::GetQueue{"q"}}}, 0ms);
+        CHECK(decode_call(call)->version == newest_answers);
+        ++call[0];
+        CHECK(decode_call(call)->version == newest_answers);
+        call[0] = static_cast<char>(first_answers.value);
+        CHECK(decode_call(call)->version == first_answers);
+
+        broker::QueueView queue;
+        const auto plain = encode({broker::Reply{queue}, {}}, first_answers);
+        queue.transactions = {5, 3};
+        CHECK(sent(queue).transactions->max_queries == 3);
+        CHECK(encode({broker::Reply{queue}, {}}, first_answers) == plain);
+        CHECK(decode_answer(plain));
+    }
+
     SCENARIO("an answer that this program cannot understand harms nobody") {
         const auto newer = static_cast<broker::Reason>(static_cast<int>(broker::last_reason) + 1);
         const auto refusal =

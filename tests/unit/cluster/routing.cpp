@@ -25,7 +25,7 @@ std::string refused(Reason reason) { return text_of(Routing::Next{reason}); }
 /// A request that is under way to the first node.
 Routing relayed(Routing::Twice twice) {
     Routing routing(twice, t0 + 60s);
-    CHECK(text_of(routing.no_leader(first, t0)) == "node 1");
+    CHECK(text_of(routing.refused_here(first, t0)) == "node 1");
     return routing;
 }
 
@@ -37,10 +37,10 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("a request follows the leader from node to node, whatever it asks") {
         for (const auto twice : {harmless, no_effect, harmful}) {
             auto routing = relayed(twice);
-            CHECK(text_of(routing.not_leading(t0)) == "here, tried 1");
-            CHECK(text_of(routing.no_leader(second, t0)) == "node 2");
+            CHECK(text_of(routing.refused_there(t0)) == "here, tried 1");
+            CHECK(text_of(routing.refused_here(second, t0)) == "node 2");
             CHECK(text_of(routing.failed(Code::unreachable, t0)) == "here, tried 2");
-            CHECK(text_of(routing.no_leader({}, t0)) == refused(Reason::not_leader));
+            CHECK(text_of(routing.refused_here({}, t0)) == refused(Reason::not_leader));
         }
     }
 
@@ -64,8 +64,8 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("a leader that cannot be reached is asked for some seconds, then it is given up") {
         Routing routing(harmless, t0 + 60s);
         auto now = t0;
-        auto next = routing.no_leader(first, now);
-        for (; !std::holds_alternative<Reason>(next); next = routing.no_leader(first, now)) {
+        auto next = routing.refused_here(first, now);
+        for (; !std::holds_alternative<Reason>(next); next = routing.refused_here(first, now)) {
             CHECK(text_of(routing.failed(Code::unreachable, now)) == "here, tried 1");
             now += 100ms;  // the pause of engine/held_requests.h
         }
@@ -77,7 +77,7 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("a receive that waits outlives any number of leaders") {
         Routing routing(harmless, t0 + 2h);
         for (auto now = t0; now < t0 + 1h; now += 2s) {
-            CHECK(text_of(routing.no_leader(first, now)) == "node 1");
+            CHECK(text_of(routing.refused_here(first, now)) == "node 1");
             CHECK(text_of(routing.failed(Code::unknown_outcome, now + 2s)) == "here, tried 1");
         }
     }
@@ -93,7 +93,7 @@ TEST_SUITE("unit/cluster") {
         CHECK_FALSE(routing.may_be_done());
         (void)routing.failed(Code::unknown_outcome, t0);
         CHECK(routing.may_be_done());
-        CHECK(text_of(routing.no_leader({}, t0)) == refused(Reason::unknown_outcome));
+        CHECK(text_of(routing.refused_here({}, t0)) == refused(Reason::unknown_outcome));
 
         const auto reason = [](const broker::Answer& answer) {
             return told_after_failure(answer).outcome.error().reason;
