@@ -77,7 +77,7 @@ $(BUILD)/cmq $(BUILD)/cmq_test $(BUILD)/cmq_previous:
 	$(quiet)$(CXX) $(CXXFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 
 # g++ 12 sees uninitialised parts of moved-from std::variants that are not there.
-$(BUILD)/cmd/%.o: CXXFLAGS += -Wno-maybe-uninitialized
+$(BUILD)/cmd/%.o: private CXXFLAGS += -Wno-maybe-uninitialized
 define compile
 	@mkdir -p $(@D)
 	$(say) "$(count)compile $<"
