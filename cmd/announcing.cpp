@@ -50,8 +50,8 @@ std::optional<std::string> start_command(store::Files& files, const fs::path& di
     }
     constexpr auto usual = node::default_port;
     const auto stored = node::read_ports(files, data).value_or(std::nullopt);
-    const bool has_port = stored ? is_among(stored->https, stored->http, stored->tcp)
-                                 : is_among(usual, usual + 1, usual + 2);
+    const bool has_port = stored ? is_among(stored->https, stored->http, stored->tcp, stored->tcps)
+                                 : is_among(usual, usual + 1, usual + 2, usual + 4);
     if (!has_port || !cluster::has_identity(files, data).value_or(false)) return {};
     return "cmq serve --dev --background" + data_option(data);
 }
@@ -173,8 +173,7 @@ std::string data_option(const fs::path& data) {
 
 bool is_on_this_machine(const std::string& url) {
     const auto where = client::parse_endpoint(url);
-    return where && (where->host == "localhost" || where->host == "::1" ||
-                     (where->host.starts_with("127.") && net::is_private_host(where->host)));
+    return where && where->is_loopback();
 }
 
 /// This is only advice: a file that cannot be read gives none.

@@ -138,7 +138,7 @@ struct Serve final : Command {
             .placeholder("ADDRESS");
         arguments.option("--port", port,
                          "port for HTTPS; the next four are for HTTP, CMQ's TCP protocol, other "
-                         "nodes, and TCP with TLS, where enabled (with --dev all but the last). 0: "
+                         "nodes, and TCP with TLS, where enabled (with --dev all). 0: "
                          "choose free ports, the same as at the last start if possible "
                          "(default with --dev: those of the last start, else 7800)");
         describe_dev(arguments);
@@ -402,6 +402,7 @@ struct Serve final : Command {
         options.http_port = node::default_port + 1;
         options.tcp_port = node::default_port + 2;
         options.peer_port = node::default_port + 3;
+        options.tcps_port = node::default_port + 4;
         options.ca_key_file = options.data / "identity" / "ca_key.pem";
         return options;
     }

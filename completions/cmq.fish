@@ -110,7 +110,7 @@ complete -c cmq -n '__cmq_begins serve' -l dev -d 'for development: no configura
 complete -c cmq -n '__cmq_begins serve' -l config -rF -d 'cmq.yaml'
 complete -c cmq -n '__cmq_begins serve' -l data -xa '(__fish_complete_directories)' -d 'data directory'
 complete -c cmq -n '__cmq_begins serve' -l listen -x -d 'address of both listeners; localhost stands for 127.0.0.1 and ::1, 0.0.0.0 and :: for all (default with --dev: localhost)'
-complete -c cmq -n '__cmq_begins serve' -l port -x -d 'port for HTTPS; the next four are for HTTP, CMQ'\''s TCP protocol, other nodes, and TCP with TLS, where enabled (with --dev all but the last). 0: choose free ports, the same as at the last start if possible (default with --dev: those of the last start, else 7800)'
+complete -c cmq -n '__cmq_begins serve' -l port -x -d 'port for HTTPS; the next four are for HTTP, CMQ'\''s TCP protocol, other nodes, and TCP with TLS, where enabled (with --dev all). 0: choose free ports, the same as at the last start if possible (default with --dev: those of the last start, else 7800)'
 complete -c cmq -n '__cmq_begins serve' -l name -x -d 'with --dev: name or address in the certificate, beside localhost, this machine'\''s name and --listen; repeatable'
 complete -c cmq -n '__cmq_begins serve' -l secret-id -x -d 'with --dev: id of the key, in place of a new one'
 complete -c cmq -n '__cmq_begins serve' -l secret-key-file -rF -d 'with --dev: file that holds the secret key; CMQ_SECRET_KEY: the key itself'

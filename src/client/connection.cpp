@@ -285,6 +285,7 @@ struct Connection::Parts {
     Time used_at{};
     Breaker breaker;
     std::optional<PacketConnection> packets{};  // in place of `http`
+    std::optional<Endpoint> offer{};
 
     Status secure();
     void set_connect_time(milliseconds connect_time);
@@ -482,6 +483,8 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     if (*error != httplib::Error::Success) return failure(*error, ended_by, used_at - begin);
     answer.status = response.status;
     answer.date = parse_http_date(response.get_header_value("Date"));
+    if (response.has_header("Alt-Svc"))
+        offer = offered_by(endpoint, response.get_header_value("Alt-Svc"));
     return answer;
 }
 
@@ -537,6 +540,7 @@ void Connection::cancel() {
 }
 
 const Endpoint& Connection::endpoint() const { return parts_->endpoint; }
+const std::optional<Endpoint>& Connection::offer() const { return parts_->offer; }
 
 Status check_status(int status, std::string_view body, const Endpoint& endpoint) {
     constexpr int ok = 200, too_large = 413, too_many = 429, server_error = 500, unavailable = 503;

@@ -85,6 +85,8 @@ public:
     void cancel();
 
     const Endpoint& endpoint() const;
+    /// Where the broker has offered to speak CMQ's TCP protocol (offered_by).
+    const std::optional<Endpoint>& offer() const;
 
 private:
     struct Parts;

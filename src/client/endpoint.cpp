@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "net/addresses.h"
 #include "protocol/form.h"
+#include "protocol/tcp.h"
 
 namespace cmq::client {
 namespace {
@@ -19,6 +21,11 @@ std::uint16_t usual_port(bool secure) { return secure ? 443 : 80; }
 constexpr std::uint64_t nonce_mask = (1ull << 63) - 1;
 
 }  // namespace
+
+bool Endpoint::is_loopback() const {
+    return host == "localhost" || host == "::1" ||
+           (host.starts_with("127.") && net::is_private_host(host));
+}
 
 std::string Endpoint::authority() const {
     auto text = host.find(':') == host.npos ? host : '[' + host + ']';
@@ -63,6 +70,16 @@ Result<std::vector<Endpoint>> parse_endpoints(std::string_view urls) {
         at = comma + 1;
     }
     return endpoints;
+}
+
+std::optional<Endpoint> offered_by(const Endpoint& http, std::string_view alt_svc) {
+    auto offer = protocol::tcp::read_offer(alt_svc);
+    if (!offer || !(http.secure || http.is_loopback())) return std::nullopt;
+    auto tcp = http;
+    tcp.speaks = net::Speaks::packets;
+    tcp.port = offer->port;
+    tcp.cluster = std::move(offer->cluster);
+    return tcp;
 }
 
 std::string signed_form(std::string_view action, auth::Parameters parameters, const Signer& signer,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,7 +21,9 @@ struct Endpoint {
     std::uint16_t port = 443;
     std::string path = "/v2/index.php";      // where actions are posted
     net::Speaks speaks = net::Speaks::http;  // or CMQ's TCP protocol
+    std::string cluster{};                   // over TCP: other clusters refuse us; empty: any
 
+    bool is_loopback() const;
     /// The value of the Host header, which is also in the signed text.
     std::string authority() const;
     std::string url() const;  // without the path
@@ -34,6 +37,11 @@ Result<Endpoint> parse_endpoint(std::string_view url);
 
 /// One or more, separated by commas.
 Result<std::vector<Endpoint>> parse_endpoints(std::string_view urls);
+
+/// Returns where to go on over TCP, by the Alt-Svc field of an answer from `http`. Nothing: there
+/// is no offer, or the connection would be neither encrypted nor on this machine, so that others
+/// could read its signature and use it again.
+std::optional<Endpoint> offered_by(const Endpoint& http, std::string_view alt_svc);
 
 /// The parameters that differ from one request to the next.
 struct Freshness {

@@ -9,12 +9,20 @@
 #include "client/exchange.h"
 #include "client/requests.h"
 #include "net/loops.h"
+#include "protocol/tcp.h"
 
 namespace cmq::client {
 
+using std::chrono::milliseconds;
+
 struct Pipeline::Parts {
-    const Endpoint endpoint;
-    const Options options;
+    Result<net::HttpClient> connect(const Endpoint& to);
+    milliseconds time_for_answer() const;
+    void try_offer(Endpoint offer);
+
+    Endpoint endpoint;
+    Options options;
+    std::shared_ptr<net::HttpClient::Trust> trust{};
     SystemClock clock{};
     struct Asked {
         std::shared_ptr<Exchange> exchange;
@@ -30,33 +38,54 @@ Pipeline::~Pipeline() = default;
 
 Result<std::unique_ptr<Pipeline>> Pipeline::open(Endpoint endpoint, Options options) {
     std::unique_ptr<Parts> parts(new Parts{std::move(endpoint), std::move(options)});
-    const auto& given = parts->options;
-    parts->http =
-        CMQ_TRY(open_http_client(parts->loops, parts->endpoint, given.signer,
-                                 {.ca_file = given.ca_file,
-                                  .answer_bytes = answer_bytes_max,
-                                  .unreachable = net::HttpClient::Unreachable::fail_fast}));
+    if (parts->endpoint.secure)
+        parts->trust = CMQ_TRY(net::HttpClient::trust(parts->options.ca_file));
+    parts->http = CMQ_TRY(parts->connect(parts->endpoint));
     return std::unique_ptr<Pipeline>(new Pipeline(std::move(parts)));
 }
 
+Result<net::HttpClient> Pipeline::Parts::connect(const Endpoint& to) {
+    return open_http_client(loops, to, options.signer,
+                            {.ca_file = options.ca_file,
+                             .trust = trust,
+                             .answer_bytes = answer_bytes_max,
+                             .unreachable = net::HttpClient::Unreachable::fail_fast});
+}
+
+milliseconds Pipeline::Parts::time_for_answer() const {
+    if (!options.deadline) return options.answer_time;
+    const auto left = std::chrono::ceil<milliseconds>(*options.deadline - clock.steady());
+    return std::clamp(left, milliseconds{0}, options.answer_time);
+}
+
+/// A failure is no error: the calls go over HTTP then.
+void Pipeline::Parts::try_offer(Endpoint offer) {
+    constexpr milliseconds patience{500};
+    auto tcp = connect(offer);
+    if (!tcp || *options.offers_fail) return;
+    net::HttpClient::Request heartbeat;
+    heartbeat.body = protocol::tcp::ask_heartbeat();
+    const auto end = clock.steady() + std::min(patience, time_for_answer());
+    const auto exchange = Exchange::begin(*tcp, std::move(heartbeat));
+    const bool works = exchange->wait_until(end, Exchange::is_answered) && *exchange->answer;
+    if (!works) return void(*options.offers_fail = true);
+    endpoint = std::move(offer);
+    http = *std::move(tcp);
+}
+
 void Pipeline::ask(const Call& call) {
+    if (auto offer = std::exchange(parts_->options.offer, {})) parts_->try_offer(*std::move(offer));
     const auto& [endpoint, options] = std::tie(parts_->endpoint, parts_->options);
     const auto nonce = random_number();
     auto request =
         request_to(endpoint, form_for(endpoint, call.action, call.parameters, options.signer,
                                       {parts_->clock.wall() + options.clock_behind, nonce}));
-    request.timeout = options.answer_time;
-    if (options.deadline) {
-        using std::chrono::milliseconds;
-        const auto left =
-            std::chrono::ceil<milliseconds>(*options.deadline - parts_->clock.steady());
-        request.timeout = std::clamp(left, milliseconds{0}, request.timeout);
-    }
+    request.timeout = parts_->time_for_answer();
     parts_->asked.push_back({Exchange::begin(*parts_->http, std::move(request)), nonce});
 }
 
 Result<std::string> Pipeline::next(const std::function<bool()>& gives_up) {
-    constexpr std::chrono::milliseconds slice{50};
+    constexpr milliseconds slice{50};
     const auto [exchange, nonce] = std::move(parts_->asked.front());
     parts_->asked.pop_front();
     while (!exchange->wait_until(Exchange::Time::clock::now() + slice, Exchange::is_answered))

@@ -4,8 +4,12 @@
 //
 // The broker takes them in their order. Nothing is tried again here: a call that fails goes out
 // once more through Client, which finds another endpoint, and the leader.
+//
+// Where an HTTP endpoint offers CMQ's TCP protocol, the calls go there: they need no signature
+// each. The offered port is tried with a heartbeat first, since a firewall may be in the way.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <functional>
@@ -15,11 +19,10 @@
 
 #include "base/result.h"
 #include "client/calls.h"
+#include "client/endpoint.h"
 #include "client/options.h"
 
 namespace cmq::client {
-
-struct Endpoint;
 
 /// Used by one thread.
 class Pipeline {
@@ -30,12 +33,16 @@ public:
         std::chrono::seconds clock_behind{0};  // as in Client's options
         std::chrono::milliseconds answer_time{20'000};
         std::optional<std::chrono::steady_clock::time_point> deadline{};
+        std::optional<Endpoint> offer{};
+        /// With an offer: set when one has failed, so that a client's next pipelines try none.
+        std::shared_ptr<std::atomic<bool>> offers_fail{};
     };
 
     /// Connects with the first call. errors  invalid: the CA file.
     static Result<std::unique_ptr<Pipeline>> open(Endpoint endpoint, Options options);
     ~Pipeline();
 
+    /// Does not wait, except that the first call may try an offer for up to half a second.
     void ask(const Call& call);
     /// Waits for the answer to the oldest call, and returns its text.
     /// gives_up  called every 50 ms; true: stop waiting (unknown_outcome).

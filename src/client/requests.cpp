@@ -26,12 +26,12 @@ Status welcome(std::string_view packet) {
 
 std::optional<std::uint64_t> answers(std::string_view packet) {
     const auto reply = tcp::read_reply(packet);
-    if (!reply || reply->command == tcp::command::heartbeat) return std::nullopt;
+    if (!reply) return std::nullopt;
     return static_cast<std::uint64_t>(reply->number);
 }
 
-std::string greeting(const Signer& signer) {
-    const std::string name = "cmq";
+std::string greeting(const Endpoint& endpoint, const Signer& signer) {
+    const auto name = tcp::client_name(endpoint.cluster);
     const auto signature =
         auth::sign(signer.secret_key, auth::Digest::sha256, name + signer.secret_id);
     return tcp::write(tcp::Introduction{signer.secret_id, signature, name}, 0);
@@ -47,7 +47,8 @@ std::string id_of(std::uint64_t nonce) { return std::to_string(nonce >> 11); }
 Result<net::HttpClient> open_http_client(net::Loops& loops, const Endpoint& endpoint,
                                          const Signer& signer, net::HttpClient::Options options) {
     if (endpoint.speaks == net::Speaks::packets)
-        options.packets = {greeting(signer), welcome, tcp::begin, answers};
+        options.packets = {greeting(endpoint, signer), welcome, tcp::begin, answers,
+                           tcp::farewell()};
     const auto scheme = endpoint.secure ? net::Scheme::https : net::Scheme::http;
     return net::HttpClient::open(loops, {scheme, endpoint.host, endpoint.port}, std::move(options));
 }

@@ -293,13 +293,15 @@ Result<std::string> Session::receive(std::string_view action, const auth::Parame
 }
 
 Result<std::unique_ptr<Pipeline>> Session::pipeline(Calls calls) const {
-    Pipeline::Options options{options_.ca_file, options_.signer, options_.clock_behind,
-                              options_.answer_time, options_.deadline};
+    const auto& connection = connections_[current_];
+    Pipeline::Options options{options_.ca_file,     options_.signer,   options_.clock_behind,
+                              options_.answer_time, options_.deadline, connection.offer(),
+                              offers_fail_};
     if (calls == Calls::settling) {
         options.answer_time = options_.settle_time;
         options.deadline.reset();
     }
-    return Pipeline::open(connections_[current_].endpoint(), std::move(options));
+    return Pipeline::open(connection.endpoint(), std::move(options));
 }
 
 Status Session::ready() {

@@ -10,6 +10,7 @@
 // cannot be reached now, since it may be restarting.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -99,6 +100,7 @@ private:
     std::vector<Connection> connections_;
     std::size_t current_ = 0;  // the connection that worked last
     bool has_answered_ = false;
+    const std::shared_ptr<std::atomic<bool>> offers_fail_ = std::make_shared<std::atomic<bool>>();
     std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
     SystemClock clock_;
     Waiting waiting_;

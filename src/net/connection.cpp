@@ -59,7 +59,8 @@ std::string_view protocol_of(std::string_view greeting) {
 /// Assigning an empty string would keep the memory, and idle connections must be small.
 void release(std::string& text) { std::string().swap(text); }
 
-void append(std::string& bytes, const Pending& pending, const std::string& date) {
+void append(std::string& bytes, const Pending& pending, const std::string& date,
+            const std::string& alt_svc) {
     const auto& response = pending.response;
     bytes.reserve(bytes.size() + response.body.size() + 200);
     bytes.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
@@ -67,14 +68,19 @@ void append(std::string& bytes, const Pending& pending, const std::string& date)
     bytes.append("\r\nDate: ").append(date);
     bytes.append("\r\nContent-Type: ").append(response.content_type);
     bytes.append("\r\nContent-Length: ").append(std::to_string(response.body.size()));
+    if (pending.has_alt_svc) bytes.append("\r\nAlt-Svc: ").append(alt_svc);
     if (!pending.keep_alive) bytes.append("\r\nConnection: close");
     if (pending.keep_alive && pending.http_1_0) bytes.append("\r\nConnection: keep-alive");
     bytes.append("\r\n\r\n");
     if (!pending.head_only) bytes.append(response.body);
 }
 
-void append_packet(std::string& bytes, const Pending& pending) {
-    const auto& body = pending.response.body;
+/// Whether the client asked for `port`, by the Host field of its request.
+bool names_port(const Request& request, std::uint16_t port) {
+    return request.header("Host").ends_with(':' + std::to_string(port));
+}
+
+void append_packet(std::string& bytes, std::string_view body) {
     const auto length = static_cast<std::uint32_t>(PacketParser::head_bytes + body.size());
     Encoder(bytes).raw({"\0\0", 2}).u32(length).raw(body);
 }
@@ -138,7 +144,8 @@ void Connection::end_when_idle() {
     if (!last_ && parser_->begun() && speaks_http()) return refuse(503, "the server stops");
     take_no_more();
     last_ = true;
-    if (idle() && !lingering_) close();
+    if (!idle() || lingering_) return;
+    owes_farewell() ? flush() : close();
 }
 
 void Connection::read() {
@@ -267,6 +274,8 @@ void Connection::hand_over(Request request) {
     surplus_ = parser_->keep_alive() && !pending->keep_alive;  // the client does not know yet
     pending->http_1_0 = parser_->http_1_0();
     pending->head_only = request.method == "HEAD";
+    pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
+                           names_port(request, listener_->port);
     pending->bytes = request.body.size();
     last_ = last_ || !pending->keep_alive;
     pending_.add(pending);
@@ -350,9 +359,14 @@ void Connection::flush() {
     while (!ended_) {
         const auto next = pending_.next();
         if (!next) break;
-        speaks_http() ? append(out_, *next, share->date()) : append_packet(out_, *next);
+        speaks_http() ? append(out_, *next, share->date(), listener_->alt_svc)
+                      : append_packet(out_, next->response.body);
         if (next->written) to_tell_.push_back(std::move(next->written));
         ended_ = speaks_http() && !next->keep_alive;
+    }
+    if (last_ && !ended_ && pending_.empty() && owes_farewell()) {
+        append_packet(out_, listener_->farewell);
+        ended_ = surplus_ = true;
     }
     if (!out_.empty()) write();
 }

@@ -89,6 +89,7 @@ private:
     }
     std::size_t unread_bytes() const { return out_.size() + pending_.ready_bytes(); }
     bool speaks_http() const { return listener_->speaks == Speaks::http; }
+    bool owes_farewell() const { return known_ && !listener_->farewell.empty(); }
     Steady now() const { return listener_->clock.steady(); }
 
     const std::shared_ptr<Listener> listener_;
@@ -96,6 +97,7 @@ private:
     boost::asio::io_context& io_;
     const Guest guest_;
     bool known_ = false;  // is authenticated
+    bool is_new_ = true;  // no request has come yet
     std::unique_ptr<RequestParser> parser_;
     std::string in_;   // read, and not used yet
     std::string out_;  // being written

@@ -404,6 +404,7 @@ void HttpClient::Parts::consume_packets() {
 
 /// Drops packets that answer no request, or one that has timed out.
 void HttpClient::Parts::take_packet(std::string_view packet) {
+    if (packet == options.packets->farewell) return dismissed();
     const auto number = options.packets->answers(packet);
     ++link->answers;
     if (number == 0u) {

@@ -62,6 +62,7 @@ public:
         std::string (*begin)(std::uint64_t number);  // of a packet; a request is its rest
         /// Which packet this one answers; nothing: none.
         std::optional<std::uint64_t> (*answers)(std::string_view packet);
+        std::string farewell{};  // from the server, in place of `Connection: close`
     };
 
     struct Options {

@@ -83,6 +83,10 @@ struct Listener {
     std::function<void(Request, std::shared_ptr<Pending>)> handle;
     std::shared_ptr<Tls> tls;  // null: nothing is encrypted
     Speaks speaks = Speaks::http;
+    std::string farewell;  // as in Server::Options
+    std::string alt_svc;   // may be read once `advertises` is true
+    std::atomic<bool> advertises = false;
+    std::uint16_t port = 0;
     Limits limits;
     std::shared_ptr<Memory> memory;
     std::atomic<std::uint64_t> accepted = 0, requests = 0, refused = 0, bytes_in = 0, bytes_out = 0;

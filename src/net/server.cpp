@@ -100,7 +100,6 @@ struct Server::Parts {
     std::shared_ptr<Listener> listener = std::make_shared<Listener>();
     std::vector<std::shared_ptr<Share>> shares;        // one a loop
     std::vector<std::shared_ptr<Acceptor>> acceptors;  // one an address
-    std::uint16_t port = 0;
     bool stopped = false;
 };
 
@@ -157,6 +156,7 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     listener.memory = std::move(options.memory);
     listener.tls = std::move(options.tls);
     listener.speaks = options.speaks;
+    listener.farewell = std::move(options.farewell);
     listener.handle = [handler = std::move(handler)](Request request,
                                                      std::shared_ptr<Pending> pending) {
         handler(std::move(request),
@@ -164,7 +164,7 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     };
     for (const auto& loop : loops.parts().loops)
         parts->shares.push_back(std::make_shared<Share>(loop->io, parts->listener));
-    parts->port = CMQ_TRY(parts->listen(loops, options));
+    listener.port = CMQ_TRY(parts->listen(loops, options));
     for (const auto& acceptor : parts->acceptors)
         acceptor->accept([listener_ = parts->listener, shares = parts->shares](
                              std::size_t loop, tcp::socket socket, std::string remote) {
@@ -173,7 +173,14 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
 
-std::uint16_t Server::port() const { return parts_->port; }
+std::uint16_t Server::port() const { return parts_->listener->port; }
+
+void Server::advertise(std::string alt_svc) {
+    auto& listener = *parts_->listener;
+    CMQ_CHECK(!listener.advertises);
+    listener.alt_svc = std::move(alt_svc);
+    listener.advertises = true;
+}
 
 /// In this order: a client that is told to close connects again at once. If the port were still
 /// open, its next request would end with a reset, and it could not know that nothing was done.

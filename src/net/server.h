@@ -57,6 +57,9 @@ public:
         Limits limits{};
         std::shared_ptr<Memory> memory = std::make_shared<Memory>();  // shared by listeners
         Speaks speaks = Speaks::http;
+        /// For packets: the last one that an authenticated client gets when the server stops. It
+        /// stands for `Connection: close`: requests without an answer were not processed.
+        std::string farewell{};
     };
     using Handler = std::function<void(Request, Responder)>;
 
@@ -65,6 +68,10 @@ public:
     ~Server();
 
     std::uint16_t port() const;
+    /// From now on the first HTTP response on each connection has this Alt-Svc field (RFC 7838),
+    /// unless the client names another port: then it comes through a proxy or a port mapping. To be
+    /// called once at most.
+    void advertise(std::string alt_svc);
 
     /// Accepts no new connections. Each open one ends with the answer to its next request (which
     /// says `Connection: close`), so that no client writes into a connection that is being closed.

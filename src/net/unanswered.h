@@ -22,7 +22,7 @@ class Connection;
 /// A request that is not answered yet.
 struct Pending {
     std::weak_ptr<Connection> connection;
-    Response response;  // when ready
+    Response response{0, {}, {}};  // when ready
     std::function<void(bool)> written;
     std::function<void()> gone;
     std::size_t place = 0;  // see Unanswered
@@ -32,6 +32,7 @@ struct Pending {
     bool keep_alive = true;
     bool http_1_0 = false;
     bool head_only = false;
+    bool has_alt_svc = false;
 };
 
 class Unanswered {

@@ -16,6 +16,7 @@
 #include "node/place.h"
 #include "node/setup.h"
 #include "protocol/error_codes.h"
+#include "protocol/tcp.h"
 
 namespace cmq::node {
 namespace {
@@ -75,21 +76,6 @@ std::string without_queues(std::string_view page) {
     }
     return rest;
 }
-
-/// Creates a queue for the node itself. A thread waits for the answer.
-struct QueueErrand final : cluster::Errand {
-    QueueErrand(Steady now, broker::Namespace space, std::string its_queue)
-        : Errand(now), queue(std::move(its_queue)) {
-        broker::AttributeChanges attributes;
-        attributes.rewind = broker::usual_rewind;
-        call.what = broker::Command{space, broker::CreateQueue{queue, attributes}};
-        call.wait = std::chrono::seconds{0};
-    }
-    void answered(const broker::Answer& answer) override { heard.set_value(answer); }
-
-    const std::string queue;
-    std::promise<broker::Answer> heard;
-};
 
 }  // namespace
 
@@ -208,7 +194,8 @@ Status Node::Parts::start_listeners() {
         clock, *router, [this](std::chrono::milliseconds pause, std::function<void()> task) {
             loops->post_after(pause, std::move(task));
         });
-    tcp_api = std::make_unique<server::TcpApi>(credentials, *service, *api, *check_backs);
+    tcp_api = std::make_unique<server::TcpApi>(identity.cluster, credentials, *service, *api,
+                                               *check_backs);
     join_api = std::make_unique<server::JoinApi>(
         [this](cluster::JoinRequest request, server::JoinApi::Done done) {
             on_join(request, done);
@@ -308,6 +295,7 @@ Status Node::Parts::open_listeners() {
         if (has_packets) {
             its.limits.pipelined = 4'096;  // many of them long polls
             its.limits.free_bytes = 512;   // small, as there can be so many
+            its.farewell = protocol::tcp::farewell();
         }
         const auto take = [this, has_packets](net::Request request, net::Responder answer) {
             has_packets ? tcp_api->on_request(std::move(request), std::move(answer))
@@ -317,7 +305,16 @@ Status Node::Parts::open_listeners() {
         if (listener.port == &Options::tcp_port) tcp_port = listener.server->port();
         show_listener(registry, *listener.server, listener.name);
     }
+    offer("https", "tcps");
+    offer("http", "tcp");
     return {};
+}
+
+/// Has the listener named `http` tell its clients of the one named `tcp`, if both are open.
+void Node::Parts::offer(std::string_view http, std::string_view tcp) {
+    const auto& server = std::ranges::find(listeners, http, &Listener::name)->server;
+    if (const auto port = port_of(tcp); port && server)
+        server->advertise(protocol::tcp::write(protocol::tcp::Offer{*port, identity.cluster}));
 }
 
 std::optional<std::string> Node::Parts::tcp_address(std::string_view host) const {
@@ -481,10 +478,13 @@ bool Node::responds(std::chrono::microseconds patience) const {
 
 Status Node::create_queue(const std::string& name) {
     const auto& keys = parts_->options.keys;
-    const auto errand = std::make_shared<QueueErrand>(
-        parts_->clock.steady(), keys.empty() ? broker::Namespace{1} : keys.front().space, name);
-    auto answer = errand->heard.get_future();
-    parts_->router->ask(errand);
+    const broker::Command create{keys.empty() ? broker::Namespace{1} : keys.front().space,
+                                 broker::CreateQueue{name, {.rewind = broker::usual_rewind}}};
+    const auto heard = std::make_shared<std::promise<broker::Answer>>();
+    auto answer = heard->get_future();
+    parts_->router->ask(std::make_shared<cluster::OwnErrand>(
+        parts_->clock.steady(), cluster::Call{create, std::chrono::seconds{0}},
+        [heard](const broker::Answer& one) { heard->set_value(one); }));
     const auto made = answer.get();
     if (made.outcome || made.outcome.error().reason == broker::Reason::queue_exists) return {};
     const bool is_name = made.outcome.error().reason == broker::Reason::queue_name_format;

@@ -53,6 +53,7 @@ struct Node::Parts {
     Status start_listeners();
     void limit_connections();
     Status open_listeners();
+    void offer(std::string_view http, std::string_view tcp);
     void on_request(net::Request request, net::Responder answer);
     void show_metrics(const net::Request& request, const net::Responder& answer);
     Status ready() const;

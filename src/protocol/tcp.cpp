@@ -22,6 +22,10 @@ constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, received
 constexpr std::uint64_t first_body = introduction;
 }  // namespace field
 
+// An offer: cmq=":7804"; cluster=0123abcd
+constexpr std::string_view before_port = "cmq=\":", before_cluster = "\"; cluster=";
+constexpr std::string_view name_before_cluster = "cmq for ";
+
 Decoded<std::string_view> text_of(const Message& message, std::uint64_t field,
                                   std::string_view name) {
     const auto text = message.bytes(field);
@@ -363,6 +367,31 @@ std::string check_back(std::string_view queue, broker::MessageId id) {
     return out.take();
 }
 
+std::string farewell() { return write(Packet{0, command::heartbeat, "farewell"}); }
+
+std::string write(const Offer& offer) {
+    return std::string(before_port) + std::to_string(offer.port) + std::string(before_cluster) +
+           offer.cluster;
+}
+
+std::optional<Offer> read_offer(std::string_view field) {
+    const auto port_end = field.find(before_cluster);
+    if (!field.starts_with(before_port) || port_end == field.npos) return std::nullopt;
+    const auto port = parse_digits(field.substr(0, port_end).substr(before_port.size()));
+    const auto cluster = field.substr(port_end + before_cluster.size());
+    if (!port || *port == 0 || *port > UINT16_MAX || cluster.empty()) return std::nullopt;
+    return Offer{static_cast<std::uint16_t>(*port), std::string(cluster)};
+}
+
+std::string client_name(std::string_view cluster) {
+    return cluster.empty() ? "cmq" : std::string(name_before_cluster).append(cluster);
+}
+
+bool is_for_other_cluster(const Introduction& introduction, std::string_view own) {
+    const auto name = introduction.client;
+    return name.starts_with(name_before_cluster) && name != client_name(own);
+}
+
 std::string encode_done(const Packet& asked) { return reply_to(asked, 0).take(); }
 
 std::string encode_answer(const Packet& asked, std::string_view answer) {
@@ -370,6 +399,10 @@ std::string encode_answer(const Packet& asked, std::string_view answer) {
 }
 
 std::string begin(std::uint64_t number) { return Writer().number(field::number, number).take(); }
+
+std::string ask_heartbeat() {
+    return Writer().number(field::command, std::uint64_t{command::heartbeat}).take();
+}
 
 std::string ask_action(std::string_view form) { return rest_of(command::action, form); }
 

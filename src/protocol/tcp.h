@@ -57,8 +57,26 @@ std::string encode_answer(const Packet& asked, std::string_view json);  // to co
 /// Asks a producer what became of a message that it sent in a transaction.
 std::string check_back(std::string_view queue, broker::MessageId id);
 
+/// Ours: the last packet of a broker that stops. It has not executed the requests that are still
+/// without an answer. To the public client it is a heartbeat.
+std::string farewell();
+
+// Ours, too: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
+// (RFC 7838). A client that follows the offer introduces itself with the name of the cluster, so
+// that another broker at that port refuses it.
+struct Offer {
+    std::uint16_t port = 0;
+    std::string cluster;
+};
+std::string write(const Offer& offer);
+std::optional<Offer> read_offer(std::string_view field);
+/// Introduction::client of our commands; with an empty `cluster` any broker will do.
+std::string client_name(std::string_view cluster);
+bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
+
 // Requests of clients. A packet is `begin` followed by the result of an ask_ function.
 std::string begin(std::uint64_t number);
+std::string ask_heartbeat();
 std::string ask_action(std::string_view form);  // command::action
 /// Several bodies or handles make a batch command.
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies);

@@ -11,6 +11,8 @@ namespace tcp = protocol::tcp;
 
 const protocol::WireError not_authenticated{tcp::not_authenticated, tcp::not_authenticated,
                                             "tcp connection not authed"};
+const protocol::WireError other_cluster{tcp::not_authenticated, tcp::not_authenticated,
+                                        "the client is looking for another cluster"};
 
 }  // namespace
 
@@ -105,6 +107,7 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
 void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     const auto who = tcp::read_introduction(exchange->packet);
     if (!who) return service_.refuse(*exchange, who.error());
+    if (tcp::is_for_other_cluster(*who, cluster_)) return service_.refuse(*exchange, other_cluster);
     const auto caller = auth::verify(who->secret_id, who->client, who->signature, credentials_);
     if (!caller) {
         exchange->denial = caller.error();

@@ -2,7 +2,8 @@
 // any order.
 #pragma once
 
-#include <functional>
+#include <memory>
+#include <string>
 
 #include "auth/verify.h"
 #include "net/server.h"
@@ -15,9 +16,10 @@ namespace cmq::server {
 /// Any thread. Outlives the servers that call it.
 class TcpApi {
 public:
-    TcpApi(const auth::Credentials& credentials, Service& service, HttpApi& actions,
-           CheckBacks& check_backs)
-        : credentials_(credentials),
+    TcpApi(std::string cluster, const auth::Credentials& credentials, Service& service,
+           HttpApi& actions, CheckBacks& check_backs)
+        : cluster_(std::move(cluster)),
+          credentials_(credentials),
           service_(service),
           actions_(actions),
           check_backs_(check_backs) {}
@@ -29,6 +31,7 @@ private:
 
     void authenticate(const std::shared_ptr<Exchange>& exchange);
 
+    const std::string cluster_;  // its name
     const auth::Credentials& credentials_;
     Service& service_;
     HttpApi& actions_;

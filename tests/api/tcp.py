@@ -241,6 +241,11 @@ async def with_transactions(tcp, http):
 async def with_two_producers(http):
     """Each knows only about its own messages."""
     await http.ask("CreateQueue", queueName="two", firstQueryInterval=1, maxQueryCount=5)
+    shown = await http.ask("GetQueueAttributes", queueName="two")
+    check("a queue shows its policy", shown["transaction"] == 1
+          and shown["transactionPolicy"] == {"firstQueryInterval": 1, "maxQueryCount": 5})
+    check("a FIFO queue takes no transactions",
+          "(10790)" in (await http.ask("CreateQueue", queueName="both", fifo="true", transaction=1))["message"])
     both = [await Connection().open(port_of["tcp"]) for _ in range(2)]
     own = {each: (await each.begin("two", "x", query=1))[29] for each in reversed(both)}
     for each in both:
@@ -268,6 +273,8 @@ async def with_strangers():
     check("an unauthenticated client gets an error", (await stranger.send("q", "x"))[3] == [306])
     wrong = await stranger.ask(1020, 199, introduction(key="wrong"))
     check("a wrong key is refused", wrong[3][0] not in (0, 307))
+    astray = await stranger.ask(1020, 199, introduction(client="cmq for 0123abcd"))
+    check("so is a command that is looking for another cluster", astray[3] == [306])
     check("the right one may come later",
           (await stranger.ask(1020, 199, introduction(method="HmacSHA256")))[3] == [0]
           and (await stranger.send("q", "x"))[3] == [0])

@@ -142,7 +142,7 @@ private:
 TEST_SUITE("cli") {
     SCENARIO("clients that use up all places leave the broker the files that it needs") {
         const PoorBroker poor(200);
-        CHECK(poor.log().find("connections_capped each_listener=33 ") != std::string::npos);
+        CHECK(poor.log().find("connections_capped each_listener=25 ") != std::string::npos);
         CHECK(poor.log().find("LimitNOFILE") != std::string::npos);
         std::vector<RawClient> crowd;
         for (int number = 0; number < 220; ++number) crowd.push_back(poor.knock());

@@ -7,8 +7,10 @@
 #include "net/server.h"
 #include "protocol/tcp.h"
 #include "tests/support/broker.h"
+#include "tests/support/raw_server.h"
 
 using namespace cmq::support;
+using namespace std::string_literals;
 using Words = std::vector<std::string>;
 using Json = nlohmann::json;
 
@@ -71,6 +73,30 @@ private:
     std::unique_ptr<cmq::net::Server> server_;
 };
 
+/// Speaks HTTP, offers `alt_svc`, and counts the messages that it is sent.
+class Offering {
+public:
+    explicit Offering(std::string alt_svc) {
+        const auto handle = [this](const cmq::net::Request& request,
+                                   const cmq::net::Responder& answer) {
+            Json reply{{"code", 0}, {"message", ""}, {"msgId", "1"}, {"msgList", Json::array()}};
+            const auto& form = request.body;
+            for (auto at = form.find("msgBody"); at != form.npos; at = form.find("msgBody", at + 1))
+                reply["msgList"].push_back({{"msgId", std::to_string(++messages_)}});
+            answer.send({200, "application/json", reply.dump()});
+        };
+        server_ = *cmq::net::Server::open(loops_, {}, handle);
+        server_->advertise(std::move(alt_svc));
+    }
+    std::string url() const { return "http://127.0.0.1:" + std::to_string(server_->port()); }
+    int messages() const { return messages_; }
+
+private:
+    std::atomic<int> messages_ = 0;
+    cmq::net::Loops loops_{1};
+    std::unique_ptr<cmq::net::Server> server_;
+};
+
 const std::vector<Words> changes{
     {"send", "q", "x"},    {"receive", "q", "--wait", "0s"},    {"delete", "q", "1"},
     {"publish", "t", "x"}, {"transaction", "commit", "q", "1"}, {"queue", "create", "q"}};
@@ -79,6 +105,14 @@ std::string lines(int count) {
     std::string text;
     for (int line = 0; line < count; ++line) text += "line " + std::to_string(line) + '\n';
     return text;
+}
+
+/// How many bytes a listener of the broker has received.
+std::uint64_t bytes_in(const Broker& broker, const std::string& listener) {
+    const auto page = run({"curl", "-s", broker.http() + "/metrics"}, {}).out;
+    const auto name = "\ncmq_" + listener + "_bytes_in_total ";
+    REQUIRE(page.find(name) != page.npos);
+    return std::stoull(page.substr(page.find(name) + name.size()));
 }
 
 }  // namespace
@@ -102,6 +136,48 @@ TEST_SUITE("cli") {
         const auto all = tcp.cmq({"receive", "q", "--drain"});
         CHECK(all.status == 0);
         CHECK(all.out == lines(1000));
+    }
+
+    TEST_CASE("streams of messages go over TCP by themselves, encrypted if HTTP was") {
+        for (const bool is_secure : {true, false}) {
+            const TcpBroker tcp;
+            auto options = tcp.broker.options();
+            if (!is_secure) options.environment["CMQ_ENDPOINT"] = tcp.broker.http();
+            const auto many = lines(5'000);
+            REQUIRE(run({cmq_binary(), "send", "q", "--lines"}, options, many).status == 0);
+            CHECK(run({cmq_binary(), "receive", "q", "--drain"}, options).out == many);
+            CHECK(bytes_in(tcp.broker, is_secure ? "tcps" : "tcp") > many.size());
+            CHECK(bytes_in(tcp.broker, is_secure ? "tcp" : "tcps") == 0);
+            CHECK(bytes_in(tcp.broker, is_secure ? "https" : "http") < many.size() / 4);
+        }
+    }
+
+    TEST_CASE("TCP is not offered to a client that comes through another port") {
+        const Broker broker;
+        const auto head_for = [&](const std::string& host) {
+            return run({"curl", "-si", "-H", "Host: " + host, broker.http() + "/healthz"}, {}).out;
+        };
+        const auto own = broker.http().substr(std::string_view("http://").size());
+        CHECK(head_for(own).find("Alt-Svc: cmq=") != std::string::npos);
+        CHECK(head_for("127.0.0.1:80").find("Alt-Svc") == std::string::npos);
+        CHECK(head_for("proxy").find("Alt-Svc") == std::string::npos);
+    }
+
+    TEST_CASE("streams stay with HTTP if the offered port is closed, silent, or another broker's") {
+        const TcpBroker other;
+        const RawServer silent;
+        const auto port_of = [](const std::string& url) { return url.substr(url.rfind(':')); };
+        for (const auto& port : {":1"s, port_of(silent.url()), port_of(other.endpoint())}) {
+            CAPTURE(port);
+            const Offering broker("cmq=\"" + port + "\"; cluster=0123abcd");
+            auto options = other.broker.options();  // with a key that the other one knows
+            options.environment["CMQ_ENDPOINT"] = broker.url();
+            const auto sent = run({cmq_binary(), "send", "q", "--lines"}, options, lines(100));
+            CHECK_MESSAGE(sent.status == 0, sent.err);
+            CHECK(broker.messages() == 100);
+        }
+        CHECK(bytes_in(other.broker, "tcp") > 0);
+        CHECK(other.cmq({"receive", "q", "--wait", "0s"}).status == 4);
     }
 
     TEST_CASE("over TCP the largest bodies come and go, also when each character is escaped") {

@@ -375,7 +375,9 @@ TEST_SUITE("unit/net") {
         Loops loops{1};
         Server::Options options;
         options.speaks = Speaks::packets;
+        options.farewell = "farewell";
         std::optional<Responder> held;
+        std::function<void()> stop;
         const auto server =
             Server::open(loops, options, [&](const Request& request, const Responder& answer) {
                 const auto reply = [&](const Responder& to, const std::string& text) {
@@ -386,6 +388,7 @@ TEST_SUITE("unit/net") {
                 };
                 if (request.body.ends_with("first")) return held.emplace(answer), void();
                 if (request.body.ends_with("lost")) return answer.cut();
+                if (request.body.ends_with("last")) stop();
                 reply(answer, request.body);
                 if (held) reply(*std::exchange(held, {}), "\1first");
             });
@@ -401,7 +404,9 @@ TEST_SUITE("unit/net") {
                 .begin = [](std::uint64_t number) { return std::string(1, char(number)); },
                 .answers = [](std::string_view packet) -> std::optional<std::uint64_t> {
                     return static_cast<std::uint64_t>(packet[0]);
-                }};
+                },
+                .farewell = "farewell"};
+            given.unreachable = HttpClient::Unreachable::fail_fast;
             return HttpClient::open(loops, {Scheme::http, "127.0.0.1", (*server)->port()}, given);
         };
         const auto ask = [](HttpClient& client, const std::string& text,
@@ -432,6 +437,17 @@ TEST_SUITE("unit/net") {
         REQUIRE(stranger);
         auto refused = ask(*stranger, "x");
         CHECK(body_of(refused) == "unauthenticated");
+
+        // Written before the client learns of the stop, and never read by the server.
+        std::promise<std::future<Outcome>> too_late;
+        stop = [&] {
+            (*server)->stop();
+            too_late.set_value(ask(*client, "too late"));
+        };
+        auto last = ask(*client, "last");
+        CHECK(body_of(last) == "\2last");
+        auto unread = too_late.get_future().get();
+        CHECK(body_of(unread) == "unreachable");
     }
 
     SCENARIO("a CA file that cannot be read is named") {
