@@ -187,8 +187,9 @@ Status Node::Parts::start_listeners() {
                                }},
         clock, *router, *api_figures);
     api = std::make_unique<server::HttpApi>(
-        server::HttpApi::Options{options.timestamp_window,
-                                 [this](std::string_view host) { return tcp_address(host); }},
+        server::HttpApi::Options{
+            options.timestamp_window,
+            [this](std::string_view host) { return tcp_routes.addresses(host); }},
         credentials, *service);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, [this](std::chrono::milliseconds pause, std::function<void()> task) {
@@ -281,8 +282,10 @@ void Node::Parts::tell_where_we_are() {
                       neighbours->links().key()},
                      neighbours->directory());
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
+        if (tcp_routes.hear(request)) return void(reply.send(std::string()));
         router->on_call(std::move(request), reply);
     });
+    tcp_routes.announce(*loops, *neighbours);
 }
 
 Status Node::Parts::open_listeners() {
@@ -302,26 +305,22 @@ Status Node::Parts::open_listeners() {
                         : on_request(std::move(request), std::move(answer));
         };
         listener.server = CMQ_TRY(net::Server::open(*loops, std::move(its), take));
-        if (listener.port == &Options::tcp_port) tcp_port = listener.server->port();
         show_listener(registry, *listener.server, listener.name);
     }
-    offer("https", "tcps");
-    offer("http", "tcp");
+    offer_tcp();
     return {};
 }
 
-/// Has the listener named `http` tell its clients of the one named `tcp`, if both are open.
-void Node::Parts::offer(std::string_view http, std::string_view tcp) {
-    const auto& server = std::ranges::find(listeners, http, &Listener::name)->server;
-    if (const auto port = port_of(tcp); port && server)
-        server->advertise(protocol::tcp::write(protocol::tcp::Offer{*port, identity.cluster}));
-}
-
-std::optional<std::string> Node::Parts::tcp_address(std::string_view host) const {
-    const std::uint16_t port = tcp_port;
-    if (port == 0) return std::nullopt;
-    if (host.empty()) return net::local_authority(options.listen, port);
-    return std::string(host) + ':' + std::to_string(port);
+/// Tells clients where this node speaks the TCP protocol.
+void Node::Parts::offer_tcp() {
+    const auto& https = std::ranges::find(listeners, &Options::https_port, &Listener::port)->server;
+    if (const auto port = port_of("tcps"); port && https)
+        https->advertise(protocol::tcp::write(protocol::tcp::Offer{*port, identity.cluster}));
+    const auto port = port_of("tcp");
+    if (!port) return;
+    const auto advertised = parse_url(options.advertise);
+    const auto own = net::local_authority(advertised ? advertised->host : options.listen, *port);
+    tcp_routes.open(own.substr(0, own.rfind(':')), *port);
 }
 
 std::optional<std::uint16_t> Node::Parts::port_of(std::string_view name) const {

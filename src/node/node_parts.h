@@ -25,6 +25,7 @@
 #include "node/node_certificate.h"
 #include "node/pushing.h"
 #include "node/recurring.h"
+#include "node/tcp_routes.h"
 #include "server/api_figures.h"
 #include "server/http_api.h"
 #include "server/join_api.h"
@@ -53,7 +54,7 @@ struct Node::Parts {
     Status start_listeners();
     void limit_connections();
     Status open_listeners();
-    void offer(std::string_view http, std::string_view tcp);
+    void offer_tcp();
     void on_request(net::Request request, net::Responder answer);
     void show_metrics(const net::Request& request, const net::Responder& answer);
     Status ready() const;
@@ -100,9 +101,8 @@ struct Node::Parts {
                                        {"http", &Options::http_port, net::Speaks::http, false},
                                        {"tcps", &Options::tcps_port, net::Speaks::packets, true},
                                        {"tcp", &Options::tcp_port, net::Speaks::packets, false}}};
-    std::atomic<std::uint16_t> tcp_port = 0;  // told to HTTP clients that ask; 0: not open
+    TcpRoutes tcp_routes{clock};
     std::optional<std::uint16_t> port_of(std::string_view name) const;
-    std::optional<std::string> tcp_address(std::string_view host) const;
     bool serves = false;  // the start has succeeded
     bool stopped = false;
 };

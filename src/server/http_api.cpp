@@ -54,8 +54,7 @@ public:
         const auto id = std::to_string(request_id);
         protocol::EncodeOptions options{id, {}};
         if (protocol::asks_for_route(parsed_))
-            if (auto address = api_.options_.tcp_address(host_of(request.header("Host"))))
-                options.tcp_addresses = {*std::move(address)};
+            options.tcp_addresses = api_.options_.tcp_addresses(host_of(request.header("Host")));
         return {200, "application/json", protocol::encode(parsed_, answer, options), false, true};
     }
     net::Response refusal(const protocol::WireError& error) const override {

@@ -5,7 +5,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
+#include <string>
+#include <vector>
 
 #include "auth/verify.h"
 #include "cluster/relay.h"
@@ -20,9 +21,9 @@ class HttpApi {
 public:
     struct Options {
         std::chrono::seconds timestamp_window{300};  // 0: any timestamp
-        /// Returns the address for TCP clients, or nothing if there is no TCP port. `host` is the
+        /// Returns the addresses for TCP clients, none if there is no TCP port. `host` is the
         /// name by which the client knows this broker; may be empty.
-        std::function<std::optional<std::string>(std::string_view host)> tcp_address{};
+        std::function<std::vector<std::string>(std::string_view host)> tcp_addresses{};
     };
     HttpApi(Options options, const auth::Credentials& credentials, Service& service)
         : options_(std::move(options)), credentials_(credentials), service_(service) {}

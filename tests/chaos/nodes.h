@@ -70,9 +70,10 @@ public:
     std::filesystem::path data(Number node) const;
     const std::filesystem::path& directory() const { return directory_.path(); }
 
-private:
     /// Throws with the logs of all nodes when it takes too long.
     void await(const std::string& what, const std::function<bool()>& look) const;
+
+private:
     struct Node {
         Place place;
         std::unique_ptr<support::Process> process;
