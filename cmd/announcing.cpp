@@ -173,7 +173,8 @@ std::string data_option(const fs::path& data) {
 
 bool is_on_this_machine(const std::string& url) {
     const auto where = client::parse_endpoint(url);
-    return where && where->is_loopback();
+    return where && (where->host == "localhost" || where->host == "::1" ||
+                     (where->host.starts_with("127.") && net::is_private_host(where->host)));
 }
 
 /// This is only advice: a file that cannot be read gives none.
@@ -205,6 +206,8 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
         row("HTTP", "http://" + net::local_authority(served.listen, *served.ports.http));
     if (served.ports.tcp)
         row("TCP", "tcp://" + net::local_authority(served.listen, *served.ports.tcp));
+    if (served.ports.tcps)
+        row("TCP + TLS", "tcps://" + net::local_authority(served.listen, *served.ports.tcps));
     row("secret id", access.secret_id);
     row("secret key", "in " + access.secret_key_file.string());
     row("data", served.data.string());

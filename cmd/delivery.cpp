@@ -217,6 +217,11 @@ void Delivery::await_reader() {
     }
 }
 
+void Delivery::settle() {
+    await_reader();
+    deletes_.settle_overdue();
+}
+
 Status Delivery::finish() {
     await_reader();
     if (waits_for_end_ && !is_urged() && !is_reader_gone()) delete_taken(output_bytes());

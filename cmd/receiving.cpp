@@ -44,6 +44,13 @@ Status outcome_of(const Result<std::string>& answer) {
     return client::decode_done(CMQ_TRY(answer));
 }
 
+/// Whether the broker may have left out a message that did not fit into the answer.
+bool may_be_cut(std::span<const client::Message> messages, std::uint32_t wanted) {
+    auto bytes = static_cast<std::size_t>(broker::max_message_bytes.most);
+    for (const auto& message : messages) bytes += message.body.size();
+    return messages.size() < wanted && bytes > broker::answer_bytes_max;
+}
+
 }  // namespace
 
 bool give_back(client::Client& client, const std::string& queue,
@@ -84,7 +91,7 @@ void Deletes::add(std::vector<std::string> handles, Pace pace) {
         if (auto made = client_.pipeline(client::Calls::settling)) pipeline_ = *std::move(made);
     if (!pipeline_) return send(handles);
     pipeline_->ask(client::deleting(queue_, handles));
-    under_way_.push_back(std::move(handles));
+    under_way_.push_back({std::move(handles), now()});
     if (under_way_.size() > window) settle_oldest();
 }
 
@@ -101,7 +108,7 @@ void Deletes::send(const std::vector<std::string>& handles) {
 /// Deletes that had no answer are sent once more: a handle that is not valid then was deleted the
 /// first time.
 void Deletes::settle_oldest() {
-    const auto handles = std::move(under_way_.front());
+    const auto handles = std::move(under_way_.front().handles);
     under_way_.pop_front();
     const auto answer = pipeline_->next();
     const auto failed =
@@ -125,6 +132,11 @@ void Deletes::note_failure(std::uint64_t count, const Error& why) {
                               ? " but may not have been deleted, so they may be delivered again: "
                               : " but not deleted, so they will be delivered again: ";
     progress_.say_news(std::to_string(count) + ' ' + done_ + outcome + why.message);
+}
+
+void Deletes::settle_overdue() {
+    constexpr std::chrono::seconds patience{1};
+    while (!under_way_.empty() && now() >= under_way_.front().at + patience) settle_oldest();
 }
 
 std::uint64_t Deletes::finish() {
@@ -178,8 +190,8 @@ Status Receiving::check_lost(const Sink& sink) {
 }
 
 /// Keeps several requests under way while messages are dealt with. Ends when the queue is empty,
-/// when dealing with messages takes so long that leases could end, and after any failure, which the
-/// next request of `run` meets again.
+/// when dealing with messages takes so long that leases could end, at large messages, and after any
+/// failure, which the next request of `run` meets again.
 Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
     constexpr std::size_t window = 8;
     const auto polls = CMQ_TRY(client_.pipeline());
@@ -189,6 +201,7 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
     };
     std::deque<Asked> asked;
     bool asks = true;
+    bool has_gap = false;  // later answers have overtaken messages that are back in the queue
     Status taken;
     while (true) {
         const bool takes = taken && !interrupt_.happened() && !options_.is_reader_gone();
@@ -204,7 +217,9 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
         asked.pop_front();
         auto messages = next_of(*polls, wanted);
         asks = asks && !messages.empty();
-        if (now() >= at + *options_.ahead / 2) {  // their leases may end before they are deleted
+        const bool is_late = now() >= at + *options_.ahead / 2;  // leases may end before the delete
+        const bool is_cut = may_be_cut(messages, wanted);
+        if (is_late || has_gap) {
             give_back(messages);
             options_.quota->give_back(static_cast<std::uint32_t>(messages.size()));
         } else if (takes && !messages.empty()) {
@@ -216,6 +231,8 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
         } else {
             give_back(messages);
         }
+        has_gap = has_gap || is_cut;
+        asks = asks && !has_gap;
     }
 }
 

@@ -68,7 +68,10 @@ public:
 
     void add(std::vector<std::string> handles, Pace pace);  // 1 to 16
     bool is_silent() const { return is_silent_; }           // no answer to the last delete
-    std::uint64_t finish();                                 // how many failed
+    /// Repeats deletes that have had no answer for a while. Call it before more is received: their
+    /// leases may end, and the messages would come a second time.
+    void settle_overdue();
+    std::uint64_t finish();  // how many failed
 
 private:
     void send(const std::vector<std::string>& handles);
@@ -83,7 +86,11 @@ private:
     bool is_silent_ = false;
     bool is_cut_off_ = false;  // the pipeline lost its connection
     std::unique_ptr<client::Pipeline> pipeline_;
-    std::deque<std::vector<std::string>> under_way_;  // there
+    struct Asked {
+        std::vector<std::string> handles;
+        std::chrono::steady_clock::time_point at;
+    };
+    std::deque<Asked> under_way_;  // in the pipeline
 };
 
 class Receiving {

@@ -312,10 +312,23 @@ struct Serve final : Command {
                 CMQ_TRY(node::choose_ports(*files, options.data, options.listen, port));
             renumber(options, chosen);
         } else if (stored && (dev || stays)) {
-            renumber(options, *stored);
+            const auto all = CMQ_TRY(with_tcps(*stored, options));
+            renumber(options, all);
         }
         keeps_ports = port == 0 || (dev && (port || stored));
         return {};
+    }
+
+    /// The last start may have had no TLS port for the TCP protocol. One that the kernel picks
+    /// could be taken by an outgoing connection at the next start.
+    static Result<node::StoredPorts> with_tcps(node::StoredPorts ports,
+                                               const node::Options& options) {
+        if (!options.tcps_port || ports.tcps != 0) return ports;
+        ports.tcps = static_cast<std::uint16_t>(ports.https + 4);
+        if (ports.http != ports.https + 1 ||
+            !CMQ_TRY(net::is_free_port(options.listen, ports.tcps)))
+            ports.tcps = CMQ_TRY(net::free_ports(options.listen, 1)).front();
+        return ports;
     }
 
     Status store_ports(const node::Options& options, const node::Node::Ports& ports) const {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "net/addresses.h"
 #include "protocol/form.h"
 #include "protocol/tcp.h"
 
@@ -21,11 +20,6 @@ std::uint16_t usual_port(bool secure) { return secure ? 443 : 80; }
 constexpr std::uint64_t nonce_mask = (1ull << 63) - 1;
 
 }  // namespace
-
-bool Endpoint::is_loopback() const {
-    return host == "localhost" || host == "::1" ||
-           (host.starts_with("127.") && net::is_private_host(host));
-}
 
 std::string Endpoint::authority() const {
     auto text = host.find(':') == host.npos ? host : '[' + host + ']';
@@ -74,7 +68,7 @@ Result<std::vector<Endpoint>> parse_endpoints(std::string_view urls) {
 
 std::optional<Endpoint> offered_by(const Endpoint& http, std::string_view alt_svc) {
     auto offer = protocol::tcp::read_offer(alt_svc);
-    if (!offer || !(http.secure || http.is_loopback())) return std::nullopt;
+    if (!offer || !http.secure) return std::nullopt;
     auto tcp = http;
     tcp.speaks = net::Speaks::packets;
     tcp.port = offer->port;

@@ -23,7 +23,6 @@ struct Endpoint {
     net::Speaks speaks = net::Speaks::http;  // or CMQ's TCP protocol
     std::string cluster{};                   // over TCP: other clusters refuse us; empty: any
 
-    bool is_loopback() const;
     /// The value of the Host header, which is also in the signed text.
     std::string authority() const;
     std::string url() const;  // without the path
@@ -39,8 +38,8 @@ Result<Endpoint> parse_endpoint(std::string_view url);
 Result<std::vector<Endpoint>> parse_endpoints(std::string_view urls);
 
 /// Returns where to go on over TCP, by the Alt-Svc field of an answer from `http`. Nothing: there
-/// is no offer, or the connection would be neither encrypted nor on this machine, so that others
-/// could read its signature and use it again.
+/// is no offer, or no TLS. Only a certificate shows that the broker holds the offered port, and not
+/// somebody who would use our signature again: even a loopback address may be a tunnel's.
 std::optional<Endpoint> offered_by(const Endpoint& http, std::string_view alt_svc);
 
 /// The parameters that differ from one request to the next.

@@ -58,17 +58,18 @@ milliseconds Pipeline::Parts::time_for_answer() const {
     return std::clamp(left, milliseconds{0}, options.answer_time);
 }
 
-/// A failure is no error: the calls go over HTTP then.
+/// A failure is no error: the calls go over HTTPS then.
 void Pipeline::Parts::try_offer(Endpoint offer) {
     constexpr milliseconds patience{500};
+    if (options.findings->offer_fails) return;
     auto tcp = connect(offer);
-    if (!tcp || *options.offers_fail) return;
+    if (!tcp) return;
     net::HttpClient::Request heartbeat;
     heartbeat.body = protocol::tcp::ask_heartbeat();
     const auto end = clock.steady() + std::min(patience, time_for_answer());
     const auto exchange = Exchange::begin(*tcp, std::move(heartbeat));
     const bool works = exchange->wait_until(end, Exchange::is_answered) && *exchange->answer;
-    if (!works) return void(*options.offers_fail = true);
+    if (!works) return void(options.findings->offer_fails = true);
     endpoint = std::move(offer);
     http = *std::move(tcp);
 }
@@ -91,6 +92,8 @@ Result<std::string> Pipeline::next(const std::function<bool()>& gives_up) {
     while (!exchange->wait_until(Exchange::Time::clock::now() + slice, Exchange::is_answered))
         if (gives_up && gives_up())
             return fail(Code::unknown_outcome, "there was no time for the answer");
+    if (!*exchange->answer && exchange->answer->error().code == Code::unknown_outcome)
+        parts_->options.findings->lost_answer = true;
     auto answer = CMQ_TRY(*std::move(exchange->answer));
     auto text = CMQ_TRY(text_in(std::move(answer), parts_->endpoint));
     CMQ_TRY(check_echo(text, nonce, parts_->endpoint));

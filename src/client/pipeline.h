@@ -5,7 +5,7 @@
 // The broker takes them in their order. Nothing is tried again here: a call that fails goes out
 // once more through Client, which finds another endpoint, and the leader.
 //
-// Where an HTTP endpoint offers CMQ's TCP protocol, the calls go there: they need no signature
+// Where an HTTPS endpoint offers CMQ's TCP protocol, the calls go there: they need no signature
 // each. The offered port is tried with a heartbeat first, since a firewall may be in the way.
 #pragma once
 
@@ -27,6 +27,11 @@ namespace cmq::client {
 /// Used by one thread.
 class Pipeline {
 public:
+    /// What pipelines have learned about an endpoint, for the client that opens them.
+    struct Findings {
+        std::atomic<bool> offer_fails = false;
+        std::atomic<bool> lost_answer = false;  // so other endpoints should be asked first
+    };
     struct Options {
         std::filesystem::path ca_file;  // PEM; empty: the system's
         Signer signer;
@@ -34,8 +39,7 @@ public:
         std::chrono::milliseconds answer_time{20'000};
         std::optional<std::chrono::steady_clock::time_point> deadline{};
         std::optional<Endpoint> offer{};
-        /// With an offer: set when one has failed, so that a client's next pipelines try none.
-        std::shared_ptr<std::atomic<bool>> offers_fail{};
+        std::shared_ptr<Findings> findings = std::make_shared<Findings>();
     };
 
     /// Connects with the first call. errors  invalid: the CA file.

@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "broker/attributes.h"
 #include "client/answer.h"
-#include "client/pipeline.h"
 #include "client/requests.h"
 
 namespace cmq::client {
@@ -77,7 +76,11 @@ Result<T> late(Result<T> answer, const std::optional<Time>& end) {
 }  // namespace
 
 Session::Session(Options options, std::vector<Connection> connections)
-    : options_(std::move(options)), connections_(std::move(connections)) {}
+    : options_(std::move(options)),
+      connections_(std::move(connections)),
+      findings_(connections_.size()) {
+    std::ranges::generate(findings_, [] { return std::make_shared<Pipeline::Findings>(); });
+}
 
 Result<std::unique_ptr<Session>> Session::open(Options options) {
     std::vector<Connection> connections;
@@ -204,6 +207,7 @@ Result<std::string> Session::ask(const Question& question, Post post) {
         return fail(Code::unauthenticated,
                     "no secret id or secret key is given: --secret-id and --secret-key-file, "
                     "CMQ_SECRET_ID and CMQ_SECRET_KEY, or a context (cmq context add)");
+    if (findings_[current_]->lost_answer.exchange(false)) turn_to_next();
     std::optional<Error> lost;  // an attempt that may have been executed
     const auto verdict = [&](Result<std::string> answer) -> Result<std::string> {
         // A refusal now does not mean that an earlier attempt was not executed.
@@ -296,7 +300,7 @@ Result<std::unique_ptr<Pipeline>> Session::pipeline(Calls calls) const {
     const auto& connection = connections_[current_];
     Pipeline::Options options{options_.ca_file,     options_.signer,   options_.clock_behind,
                               options_.answer_time, options_.deadline, connection.offer(),
-                              offers_fail_};
+                              findings_[current_]};
     if (calls == Calls::settling) {
         options.answer_time = options_.settle_time;
         options.deadline.reset();

@@ -10,7 +10,6 @@
 // cannot be reached now, since it may be restarting.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -23,10 +22,9 @@
 #include "client/connection.h"
 #include "client/endpoint.h"
 #include "client/options.h"
+#include "client/pipeline.h"
 
 namespace cmq::client {
-
-class Pipeline;
 
 /// One thread and one request at a time; only `cancel` may be called from another thread.
 class Session {
@@ -98,9 +96,9 @@ private:
 
     Options options_;
     std::vector<Connection> connections_;
-    std::size_t current_ = 0;  // the connection that worked last
+    std::vector<std::shared_ptr<Pipeline::Findings>> findings_;  // of each connection's endpoint
+    std::size_t current_ = 0;                                    // the connection that worked last
     bool has_answered_ = false;
-    const std::shared_ptr<std::atomic<bool>> offers_fail_ = std::make_shared<std::atomic<bool>>();
     std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
     SystemClock clock_;
     Waiting waiting_;

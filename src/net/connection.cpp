@@ -77,7 +77,10 @@ void append(std::string& bytes, const Pending& pending, const std::string& date,
 
 /// Whether the client asked for `port`, by the Host field of its request.
 bool names_port(const Request& request, std::uint16_t port) {
-    return request.header("Host").ends_with(':' + std::to_string(port));
+    const auto host = request.header("Host");
+    const bool has_port = host.find(':', host.find(']') + 1) != host.npos;
+    if (!has_port) return port == (request.secure ? 443 : 80);
+    return host.ends_with(':' + std::to_string(port));
 }
 
 void append_packet(std::string& bytes, std::string_view body) {
@@ -145,7 +148,7 @@ void Connection::end_when_idle() {
     take_no_more();
     last_ = true;
     if (!idle() || lingering_) return;
-    owes_farewell() ? flush() : close();
+    known_ && !listener_->farewell.empty() ? flush() : close();
 }
 
 void Connection::read() {
@@ -274,6 +277,7 @@ void Connection::hand_over(Request request) {
     surplus_ = parser_->keep_alive() && !pending->keep_alive;  // the client does not know yet
     pending->http_1_0 = parser_->http_1_0();
     pending->head_only = request.method == "HEAD";
+    request.secure = secure();
     pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
                            names_port(request, listener_->port);
     pending->bytes = request.body.size();
@@ -281,7 +285,6 @@ void Connection::hand_over(Request request) {
     pending_.add(pending);
     request.session = session_;
     request.remote = guest_.remote;
-    request.secure = secure();
     if (memory->bytes() > 0) request.memory = std::make_shared<Portion>(*std::move(memory));
     listener_->handle(std::move(request), std::move(pending));
 }
@@ -364,7 +367,7 @@ void Connection::flush() {
         if (next->written) to_tell_.push_back(std::move(next->written));
         ended_ = speaks_http() && !next->keep_alive;
     }
-    if (last_ && !ended_ && pending_.empty() && owes_farewell()) {
+    if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
         append_packet(out_, listener_->farewell);
         ended_ = surplus_ = true;
     }

@@ -89,7 +89,6 @@ private:
     }
     std::size_t unread_bytes() const { return out_.size() + pending_.ready_bytes(); }
     bool speaks_http() const { return listener_->speaks == Speaks::http; }
-    bool owes_farewell() const { return known_ && !listener_->farewell.empty(); }
     Steady now() const { return listener_->clock.steady(); }
 
     const std::shared_ptr<Listener> listener_;

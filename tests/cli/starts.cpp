@@ -293,6 +293,20 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("a directory whose last start had no TLS port for TCP gets the usual one") {
+        const Home home;
+        const auto first = 20'000 + ::getpid() % 2'000 * 6;
+        const auto port = [first](int more) { return std::to_string(first + more); };
+        std::filesystem::create_directory(home.directory.path() / "data");
+        const auto four = port(0) + ' ' + port(1) + ' ' + port(3) + ' ' + port(2) + ' ';
+        const auto ports = home.directory.write("data/ports", four + "0\n");
+        Process broker({cmq_binary(), "serve", "--dev", "--data", "data", "--print-env"},
+                       {.environment = home.environment, .directory = home.directory.path()});
+        CHECK(has(broker.read_line(), "https://127.0.0.1:" + port(0)));
+        end(broker);
+        CHECK(read_file(ports) == four + port(4) + '\n');
+    }
+
     SCENARIO("a broker listens where it is told, under names that its certificate has") {
         const Home home;
         const std::map<std::string, std::string> expected{{"[::1]", "https://[::1]:"},

@@ -21,9 +21,9 @@ class TcpBroker {
 public:
     TcpBroker() { REQUIRE(broker.cmq({"queue", "create", "q"}).status == 0); }
 
-    std::string endpoint() const {
+    std::string endpoint(const std::string& scheme = "tcp") const {
         const auto ports = Json::parse(read_file(broker.directory() / "ports.json"));
-        return "tcp://127.0.0.1:" + std::to_string(ports.at("tcp").get<int>());
+        return scheme + "://127.0.0.1:" + std::to_string(ports.at(scheme).get<int>());
     }
     ProcessOptions options() const {
         auto options = broker.options();
@@ -73,10 +73,14 @@ private:
     std::unique_ptr<cmq::net::Server> server_;
 };
 
-/// Speaks HTTP, offers `alt_svc`, and counts the messages that it is sent.
+/// Speaks HTTPS with the certificate of `other`, offers `alt_svc`, and counts what it is sent.
 class Offering {
 public:
-    explicit Offering(std::string alt_svc) {
+    Offering(std::string alt_svc, const Broker& other) {
+        const auto identity = other.data() / "identity";
+        cmq::net::Server::Options options;
+        options.tls =
+            cmq::net::Tls::load(identity / "certificate.pem", identity / "key.pem").value();
         const auto handle = [this](const cmq::net::Request& request,
                                    const cmq::net::Responder& answer) {
             Json reply{{"code", 0}, {"message", ""}, {"msgId", "1"}, {"msgList", Json::array()}};
@@ -85,10 +89,10 @@ public:
                 reply["msgList"].push_back({{"msgId", std::to_string(++messages_)}});
             answer.send({200, "application/json", reply.dump()});
         };
-        server_ = *cmq::net::Server::open(loops_, {}, handle);
+        server_ = *cmq::net::Server::open(loops_, std::move(options), handle);
         server_->advertise(std::move(alt_svc));
     }
-    std::string url() const { return "http://127.0.0.1:" + std::to_string(server_->port()); }
+    std::string url() const { return "https://127.0.0.1:" + std::to_string(server_->port()); }
     int messages() const { return messages_; }
 
 private:
@@ -109,7 +113,7 @@ std::string lines(int count) {
 
 /// How many bytes a listener of the broker has received.
 std::uint64_t bytes_in(const Broker& broker, const std::string& listener) {
-    const auto page = run({"curl", "-s", broker.http() + "/metrics"}, {}).out;
+    const auto page = run({"/usr/bin/env", "curl", "-s", broker.http() + "/metrics"}, {}).out;
     const auto name = "\ncmq_" + listener + "_bytes_in_total ";
     REQUIRE(page.find(name) != page.npos);
     return std::stoull(page.substr(page.find(name) + name.size()));
@@ -138,46 +142,57 @@ TEST_SUITE("cli") {
         CHECK(all.out == lines(1000));
     }
 
-    TEST_CASE("streams of messages go over TCP by themselves, encrypted if HTTP was") {
-        for (const bool is_secure : {true, false}) {
-            const TcpBroker tcp;
+    TEST_CASE("streams of messages move from HTTPS to TCP with TLS, never to the plain port") {
+        const TcpBroker tcp;
+        const auto many = lines(5'000);
+        const auto stream = [&](const std::string& endpoint) {
             auto options = tcp.broker.options();
-            if (!is_secure) options.environment["CMQ_ENDPOINT"] = tcp.broker.http();
-            const auto many = lines(5'000);
+            options.environment["CMQ_ENDPOINT"] = endpoint;
             REQUIRE(run({cmq_binary(), "send", "q", "--lines"}, options, many).status == 0);
             CHECK(run({cmq_binary(), "receive", "q", "--drain"}, options).out == many);
-            CHECK(bytes_in(tcp.broker, is_secure ? "tcps" : "tcp") > many.size());
-            CHECK(bytes_in(tcp.broker, is_secure ? "tcp" : "tcps") == 0);
-            CHECK(bytes_in(tcp.broker, is_secure ? "https" : "http") < many.size() / 4);
-        }
+        };
+        stream(tcp.broker.https());
+        stream(tcp.broker.http());
+        CHECK(bytes_in(tcp.broker, "tcps") > many.size());
+        CHECK(bytes_in(tcp.broker, "tcp") == 0);
     }
 
     TEST_CASE("TCP is not offered to a client that comes through another port") {
         const Broker broker;
         const auto head_for = [&](const std::string& host) {
-            return run({"curl", "-si", "-H", "Host: " + host, broker.http() + "/healthz"}, {}).out;
+            const auto page = broker.https() + "/healthz";
+            return run({"/usr/bin/env", "curl", "-sik", "-H", "Host: " + host, page}, {}).out;
         };
-        const auto own = broker.http().substr(std::string_view("http://").size());
+        const auto own = broker.https().substr(std::string_view("https://").size());
         CHECK(head_for(own).find("Alt-Svc: cmq=") != std::string::npos);
-        CHECK(head_for("127.0.0.1:80").find("Alt-Svc") == std::string::npos);
+        CHECK(head_for("127.0.0.1:443").find("Alt-Svc") == std::string::npos);
         CHECK(head_for("proxy").find("Alt-Svc") == std::string::npos);
     }
 
-    TEST_CASE("streams stay with HTTP if the offered port is closed, silent, or another broker's") {
-        const TcpBroker other;
+    TEST_CASE("streams stay with HTTPS if the offered port is closed, silent, or another's") {
+        const TcpBroker other;  // with the same certificate and key
         const RawServer silent;
         const auto port_of = [](const std::string& url) { return url.substr(url.rfind(':')); };
-        for (const auto& port : {":1"s, port_of(silent.url()), port_of(other.endpoint())}) {
+        for (const auto& port : {":1"s, port_of(silent.url()), port_of(other.endpoint("tcps"))}) {
             CAPTURE(port);
-            const Offering broker("cmq=\"" + port + "\"; cluster=0123abcd");
-            auto options = other.broker.options();  // with a key that the other one knows
+            const Offering broker("cmq=\"" + port + "\"; cluster=0123abcd", other.broker);
+            auto options = other.broker.options();
             options.environment["CMQ_ENDPOINT"] = broker.url();
             const auto sent = run({cmq_binary(), "send", "q", "--lines"}, options, lines(100));
             CHECK_MESSAGE(sent.status == 0, sent.err);
             CHECK(broker.messages() == 100);
         }
-        CHECK(bytes_in(other.broker, "tcp") > 0);
         CHECK(other.cmq({"receive", "q", "--wait", "0s"}).status == 4);
+    }
+
+    TEST_CASE("a stream keeps its order where large messages do not fit into one answer") {
+        const TcpBroker tcp;
+        REQUIRE(tcp.cmq({"queue", "set", "q", "--max-message-size", "1MiB"}).status == 0);
+        auto all = lines(300);
+        for (char letter = 'a'; letter < 'm'; ++letter) all += std::string(600'000, letter) + '\n';
+        all += lines(300);
+        REQUIRE(tcp.broker.cmq({"send", "q", "--lines"}, all).status == 0);
+        CHECK((tcp.broker.cmq({"receive", "q", "--drain"}).out == all));
     }
 
     TEST_CASE("over TCP the largest bodies come and go, also when each character is escaped") {

@@ -6,16 +6,13 @@ using namespace cmq;
 using namespace cmq::client;
 
 TEST_SUITE("unit/client") {
-    TEST_CASE("an offer of TCP is taken with TLS, or on this machine") {
+    TEST_CASE("an offer of TCP is taken only with TLS") {
         const auto offered = [](const char* url, const char* field = "cmq=\":7804\"; cluster=ab") {
             const auto tcp = offered_by(*parse_endpoint(url), field);
             return tcp ? tcp->url() + ' ' + tcp->cluster : "none";
         };
         CHECK(offered("https://broker:7800") == "tcps://broker:7804 ab");
-        CHECK(offered("http://127.0.0.1:7801") == "tcp://127.0.0.1:7804 ab");
-        CHECK(offered("http://[::1]:7801") == "tcp://[::1]:7804 ab");
-        CHECK(offered("http://10.0.0.1:7801") == "none");
-        CHECK(offered("http://127.example.org:7801") == "none");
+        CHECK(offered("http://127.0.0.1:7801") == "none");
         for (const auto* other :
              {"", "h3=\":443\"", "cmq=\"elsewhere:1\"; cluster=ab", "cmq=\":\"; cluster=ab",
               "cmq=\":65536\"; cluster=ab", "cmq=\":7804\"; cluster=", "cmq=\":7804\""})
