@@ -364,7 +364,7 @@ void Arguments::connects() {
         .placeholder("NAME")
         .offers(Offer::context);
     setting("--endpoint",
-            "https://host:port or tcp://host:port of the broker; several with commas between")
+            "URL of the broker (https, http, tcps or tcp); separate several with commas")
         .placeholder("URL");
     setting("--ca-file", "PEM file of the authority that signed the broker's certificate")
         .placeholder("PATH")
@@ -392,7 +392,7 @@ void Arguments::output(std::initializer_list<Format> formats, std::vector<std::s
 
 void Arguments::general() {
     const auto begin = all_.size();
-    setting("--color", "emphasis; by itself on a terminal, unless NO_COLOR is set")
+    setting("--color", "colours; by default on a terminal, unless NO_COLOR is set")
         .one_of({"auto", "always", "never"});
     Argument help;  // for help texts only: --help is handled before parsing
     help.kind = Argument::Kind::flag;

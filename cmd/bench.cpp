@@ -273,8 +273,8 @@ struct Bench final : Command {
             "on at the next one where one is gone, silent, or has no leader. The longest gap is "
             "the time without an acknowledged send, up to the end of sending.");
         arguments.about(
-            "--tcp sends and receives over the broker's port for CMQ's TCP protocol, which is not "
-            "encrypted. With an endpoint like tcps://host:port it is.");
+            "--tcp sends and receives over the broker's unencrypted port for CMQ's TCP protocol. "
+            "To measure that protocol with TLS, give an endpoint like tcps://host:port.");
         arguments.about(
             "--verify keeps a history, drains the queue at the end, and fails when a message is "
             "lost, invented, or comes again without a reason, or when messages come again without "

@@ -319,7 +319,7 @@ struct TransactionList final : Command {
             "connected over TCP. After the last unanswered query the message is dropped, or "
             "becomes "
             "a dead letter if the queue has a dead-letter queue. Without such a producer it waits "
-            "for 15 days.");
+            "for 15 days, and is then dropped. See also cmq-api(7).");
         arguments.queue(queue);
         arguments.option("--count", count, "how many at most", count_within(broker::peek));
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},

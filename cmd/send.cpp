@@ -111,7 +111,7 @@ struct Putting : Command {
         arguments.optional("body", body,
                            "the message; without it, or with -, all of the standard input");
         arguments.flag("--lines", has_lines, "read the input; each line is a message");
-        arguments.flag("--null", has_nuls, "one message before each NUL of the input");
+        arguments.flag("--null", has_nuls, "like --lines, but messages end with NUL");
         arguments.option("--file", file, "the message is this file").offers(Offer::file);
         arguments.flag("--ndjson", has_objects, "one object a line: " + object_);
         arguments.option("--dedup-id", common.dedup_id,

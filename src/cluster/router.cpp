@@ -147,7 +147,7 @@ void Router::ask_here(const Shared& errand) { submit(errand, {}); }
 std::optional<broker::Reason> Router::refuses(const Errand& errand) {
     if (!engine_.leads()) return std::nullopt;
     const auto& call = errand.call;
-    if (!errand.routing_ && !call.key.empty()) {
+    if (errand.is_forwarded() && !call.key.empty()) {
         const auto* key = credentials_.find(std::string(call.key));
         const bool is_known = key && key->enabled;
         if (!is_known || customer_of(call).value_or(key->space) != key->space)
@@ -190,7 +190,7 @@ void Router::submit(const Shared& errand, broker::Command& command, raft::NodeId
     auto* poll = std::get_if<engine::Poll>(&request);
     if (!poll) return void(engine_.submit(std::move(request), std::move(done), tried));
     poll->asked = errand->asked_at;
-    poll->relayed = !errand->routing_;
+    poll->relayed = errand->is_forwarded();
     const auto step = errand->under_way_.next_step();
     const auto ticket = engine_.submit(std::move(request), std::move(done), tried);
     errand->under_way_.cancel_with(step, [this, ticket] { engine_.cancel(ticket); });
@@ -199,7 +199,7 @@ void Router::submit(const Shared& errand, broker::Command& command, raft::NodeId
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
     if (answer.outcome) rate_limit_.take_more(errand->call, *answer.outcome, clock_.steady());
     const auto reason = reason_of(answer);
-    if (errand->routing_ && options_.links) {
+    if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;
         const auto now = clock_.steady();
         if (reason == broker::Reason::not_leader) {
@@ -280,7 +280,7 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
         if (const auto leases = leases_in(errand->call, answer)) give_back(*leases);
         return;
     }
-    const bool may_be_done = errand->routing_ && errand->routing_->may_be_done();
+    const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
 }
 

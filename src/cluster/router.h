@@ -76,8 +76,10 @@ public:
 private:
     friend class Router;
 
-    std::optional<Routing> routing_;  // none: another node forwarded the call
-    std::string caller_;              // the client, for the track of messages; empty: no track
+    bool is_forwarded() const { return !routing_; }  // by another node, which does the routing
+
+    std::optional<Routing> routing_;
+    std::string caller_;  // the client, for the track of messages; empty: no track
     UnderWay under_way_;
     std::atomic<bool> has_ended_ = false;
 };

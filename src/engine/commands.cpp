@@ -100,7 +100,8 @@ void Commands::hold(Waiter waiter) {
 void Commands::hold(Proposals::Pending pending) {
     auto& origin = pending.origin;
     if (origin.waiter) return hold(*std::move(origin.waiter));
-    if (origin.bytes == 0) return refuse(origin.done, broker::Reason::not_leader);
+    const bool is_own = origin.bytes == 0;
+    if (is_own) return refuse(origin.done, broker::Reason::not_leader);
     hold(Submit{{}, Proposal{std::move(pending.command)}, std::move(origin.done)});
 }
 

@@ -61,15 +61,15 @@ Group::Group(GroupOptions options, const Clock& clock, NodeContext& node, broker
     consensus_.step(raft::Tick{});
 }
 
-/// In the order of Consensus::Outcomes: apply, stepped, send_state, install.
 Consensus::Outcomes Group::outcomes() {
-    return {[this](const raft::Entry& entry) { apply(entry); },
-            [this] {
-                notice_role();
-                commands_.release_secured();
-            },
-            [this](raft::NodeId to) { snapshots_.begin(to); },
-            [this](const raft::Output& output) { begin_install(output); }};
+    return {.apply = [this](const raft::Entry& entry) { apply(entry); },
+            .stepped =
+                [this] {
+                    notice_role();
+                    commands_.release_secured();  // answers the clients
+                },
+            .send_state = [this](raft::NodeId to) { snapshots_.begin(to); },
+            .install = [this](const raft::Output& output) { begin_install(output); }};
 }
 
 void Group::handle(Event event) {
@@ -125,7 +125,7 @@ void Group::advance() {
     for (auto& event : commands_.take_ready()) {
         if (commands_.is_open()) {
             serve(std::move(event));
-        } else {
+        } else {  // the refusal names the leader, to which the router then forwards the request
             commands_.refuse(event.done, broker::Reason::not_leader);
         }
     }

@@ -32,9 +32,11 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     const bool is_over = deadline <= group_.now();
     Waiter waiter{ticket, std::move(poll), *queue, deadline, std::move(done)};
     const auto due = state.next_due();
+    // In any queue: a delay or a lease is over, but it takes a log entry to end it.
     const bool is_due = due && *due <= group_.time.now();
     const bool may_get_one = is_due || state.ready(*queue) > waiting_.promised(*queue);
-    // Receives that are parked already come first.
+    // Receives that are parked already come first. One that keeps a temporary subscription alive
+    // goes through the log even without a message.
     if ((may_get_one && !waiting_.has(*queue)) || state.wants_renewal(*queue))
         return enqueue(std::move(waiter));
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.

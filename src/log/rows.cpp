@@ -71,6 +71,7 @@ Result<Rows> Rows::of_image(std::string_view image, std::string name) {
     return Rows(std::move(database), std::move(name));
 }
 
+/// Outside a transaction this commits, and SQLite syncs: the fsync of a send happens here.
 Status Rows::append(const Row& row) {
     if (!insert_) insert_ = CMQ_TRY(prepare(insert_row));
     const auto done = insert_->bind(1, static_cast<std::int64_t>(row.number))

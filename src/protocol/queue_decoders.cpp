@@ -20,7 +20,7 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
         (*policy == 0 ? changes.max_age : changes.max_receives) = 0;
     changes.fifo = CMQ_TRY(truth(fields, "fifo"));
     changes.trace = CMQ_TRY(truth(fields, "trace"));
-    CMQ_TRY(truth(fields, "transaction"));  // only checked: it cannot be turned off
+    CMQ_TRY(truth(fields, "transaction"));  // only checked here: see create_queue
     // SDKs send 0 for what is not set.
     for (const auto& [name, change] :
          {std::pair{"firstQueryInterval", &broker::AttributeChanges::query_interval},

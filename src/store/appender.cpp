@@ -114,8 +114,10 @@ const sqlite3_io_methods AppendedWal::methods = [] {
     all.xWrite = write_wal;
     all.xSync = sync_wal;
     all.xFileSize = size_of_wal;
+    // Only a checkpoint would truncate it.
     all.xTruncate = [](sqlite3_file*, sqlite3_int64) { return SQLITE_IOERR_TRUNCATE; };
     all.xFileControl = [](sqlite3_file*, int, void*) { return SQLITE_NOTFOUND; };
+    // Whether to pad commits, SQLite decides by the database file, not by these two.
     all.xSectorSize = [](sqlite3_file*) { return static_cast<int>(block_bytes); };
     all.xDeviceCharacteristics = [](sqlite3_file*) { return 0; };
     return all;
