@@ -204,10 +204,13 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
     if (served.ports.https) row("HTTPS", access.endpoint);
     if (served.ports.http)
         row("HTTP", "http://" + net::local_authority(served.listen, *served.ports.http));
-    if (served.ports.tcp)
-        row("TCP", "tcp://" + net::local_authority(served.listen, *served.ports.tcp));
-    if (served.ports.tcps)
-        row("TCP + TLS", "tcps://" + net::local_authority(served.listen, *served.ports.tcps));
+    std::string tcp;
+    for (const auto& [scheme, port] :
+         {std::pair{"tcp://", served.ports.tcp}, std::pair{"tcps://", served.ports.tcps}})
+        if (port)
+            tcp +=
+                (tcp.empty() ? "" : ", ") + (scheme + net::local_authority(served.listen, *port));
+    if (!tcp.empty()) row("TCP", tcp);
     row("secret id", access.secret_id);
     row("secret key", "in " + access.secret_key_file.string());
     row("data", served.data.string());
