@@ -124,6 +124,16 @@ std::string dedup_id_in(const client::Call& call) {
     return found == call.parameters.end() ? std::string() : found->second;
 }
 
+/// How many batches like this one may be without an answer. With many, the next are prepared while
+/// the broker commits. Large ones would take too much memory, and messages that come from another
+/// queue are in doubt if the command is killed.
+std::size_t window_for(const std::vector<OutgoingMessage>& batch) {
+    constexpr std::size_t few = 16, many = 64, small_bytes = 64 << 10;
+    std::size_t bytes = 0;
+    for (const auto& message : batch) bytes += message.body.size();
+    return bytes <= small_bytes && batch.front().origin.empty() ? many : few;
+}
+
 /// Whether the error is about one message, so that others may succeed.
 bool is_about_one(const Error& error) {
     const bool is_wrong = error.code == Code::invalid || error.code == Code::exists;
@@ -201,9 +211,10 @@ Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
         return {};
     }
     pipeline_->ask(batch.call);
+    const auto window = window_for(batch.messages);
     under_way_.push_back(std::move(batch));
-    constexpr std::size_t window = 16;
-    return under_way_.size() < window ? Status{} : settle_oldest();
+    while (under_way_.size() >= window) CMQ_TRY(settle_oldest());
+    return {};
 }
 
 Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& messages) const {
