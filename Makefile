@@ -37,6 +37,10 @@ replaced := src/broker/newest_format.cpp
 SRC     := $(call joined,$(filter-out $(replaced),$(call sources,src))) $(replaced:%.cpp=$(BUILD)/%.o) $(THIRD)
 CMD     := $(call joined,$(call sources,cmd))
 TESTS   := $(BUILD)/tests/main.o $(call objects,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*)))
+# Tests are compiled more often than they run. With a sanitizer, that takes so long that only the
+# simulator and its disk are optimised.
+sanitized := $(filter asan tsan,$(FLAVOUR))
+cases     := $(filter-out $(if $(sanitized),$(BUILD)/tests/simulation/% $(BUILD)/tests/support/%),$(TESTS))
 
 # A first build says how far it is.
 total := $(if $(wildcard $(BUILD)/cmq),,$(words $(SRC) $(CMD) $(if $(filter run-test,$(MAKECMDGOALS)),$(TESTS))))
@@ -69,7 +73,8 @@ help:
 	  'make clean      remove build/'
 
 $(BUILD)/cmq:      $(CMD) $(SRC)
-$(BUILD)/cmq_test: $(TESTS) $(SRC)
+# Of an inline function the linker takes the first copy, and those in tests are less optimised.
+$(BUILD)/cmq_test: $(SRC) $(filter-out $(cases),$(TESTS)) $(cases)
 # For tests of an upgrade: the same program, but it knows one version of the formats less.
 $(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(CMD) $(filter-out %/newest_format.o,$(SRC))
 $(BUILD)/cmq $(BUILD)/cmq_test $(BUILD)/cmq_previous:
@@ -87,10 +92,9 @@ $(BUILD)/%.o: %.cpp $(BUILD)/third_party/precompiled.h.gch
 	$(compile)
 $(BUILD)/%.o: $(BUILD)/%.cpp $(BUILD)/third_party/precompiled.h.gch
 	$(compile)
-$(TESTS): $(BUILD)/%.o: %.cpp $(BUILD)/tests/precompiled.h.gch
+$(cases): $(BUILD)/%.o: %.cpp $(BUILD)/tests/precompiled.h.gch
 	$(compile)
-# Tests are compiled more often than they run.
-$(TESTS) $(BUILD)/tests/precompiled.h.gch: private CXXFLAGS += $(if $(filter release,$(FLAVOUR)),-O1)
+$(cases) $(BUILD)/tests/precompiled.h.gch: private CXXFLAGS += $(if $(sanitized),-O0,$(if $(filter release,$(FLAVOUR)),-O1))
 
 precompiled := $(BUILD)/third_party/precompiled.h.gch $(BUILD)/tests/precompiled.h.gch
 $(precompiled): $(BUILD)/%.gch: % third_party/precompiled.h | build/sources/httplib.h

@@ -78,7 +78,7 @@ public:
 
     void answered(const broker::Answer& answer) override {
         std::function<void(bool)> sent = [](bool) {};
-        if (auto leases = leases_in(call, answer))
+        if (auto leases = leases_in(answer))
             sent = [&router = router_, leases = *std::move(leases)](bool arrives) {
                 if (!arrives) router.give_back(leases);
             };
@@ -88,66 +88,33 @@ public:
 private:
     Router& router_;
     const Responder reply_;
-    const Blob bytes_;  // `call` points into them
+    const Blob bytes_;  // the call points into them
     const AnswerVersion version_;
 };
 
 }  // namespace
 
-std::optional<engine::GiveBack> leases_in(const Call& call, const broker::Answer& answer) {
-    const auto* received =
-        answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
-    const auto* receive = receive_in(call);
-    if (!received || !receive) return std::nullopt;
-    const auto space = std::get<broker::Command>(call.what).space;
-    engine::GiveBack given{space, std::string(receive->queue), {}};
-    for (const auto& delivery : received->deliveries)
-        given.handles.push_back(delivery.handle.value);
-    return given;
-}
-
-UnderWay::Step UnderWay::next_step() {
-    const std::lock_guard lock(mutex_);
-    return {++newest_.value};
-}
-
-void UnderWay::cancel_with(Step step, std::function<void()> cancel) {
-    {
-        const std::lock_guard lock(mutex_);
-        if (step < spoken_) return;  // this attempt has ended, and a later one is under way
-        spoken_ = step;
-        if (!is_cancelled_) {
-            cancel_ = std::move(cancel);
-            return;
-        }
-    }
-    cancel();
-}
-
-void UnderWay::cancel() {
-    std::function<void()> cancel;
-    {
-        const std::lock_guard lock(mutex_);
-        is_cancelled_ = true;
-        cancel = std::move(cancel_);
-    }
-    if (cancel) cancel();
-}
-
 void Router::ask(const Shared& errand) {
-    const auto wait = errand->call.wait.value_or(std::chrono::seconds{30});
-    errand->routing_.emplace(twice(errand->call), errand->asked_at + wait + patience);
+    const auto call = errand->call();
+    const auto wait = call->wait.value_or(std::chrono::seconds{30});
+    errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
+    if (errand->is_receive() && !forwards_text()) errand->release_request();
     submit(errand, {});
+}
+
+/// Whether the leader may be of the previous release.
+bool Router::forwards_text() {
+    if (!has_call_format_ && engine_.format() >= broker::call_format) has_call_format_ = true;
+    return !has_call_format_;
 }
 
 void Router::ask_here(const Shared& errand) { submit(errand, {}); }
 
 /// Limits are counted at the leader, where all calls meet. For a forwarded call, the leader also
 /// checks that the key may still be used: the other node has only checked the signature.
-std::optional<broker::Reason> Router::refuses(const Errand& errand) {
+std::optional<broker::Reason> Router::refuses(const Call& call, bool is_forwarded) {
     if (!engine_.leads()) return std::nullopt;
-    const auto& call = errand.call;
-    if (errand.is_forwarded() && !call.key.empty()) {
+    if (is_forwarded && !call.key.empty()) {
         const auto* key = credentials_.find(std::string(call.key));
         const bool is_known = key && key->enabled;
         if (!is_known || customer_of(call).value_or(key->space) != key->space)
@@ -157,11 +124,13 @@ std::optional<broker::Reason> Router::refuses(const Errand& errand) {
 }
 
 void Router::submit(const Shared& errand, raft::NodeId tried) {
-    if (const auto reason = refuses(*errand)) return end(errand, refused(*reason));
+    const auto call = errand->call();
+    if (const auto reason = refuses(*call, errand->is_forwarded()))
+        return end(errand, refused(*reason));
     auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
-    auto& what = errand->call.what;
-    if (auto* command = std::get_if<broker::Command>(&what))
-        return submit(errand, *command, tried, std::move(done));
+    const auto& what = call->what;
+    if (std::holds_alternative<broker::Command>(what))
+        return submit(errand, request_of(*call), tried, std::move(done));
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
         engine_.submit(*request, std::move(done), tried);
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
@@ -178,15 +147,16 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
     }
 }
 
-void Router::submit(const Shared& errand, broker::Command& command, raft::NodeId tried,
+/// For a command. While a track of messages is kept, it names its client.
+engine::Request Router::request_of(const Call& call) const {
+    const auto& command = std::get<broker::Command>(call.what);
+    if (!engine_.keeps_track()) return engine::request_of(command, call.wait);
+    const auto caller = std::string(call.remote) + ' ' + std::string(call.key);
+    return engine::request_of({command.space, command.action, caller}, call.wait);
+}
+
+void Router::submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                     engine::Continuation done) {
-    const auto& call = errand->call;
-    if (engine_.keeps_track()) {
-        if (errand->caller_.empty())
-            errand->caller_ = std::string(call.remote) + ' ' + std::string(call.key);
-        command.caller = errand->caller_;
-    }
-    auto request = engine::request_of(command, call.wait);
     auto* poll = std::get_if<engine::Poll>(&request);
     if (!poll) return void(engine_.submit(std::move(request), std::move(done), tried));
     poll->asked = errand->asked_at;
@@ -197,7 +167,7 @@ void Router::submit(const Shared& errand, broker::Command& command, raft::NodeId
 }
 
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
-    if (answer.outcome) rate_limit_.take_more(errand->call, *answer.outcome, clock_.steady());
+    if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
     const auto reason = reason_of(answer);
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;
@@ -224,14 +194,15 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     const auto now = clock_.steady();
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     const auto in_force = engine_.format();
-    const auto* command = std::get_if<broker::Command>(&errand->call.what);
+    const auto call = errand->call();
+    const auto* command = std::get_if<broker::Command>(&call->what);
     if (command && broker::version_of(command->action) > in_force)  // the leader could not read it
         return end(errand, refused(broker::Reason::format_too_old));
-    const bool in_text = in_force < broker::call_format;
+    const bool in_text = forwards_text();
     auto request = in_text ? errand->text({waited, errand->routing_->may_be_done()}, in_force)
-                           : encode(errand->call, waited);
+                           : encode(*call, waited);
     if (request.empty()) return end(errand, refused(broker::Reason::not_leader));
-    const bool polls = receive_in(errand->call) != nullptr;
+    const bool polls = errand->is_receive();
     if (polls) {
         const std::lock_guard lock(mutex_);
         polls_.emplace(errand, now);
@@ -240,16 +211,16 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     const auto answered = [this, errand, in_text](Result<std::string> answer) {
         on_answered_there(errand, std::move(answer), in_text);
     };
-    const auto call = options_.links->call(leader, Stream::calls, std::move(request),
+    const auto sent = options_.links->call(leader, Stream::calls, std::move(request),
                                            errand->routing_->end(), answered);
     if (!polls) return;
     // Messages that are already on their way still arrive, and are given back.
     errand->under_way_.cancel_with(
-        step, [this, call] { options_.links->abandon(call, clock_.steady() + crossing_patience); });
+        step, [this, sent] { options_.links->abandon(sent, clock_.steady() + crossing_patience); });
 }
 
 void Router::on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text) {
-    if (receive_in(errand->call)) {
+    if (errand->is_receive()) {
         const std::lock_guard lock(mutex_);
         polls_.erase(errand);
     }
@@ -277,7 +248,7 @@ void Router::on_text(const Shared& errand, std::string_view answered) {
 
 void Router::end(const Shared& errand, const broker::Answer& answer) {
     if (errand->has_ended_.exchange(true)) {  // its client was told already that there is nothing
-        if (const auto leases = leases_in(errand->call, answer)) give_back(*leases);
+        if (const auto leases = errand->leases_in(answer)) give_back(*leases);
         return;
     }
     const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
@@ -307,8 +278,8 @@ void Router::cut_short(const std::vector<Shared>& polls, broker::Reason reason) 
 void Router::end_idle_polls(std::chrono::milliseconds age) {
     std::map<std::pair<broker::Namespace, std::string_view>, std::vector<Shared>> by_queue;
     for (const auto& errand : take_polls(age)) {
-        const auto space = std::get<broker::Command>(errand->call.what).space;
-        by_queue[{space, receive_in(errand->call)->queue}].push_back(errand);
+        const auto& receive = std::get<Errand::Receive>(errand->call_);
+        by_queue[{receive.space, receive.queue}].push_back(errand);
     }
     for (auto& [queue, polls] : by_queue) {
         const auto heard = [this, polls = std::move(polls)](const broker::Answer& answer) {
@@ -351,8 +322,8 @@ void Router::on_call(std::string request, const Responder& reply) {
         return void(reply.fail({Code::invalid, "only a leader does that"}));
     const auto errand = std::make_shared<Forwarded>(*this, reply, clock_.steady() - read->waited,
                                                     bytes, read->version);
-    errand->call = std::move(read->call);
-    if (receive_in(errand->call))
+    errand->set_call(std::move(read->call));
+    if (errand->is_receive())
         reply.on_gone([this, weak = std::weak_ptr<Errand>(errand)] {
             if (const auto present = weak.lock()) drop(present);
         });

@@ -5,12 +5,14 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <boost/asio/bind_allocator.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 #include <cctype>
 #include <memory>
+#include <memory_resource>
 #include <span>
 
 #include "base/result.h"
@@ -34,13 +36,17 @@ std::span<char> scratch() {
 /// Waits without a buffer, then reads into `scratch`.
 class PlainConnection final : public Connection {
 public:
-    PlainConnection(const std::shared_ptr<Share>& share, tcp::socket socket, Guest guest)
+    PlainConnection(const std::shared_ptr<Share>& share, Accepted socket, Guest guest)
         : Connection(share, std::move(guest)), socket_(std::move(socket)) {}
 
 private:
     void begin_read() override {
-        socket_.async_wait(tcp::socket::wait_read,
-                           [this, self = shared_from_this()](Failure failure) { take(failure); });
+        // The wait may last long, so it should not get a larger block from Asio's cache.
+        const std::pmr::polymorphic_allocator<> exact(std::pmr::new_delete_resource());
+        auto then = [self = shared_from_this()](Failure failure) {
+            static_cast<PlainConnection&>(*self).take(failure);
+        };
+        socket_.async_wait(tcp::socket::wait_read, asio::bind_allocator(exact, std::move(then)));
     }
     void take(Failure failure) {
         const auto bytes = scratch();
@@ -66,7 +72,7 @@ private:
     }
     bool secure() const override { return false; }
 
-    tcp::socket socket_;
+    Accepted socket_;
 };
 
 /// Returns the Host field of a request, or "" if it is missing or has unusual characters.
@@ -87,7 +93,7 @@ std::string host_of(std::string_view head) {
 /// take 70 KiB per connection, and each byte is copied twice more.
 class TlsConnection final : public Connection {
 public:
-    TlsConnection(const std::shared_ptr<Share>& share, tcp::socket socket, Guest guest,
+    TlsConnection(const std::shared_ptr<Share>& share, Accepted socket, Guest guest,
                   const std::shared_ptr<Tls::Parts>& tls)
         : Connection(share, std::move(guest)),
           tls_(tls),
@@ -211,7 +217,7 @@ private:
     static constexpr std::size_t write_max = 1 << 20;  // OpenSSL counts in int
 
     const std::shared_ptr<Tls::Parts> tls_;
-    tcp::socket socket_;
+    Accepted socket_;
     Session session_;
     std::string_view rest_;  // of what is being written
     bool broken_ = false;    // after a fatal error OpenSSL must not be called
@@ -223,12 +229,12 @@ private:
 }  // namespace
 
 std::shared_ptr<Connection> make_plain_connection(const std::shared_ptr<Share>& share,
-                                                  tcp::socket socket, Guest guest) {
+                                                  Accepted socket, Guest guest) {
     return std::make_shared<PlainConnection>(share, std::move(socket), std::move(guest));
 }
 
 std::shared_ptr<Connection> make_tls_connection(const std::shared_ptr<Share>& share,
-                                                tcp::socket socket, Guest guest,
+                                                Accepted socket, Guest guest,
                                                 const std::shared_ptr<Tls::Parts>& tls) {
     return std::make_shared<TlsConnection>(share, std::move(socket), std::move(guest), tls);
 }

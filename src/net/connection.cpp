@@ -61,7 +61,7 @@ void release(std::string& text) { std::string().swap(text); }
 
 void append(std::string& bytes, const Pending& pending, const std::string& date,
             const std::string& alt_svc) {
-    const auto& response = pending.response;
+    const auto& response = pending.ready->response;
     bytes.reserve(bytes.size() + response.body.size() + 200);
     bytes.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
     bytes.append(phrase(response.status));
@@ -100,7 +100,6 @@ Connection::Connection(const std::shared_ptr<Share>& share, Guest guest)
       share_(share),
       io_(share->io),
       guest_(std::move(guest)),
-      parser_(parser_for(*listener_, known_)),
       request_memory_(listener_->memory->strangers),
       answer_memory_(listener_->memory->strangers),
       pending_(speaks_http() ? Unanswered::Order::of_requests : Unanswered::Order::of_answers),
@@ -122,7 +121,7 @@ void Connection::check_deadline(Steady now) {
     const auto reading_time = is_in_the_way ? limits.unread_time : limits.idle_time;
     if (writing_ && now >= write_since_ + reading_time) return close();
     if (last_ || full()) return;
-    if (parser_->begun()) {
+    if (parser_ && parser_->begun()) {
         if (now >= request_since_ + limits.request_time)
             refuse(408, "the request took longer than " +
                             std::to_string(limits.request_time.count()) + " s to arrive");
@@ -144,7 +143,8 @@ void Connection::take_no_more() {
 }
 
 void Connection::end_when_idle() {
-    if (!last_ && parser_->begun() && speaks_http()) return refuse(503, "the server stops");
+    if (!last_ && parser_ && parser_->begun() && speaks_http())
+        return refuse(503, "the server stops");
     take_no_more();
     last_ = true;
     if (!idle() || lingering_) return;
@@ -185,7 +185,7 @@ void Connection::use(std::string_view bytes) {
 
 /// Returns false if the budget for requests being received is exhausted.
 bool Connection::hold_request() {
-    const auto bytes = in_.size() + parser_->body_bytes();
+    const auto bytes = in_.size() + (parser_ ? parser_->body_bytes() : 0);
     const bool is_held = request_memory_.resize(bytes > listener_->limits.free_bytes ? bytes : 0);
     take_turn();
     return is_held;
@@ -238,6 +238,8 @@ void Connection::become_known() {
 }
 
 void Connection::process(std::string_view& in) {
+    if (!parser_ && in.empty()) return flush();
+    if (!parser_) parser_ = parser_for(*listener_, known_);
     processing_ = true;
     bool fresh = !parser_->begun();
     while (!closed_ && !last_ && !in.empty() && !full()) {
@@ -252,7 +254,8 @@ void Connection::process(std::string_view& in) {
             hand_over(parser_->take());
         }
     }
-    if (fresh && parser_->begun()) request_since_ = now();
+    if (parser_ && parser_->is_blank()) parser_.reset();
+    if (parser_ && fresh) request_since_ = now();
     processing_ = false;
     flush();
     invite_body();
@@ -260,7 +263,7 @@ void Connection::process(std::string_view& in) {
 
 /// Sends "100 Continue" once all earlier requests are answered.
 void Connection::invite_body() {
-    if (closed_ || last_ || !idle() || !parser_->wants_continue()) return;
+    if (closed_ || last_ || !idle() || !parser_ || !parser_->wants_continue()) return;
     out_ = "HTTP/1.1 100 Continue\r\n\r\n";
     write();
 }
@@ -280,7 +283,7 @@ void Connection::hand_over(Request request) {
     request.secure = secure();
     pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
                            names_port(request, listener_->port);
-    pending->bytes = request.body.size();
+    pending->bytes = static_cast<std::uint32_t>(request.body.size());
     last_ = last_ || !pending->keep_alive;
     pending_.add(pending);
     request.session = session_;
@@ -297,7 +300,7 @@ void Connection::refuse(int status, std::string what) {
     pending->connection = weak_from_this();
     pending_.add(pending);
     complete(*pending, {status, "application/json", "{\"error\":\"" + what + "\"}", true}, {});
-    parser_ = parser_for(*listener_, known_);  // frees the unfinished request
+    parser_.reset();  // frees the unfinished request
     (void)request_memory_.resize(0);
     take_turn();
 }
@@ -336,10 +339,8 @@ void Connection::complete(Pending& pending, Response response, std::function<voi
                         "{\"error\":\"too many unread answers, read them or try again\"}", true};
     }
     if (response.close) take_no_more();
-    pending.response = std::move(response);
-    pending.written = std::move(written);
     pending.gone = {};
-    pending_.ready(pending);
+    pending_.answer(pending, {std::move(response), std::move(written)});
     if (!processing_) flush_soon();
 }
 
@@ -362,9 +363,10 @@ void Connection::flush() {
     while (!ended_) {
         const auto next = pending_.next();
         if (!next) break;
+        auto& [response, written] = *next->ready;
         speaks_http() ? append(out_, *next, share->date(), listener_->alt_svc)
-                      : append_packet(out_, next->response.body);
-        if (next->written) to_tell_.push_back(std::move(next->written));
+                      : append_packet(out_, response.body);
+        if (written) to_tell_.push_back(std::move(written));
         ended_ = speaks_http() && !next->keep_alive;
     }
     if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
@@ -415,7 +417,7 @@ void Connection::abandon() {
     (void)hold_answers(0);
     for (const auto& pending : dropped) {
         pending->is_gone = true;
-        if (pending->written) pending->written(false);
+        if (pending->ready && pending->ready->written) pending->ready->written(false);
         if (pending->gone) std::exchange(pending->gone, {})();
     }
 }

@@ -95,11 +95,9 @@ private:
     const std::weak_ptr<Share> share_;
     boost::asio::io_context& io_;
     const Guest guest_;
-    bool known_ = false;  // is authenticated
-    bool is_new_ = true;  // no request has come yet
-    std::unique_ptr<RequestParser> parser_;
-    std::string in_;   // read, and not used yet
-    std::string out_;  // being written
+    std::unique_ptr<RequestParser> parser_;  // null between requests
+    std::string in_;                         // read, and not used yet
+    std::string out_;                        // being written
     Portion request_memory_, answer_memory_;
     Holders::Number turn_ = 0;  // while it holds memory and is not authenticated
     Unanswered pending_;
@@ -108,6 +106,8 @@ private:
     Steady request_since_, write_since_, idle_since_;
     bool reading_ = false, writing_ = false, processing_ = false, flushing_ = false,
          closed_ = false;
+    bool known_ = false;      // is authenticated
+    bool is_new_ = true;      // no request has come yet
     bool last_ = false;       // takes no more requests
     bool ended_ = false;      // the last response is written, or being written
     bool surplus_ = false;    // bytes were received that will not be used, or may still come
@@ -115,10 +115,10 @@ private:
 };
 
 std::shared_ptr<Connection> make_plain_connection(const std::shared_ptr<Share>& share,
-                                                  boost::asio::ip::tcp::socket socket, Guest guest);
+                                                  Accepted socket, Guest guest);
 /// `tls` has the certificate for this connection.
 std::shared_ptr<Connection> make_tls_connection(const std::shared_ptr<Share>& share,
-                                                boost::asio::ip::tcp::socket socket, Guest guest,
+                                                Accepted socket, Guest guest,
                                                 const std::shared_ptr<Tls::Parts>& tls);
 
 }  // namespace cmq::net

@@ -24,6 +24,7 @@ public:
 
     std::size_t body_bytes() const override { return request_.body.size(); }
     bool begun() const override { return begun_; }
+    bool is_blank() const override { return !begun_ && !empty_line_; }
     bool wants_continue() override;
     bool keep_alive() const override { return keep_alive_; }
     bool http_1_0() const override { return was_http_1_0_; }

@@ -20,7 +20,7 @@ using tcp = asio::ip::tcp;
 constexpr int backlog = 4'096;
 constexpr std::chrono::milliseconds accept_rest{100};  // when the system has no descriptors left
 
-std::string remote_of(const tcp::socket& socket) {
+std::string remote_of(const Accepted& socket) {
     boost::system::error_code failure;
     const auto peer = socket.remote_endpoint(failure);
     if (failure) return "unknown:0";
@@ -74,12 +74,12 @@ void Acceptor::accept(Take take) {
 void Acceptor::next() {
     const auto loop = turn_++ % loops_.loops.size();
     acceptor_.async_accept(loops_.loops[loop]->io,
-                           [self = shared_from_this(), loop](Failure failure, tcp::socket socket) {
+                           [self = shared_from_this(), loop](Failure failure, Accepted socket) {
                                self->on_accepted(failure, loop, std::move(socket));
                            });
 }
 
-void Acceptor::on_accepted(Failure failure, std::size_t loop, tcp::socket socket) {
+void Acceptor::on_accepted(Failure failure, std::size_t loop, Accepted socket) {
     if (!failure && take_) pass_on(loop, std::move(socket));
     if (!acceptor_.is_open()) return;
     // A client that has already gone is no reason to pause.
@@ -88,7 +88,7 @@ void Acceptor::on_accepted(Failure failure, std::size_t loop, tcp::socket socket
     next();
 }
 
-void Acceptor::pass_on(std::size_t loop, tcp::socket socket) {
+void Acceptor::pass_on(std::size_t loop, Accepted socket) {
     auto remote = remote_of(socket);
     Failure ignored;  // it is then slower, or fails at its first read
     socket.set_option(tcp::no_delay(true), ignored);
@@ -118,7 +118,7 @@ void Acceptor::finish() {
         Failure failure;  // none is left, or none can be taken
         acceptor_.non_blocking(true, failure);
         for (int left = backlog; left > 0 && !failure; --left) {
-            tcp::socket socket = acceptor_.accept(failure);
+            Accepted socket = acceptor_.accept(loops_.loops.front()->io, failure);
             if (!failure) pass_on(0, std::move(socket));
         }
         acceptor_.close(failure);
@@ -145,13 +145,16 @@ std::string address_of(const std::string& remote) {
     return asio::ip::make_address_v6(bytes).to_string();
 }
 
-Places::Number Listener::enter(const std::string& address, Places::Vacate vacate) {
+Places::Number Listener::enter(const std::string& address, std::size_t loop) {
+    const auto vacate = [this, loop](Places::Number place) {
+        if (const auto share = shares[loop].lock())
+            asio::post(share->io, [share, place] { share->make_room(place); });
+    };
     Places::Taken taken;
     {
         const std::lock_guard lock(mutex_);
         if (stopping) return 0;
-        taken = places_.take(address, {limits.connections, limits.connections_per_address},
-                             std::move(vacate));
+        taken = places_.take(address, {limits.connections, limits.connections_per_address}, vacate);
     }
     if (taken.free) taken.free();
     return taken.number;
@@ -196,7 +199,7 @@ void Listener::note_other(const std::string& remote, std::string_view protocol) 
                                                                   : "the HTTP port"}});
 }
 
-void Share::admit(boost::asio::ip::tcp::socket socket, Guest guest) {
+void Share::admit(Accepted socket, Guest guest) {
     const auto place = guest.place;
     if (stopped_) return listener->leave(place);
     const auto self = shared_from_this();

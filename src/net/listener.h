@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -26,14 +27,18 @@
 
 namespace cmq::net {
 
+/// A tcp::socket whose type names its executor: it is half as large, and so is each operation that
+/// waits on it.
+using Accepted =
+    boost::asio::ip::tcp::socket::rebind_executor<boost::asio::io_context::executor_type>::other;
+
 /// Accepts connections on the first loop and distributes them over all loops. When the process runs
 /// out of file descriptors, it pauses, and logs that once.
 class Acceptor : public std::enable_shared_from_this<Acceptor> {
 public:
     /// Gets each new socket, which belongs to loop number `loop`. Runs on the first loop. `remote`
     /// is address:port. That of net::Server calls Share::admit (`take` in server.cpp).
-    using Take =
-        std::function<void(std::size_t loop, boost::asio::ip::tcp::socket, std::string remote)>;
+    using Take = std::function<void(std::size_t loop, Accepted, std::string remote)>;
 
     explicit Acceptor(Loops& loops);
 
@@ -50,8 +55,8 @@ private:
     using Failure = boost::system::error_code;
 
     void next();
-    void on_accepted(Failure failure, std::size_t loop, boost::asio::ip::tcp::socket socket);
-    void pass_on(std::size_t loop, boost::asio::ip::tcp::socket socket);
+    void on_accepted(Failure failure, std::size_t loop, Accepted socket);
+    void pass_on(std::size_t loop, Accepted socket);
     void rest(const Failure& why);
 
     Loops::Parts& loops_;
@@ -63,12 +68,14 @@ private:
 };
 
 class Connection;
+class Share;
 struct Pending;
 
 /// What all connections of one listener share.
 struct Listener {
-    /// A place for one more connection from `address`; 0: there is none, or the listener is closed.
-    Places::Number enter(const std::string& address, Places::Vacate vacate);
+    /// A place for one more connection from `address`, on loop number `loop`; 0: there is none, or
+    /// the listener is closed.
+    Places::Number enter(const std::string& address, std::size_t loop);
     // The same as Places::keep, offer and give_back.
     void keep(Places::Number place);
     void offer(Places::Number place);
@@ -81,7 +88,8 @@ struct Listener {
 
     /// Set by Server::open. In a broker, it leads to the handler in Node::Parts::open_listeners.
     std::function<void(Request, std::shared_ptr<Pending>)> handle;
-    std::shared_ptr<Tls> tls;  // null: nothing is encrypted
+    std::vector<std::weak_ptr<Share>> shares;  // by loop
+    std::shared_ptr<Tls> tls;                  // null: nothing is encrypted
     Speaks speaks = Speaks::http;
     std::string farewell;  // as in Server::Options
     std::string alt_svc;   // may be read once `advertises` is true
@@ -111,7 +119,7 @@ public:
     Share(boost::asio::io_context& loop, std::shared_ptr<Listener> its_listener)
         : io(loop), listener(std::move(its_listener)), timer_(loop) {}
 
-    void admit(boost::asio::ip::tcp::socket socket, Guest guest);
+    void admit(Accepted socket, Guest guest);
     void make_room(Places::Number place);  // unless it has a request by now
     void remove(Places::Number place);
     void stop();

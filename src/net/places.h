@@ -50,8 +50,9 @@ public:
             keep(number);
         }
         taken.number = ++last_;
-        places_.emplace(taken.number, Place{address, std::move(vacate), 0});
-        ++by_address_[address].held;
+        auto& its_address = *by_address_.try_emplace(address).first;
+        ++its_address.second.held;
+        places_.emplace(taken.number, Place{&its_address, std::move(vacate), 0});
         offer(taken.number);
         return taken;
     }
@@ -60,7 +61,7 @@ public:
     void keep(Number number) {
         auto& place = places_.at(number);
         spare_.erase(place.turn);
-        by_address_.at(place.address).spare.erase(place.turn);
+        place.address->second.spare.erase(place.turn);
         place.turn = 0;
     }
     /// The place is spare from now on, and the last to be taken away.
@@ -69,12 +70,12 @@ public:
         auto& place = places_.at(number);
         place.turn = ++last_turn_;
         spare_.emplace(place.turn, number);
-        by_address_.at(place.address).spare.insert(place.turn);
+        place.address->second.spare.insert(place.turn);
     }
     void give_back(Number number) {
         keep(number);
         const auto place = places_.extract(number);
-        const auto here = by_address_.find(place.mapped().address);
+        const auto here = by_address_.find(place.mapped().address->first);
         if (--here->second.held == 0) by_address_.erase(here);
     }
 
@@ -83,14 +84,14 @@ public:
 
 private:
     using Turn = std::uint64_t;  // 0: none
-    struct Place {
-        std::string address;
-        Vacate vacate;
-        Turn turn = 0;  // its order among the spare places
-    };
     struct Address {
         std::size_t held = 0;
         std::set<Turn> spare;
+    };
+    struct Place {
+        std::pair<const std::string, Address>* address;  // in `by_address_`
+        Vacate vacate;
+        Turn turn = 0;  // its order among the spare places
     };
 
     static Turn first(const std::set<Turn>& turns) { return turns.empty() ? 0 : *turns.begin(); }

@@ -32,6 +32,8 @@ public:
 
     virtual std::size_t body_bytes() const = 0;  // received so far
     virtual bool begun() const = 0;              // the first byte of a request was received
+    /// Whether a new parser would do the same with the next bytes.
+    virtual bool is_blank() const { return !begun(); }
 
     // Only HTTP has these.
     virtual bool wants_continue() { return false; }   // true once: it holds back its body

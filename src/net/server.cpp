@@ -1,7 +1,6 @@
 #include "net/server.h"
 
 #include <boost/asio/dispatch.hpp>
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 
 #include "net/addresses.h"
@@ -13,7 +12,6 @@ namespace cmq::net {
 namespace {
 
 namespace asio = boost::asio;
-using tcp = asio::ip::tcp;
 
 /// Runs `work` on the loop of `connection`; false: the connection is gone.
 template <class Work>
@@ -105,14 +103,11 @@ struct Server::Parts {
 
 namespace {
 
-void take(Listener& listener, const std::shared_ptr<Share>& share, tcp::socket socket,
+void take(const std::shared_ptr<Share>& share, std::size_t loop, Accepted socket,
           std::string remote) {
+    auto& listener = *share->listener;
     listener.accepted.fetch_add(1, std::memory_order_relaxed);
-    const auto vacate = [weak = std::weak_ptr(share)](Places::Number place) {
-        const auto present = weak.lock();
-        if (present) asio::post(present->io, [present, place] { present->make_room(place); });
-    };
-    const auto place = listener.enter(address_of(remote), vacate);
+    const auto place = listener.enter(address_of(remote), loop);
     if (place == 0) return;  // closes the socket
     asio::post(share->io, [share, socket = std::move(socket),
                            guest = Guest{std::move(remote), place}]() mutable {
@@ -164,12 +159,13 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     };
     for (const auto& loop : loops.parts().loops)
         parts->shares.push_back(std::make_shared<Share>(loop->io, parts->listener));
+    listener.shares.assign(parts->shares.begin(), parts->shares.end());
     listener.port = CMQ_TRY(parts->listen(loops, options));
     for (const auto& acceptor : parts->acceptors)
-        acceptor->accept([listener_ = parts->listener, shares = parts->shares](
-                             std::size_t loop, tcp::socket socket, std::string remote) {
-            take(*listener_, shares[loop], std::move(socket), std::move(remote));
-        });
+        acceptor->accept(
+            [shares = parts->shares](std::size_t loop, Accepted socket, std::string remote) {
+                take(shares[loop], loop, std::move(socket), std::move(remote));
+            });
     return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
 

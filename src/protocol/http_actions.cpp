@@ -136,21 +136,21 @@ void write_failed(JsonWriter& json, const char* parameter,
     json.end_list();
 }
 
-std::string encode_deleted(const Parsed& parsed, const broker::Deleted& deleted,
+std::string encode_deleted(const Requested& asked, const broker::Deleted& deleted,
                            std::string_view request_id) {
-    const bool ends = parsed.action->decode == in::confirm_transaction;
-    if (!ends && parsed.action->decode != in::batch_delete_message)
+    const bool ends = asked.action->decode == in::confirm_transaction;
+    if (!ends && asked.action->decode != in::batch_delete_message)
         return encode_error({wire_error(broker::Refusal{broker::Reason::handle_invalid, {}}),
-                             parsed.client_request_id},
+                             asked.client_request_id},
                             request_id);
     const auto* parameter = ends ? "msgId" : "receiptHandle";
-    const auto asked =
-        Fields(*parsed.parameters).list(parameter).value_or(std::vector<std::string_view>{});
+    const auto items =
+        Fields(*asked.parameters).list(parameter).value_or(std::vector<std::string_view>{});
     const auto error =
-        ends ? transaction_error(deleted, asked.size()) : batch_delete_error(deleted, asked.size());
+        ends ? transaction_error(deleted, items.size()) : batch_delete_error(deleted, items.size());
     JsonWriter json;
-    begin_envelope(json, parsed.client_request_id, error, request_id);
-    write_failed(json, parameter, asked, deleted.failed);
+    begin_envelope(json, asked.client_request_id, error, request_id);
+    write_failed(json, parameter, items, deleted.failed);
     json.end_object();
     return json.take();
 }
@@ -268,7 +268,7 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space) {
     return call;
 }
 
-std::string_view action_name(const Parsed& parsed) { return parsed.action->name; }
+std::string_view action_name(const Requested& asked) { return asked.action->name; }
 
 std::vector<std::string_view> action_names() {
     std::vector<std::string_view> names;
@@ -276,23 +276,23 @@ std::vector<std::string_view> action_names() {
     return names;
 }
 
-bool asks_for_route(const Parsed& parsed) { return parsed.action->encode == encoders::route; }
+bool asks_for_route(const Requested& asked) { return asked.action->encode == encoders::route; }
 
-std::string encode(const Parsed& parsed, const broker::Answer& answer,
+std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options) {
     const auto refused = [&](const WireError& error) {
-        return encode_error({error, parsed.client_request_id, parsed.api}, options.request_id);
+        return encode_error({error, asked.client_request_id, asked.api}, options.request_id);
     };
     if (!answer.outcome) return refused(wire_error(answer.outcome.error()));
-    if (asks_for_route(parsed) && options.tcp_addresses.empty())
+    if (asks_for_route(asked) && options.tcp_addresses.empty())
         return refused(wire_error(Row::no_tcp));
-    if (parsed.api == Api::v3) return v3::encode(parsed, answer, options);
+    if (asked.api == Api::v3) return v3::encode(asked, answer, options);
     const auto* deleted = std::get_if<broker::Deleted>(&*answer.outcome);
     if (deleted && !deleted->failed.empty())
-        return encode_deleted(parsed, *deleted, options.request_id);
+        return encode_deleted(asked, *deleted, options.request_id);
     JsonWriter json;
-    begin_envelope(json, parsed.client_request_id, {}, options.request_id);
-    parsed.action->encode(json, answer, options);
+    begin_envelope(json, asked.client_request_id, {}, options.request_id);
+    asked.action->encode(json, answer, options);
     json.end_object();
     return json.take();
 }

@@ -61,14 +61,19 @@ using ClusterCall = std::variant<broker::DescribeCluster, broker::CreateJoinToke
                                  broker::RemoveNode, broker::TransferLead, broker::DrainNode,
                                  broker::TestSubscription, broker::QueryTrack>;
 
-struct Parsed {
-    std::unique_ptr<auth::Parameters> parameters;         // decoded; `claim` points here
-    std::unique_ptr<auth::Parameters> signed_parameters;  // or here, if `parameters` are translated
-    auth::Claim claim;
+/// What the answer to a request depends on.
+struct Requested {
+    /// Decoded. The answer to a receive does not need them.
+    std::unique_ptr<auth::Parameters> parameters;
     const ActionRow* action = nullptr;
     std::string client_request_id;  // empty: none
     Api api = Api::legacy;
-    std::string_view trace_parent;  // the W3C traceparent header; empty: none
+};
+
+struct Parsed : Requested {
+    auth::Claim claim;                                    // points into `parameters`
+    std::unique_ptr<auth::Parameters> signed_parameters;  // or here, if those are translated
+    std::string_view trace_parent;                        // the W3C traceparent header; empty: none
     /// Makes `parameters` in `decode`, if the signature can be checked without them. Else empty.
     std::function<Decoded<auth::Parameters>()> read;
 };
@@ -81,7 +86,7 @@ struct Refused {
 };
 
 struct Call {
-    /// Points into Parsed.
+    /// Points into Requested::parameters and the request.
     std::variant<broker::Command, broker::Query, RouteQuery, ClusterCall, InjectFault> what;
     std::optional<std::chrono::seconds> polling_wait{};  // of a receive; nothing: the queue's
     bool for_development = false;  // refused unless the broker runs in development
@@ -92,15 +97,16 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request);
 /// Requires that `parsed.claim` has been verified. `space` is the namespace of its key.
 Decoded<Call> decode(Parsed& parsed, broker::Namespace space);
 
-std::string_view action_name(const Parsed& parsed);  // as in the table, however the client wrote it
+std::string_view action_name(
+    const Requested& asked);  // as in the table, however the client wrote it
 std::vector<std::string_view> action_names();
-bool asks_for_route(const Parsed& parsed);  // its call is a RouteQuery
+bool asks_for_route(const Requested& asked);  // its call is a RouteQuery
 
 struct EncodeOptions {
     std::string_view request_id;
     std::vector<std::string> tcp_addresses;  // for RouteQuery
 };
-std::string encode(const Parsed& parsed, const broker::Answer& answer,
+std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options);
 std::string encode_error(const Refused& refused, std::string_view request_id);
 

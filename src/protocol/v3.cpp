@@ -290,11 +290,11 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
     return parsed;
 }
 
-std::string encode(const Parsed& parsed, const broker::Answer& answer,
+std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options) {
     JsonWriter json;
     json.begin_object().begin_object("Response");
-    parsed.action->encode(json, answer, options);
+    asked.action->encode(json, answer, options);
     json.text("RequestId", options.request_id).end_object().end_object();
     return json.take();
 }

@@ -17,7 +17,7 @@ bool is_version(std::string_view text);
 
 tl::expected<Parsed, Refused> parse(const HttpRequest& request);
 
-std::string encode(const Parsed& parsed, const broker::Answer& answer,
+std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options);
 std::string encode_error(const WireError& error, std::string_view request_id);
 

@@ -12,9 +12,9 @@ public:
     Watch(CheckBacks& owner, Queue queue)
         : Errand(owner.clock_.steady()), owner_(owner), queue_(std::move(queue)) {
         constexpr auto most = static_cast<std::uint32_t>(broker::batch.most);
-        call.what = broker::Command{broker::space_of(queue_.first, broker::Kind::transaction),
-                                    broker::Receive{queue_.second, most}};
-        call.wait = std::chrono::seconds{broker::polling_wait.most};
+        const auto space = broker::space_of(queue_.first, broker::Kind::transaction);
+        set_call({broker::Command{space, broker::Receive{queue_.second, most}},
+                  std::chrono::seconds{broker::polling_wait.most}});
     }
     void answered(const broker::Answer& answer) override { owner_.on_due(queue_, answer); }
 

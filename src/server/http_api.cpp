@@ -31,41 +31,39 @@ public:
 
     /// Checks the signature first: a request without a valid one learns nothing else.
     protocol::Decoded<protocol::Call> admit(std::chrono::seconds timestamp_window) {
-        auto read = protocol::parse(http_request());
-        if (!read) {
-            parsed_.client_request_id = std::move(read.error().client_request_id);
-            parsed_.api = read.error().api;
-            return tl::unexpected(std::move(read.error().error));
+        auto parsed = protocol::parse(http_request());
+        if (!parsed) {
+            asked_.client_request_id = std::move(parsed.error().client_request_id);
+            asked_.api = parsed.error().api;
+            return tl::unexpected(std::move(parsed.error().error));
         }
-        parsed_ = *std::move(read);
-        const auto caller = authenticated(timestamp_window);
-        if (!caller) {
-            denial = caller.error();
-            return tl::unexpected(protocol::wire_error(caller.error()));
-        }
-        key = caller->id;
-        action = protocol::action_name(parsed_);
-        auto decoded = protocol::decode(parsed_, caller->space);
-        is_admitted = decoded.has_value();
-        return decoded;
+        auto call = decode(*parsed, timestamp_window);
+        is_admitted = call.has_value();
+        asked_ = *std::move(parsed);
+        return call;
+    }
+
+    void release_request() override {
+        asked_.parameters.reset();
+        server::Exchange::release_request();
     }
 
     net::Response response(const broker::Answer& answer) const override {
         const auto id = std::to_string(request_id);
         protocol::EncodeOptions options{id, {}};
-        if (protocol::asks_for_route(parsed_))
-            options.tcp_addresses = api_.options_.tcp_addresses(host_of(request.header("Host")));
-        return {200, "application/json", protocol::encode(parsed_, answer, options), false, true};
+        if (protocol::asks_for_route(asked_))
+            options.tcp_addresses = api_.options_.tcp_addresses(host_of(request->header("Host")));
+        return {200, "application/json", protocol::encode(asked_, answer, options), false, true};
     }
     net::Response refusal(const protocol::WireError& error) const override {
         return {200, "application/json",
-                protocol::encode_error({error, parsed_.client_request_id, parsed_.api},
+                protocol::encode_error({error, asked_.client_request_id, asked_.api},
                                        std::to_string(request_id)),
                 false, is_admitted};
     }
 
     std::string text(const cluster::Past& past, broker::FormatVersion in_force) const override {
-        return cluster::encode(request, past, in_force);
+        return cluster::encode(*request, past, in_force);
     }
     void answered_in_text(cluster::Relayed relayed) override {
         relayed.response.known = is_admitted;
@@ -78,18 +76,32 @@ public:
 
 protected:
     virtual protocol::HttpRequest http_request() const {
-        return {request.method, request.path,     request.query, request.header("Host"),
-                request.body,   &request.headers, true,          &api_.credentials_};
-    }
-    virtual tl::expected<auth::Caller, auth::Denial> authenticated(std::chrono::seconds window) {
-        const auto now = service.clock.wall();
-        clock_off = std::chrono::seconds{parsed_.claim.timestamp - milliseconds_of(now) / 1'000};
-        return auth::verify(parsed_.claim, api_.credentials_, now, window);
+        return {request->method, request->path,     request->query, request->header("Host"),
+                request->body,   &request->headers, true,           &api_.credentials_};
     }
 
 private:
+    tl::expected<auth::Caller, auth::Denial> authenticated(const auth::Claim& claim,
+                                                           std::chrono::seconds window) {
+        if (session) return session->caller;
+        const auto now = service.clock.wall();
+        request->clock_off = std::chrono::seconds{claim.timestamp - milliseconds_of(now) / 1'000};
+        return auth::verify(claim, api_.credentials_, now, window);
+    }
+    protocol::Decoded<protocol::Call> decode(protocol::Parsed& parsed,
+                                             std::chrono::seconds timestamp_window) {
+        const auto caller = authenticated(parsed.claim, timestamp_window);
+        if (!caller) {
+            request->denial = caller.error();
+            return tl::unexpected(protocol::wire_error(caller.error()));
+        }
+        request->key = caller->id;
+        action = protocol::action_name(parsed);
+        return protocol::decode(parsed, caller->space);
+    }
+
     HttpApi& api_;
-    protocol::Parsed parsed_;  // points into the request
+    protocol::Requested asked_;
 };
 
 class HttpApi::Client final : public FormExchange {
@@ -111,11 +123,9 @@ private:
 /// A TCP client: the same form and JSON, in packets.
 class HttpApi::TcpClient final : public FormExchange {
 public:
-    TcpClient(HttpApi& api, net::Request its_request, const auth::Caller& caller,
-              net::Responder answer)
+    TcpClient(HttpApi& api, net::Request its_request, net::Responder answer)
         : FormExchange(api, std::move(its_request), api.service_.clock.steady()),
-          packet_(protocol::tcp::read(request.body).value_or(protocol::tcp::Packet{})),
-          caller_(caller),
+          packet_(protocol::tcp::read(request->body).value_or(protocol::tcp::Packet{})),
           answer_(std::move(answer)) {}
 
     void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
@@ -129,6 +139,10 @@ public:
     }
     void on_client_gone(std::function<void()> gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
+    void release_request() override {
+        packet_.body.reset();
+        FormExchange::release_request();
+    }
     /// None: a leader of the previous release would look for a signature.
     std::string text(const cluster::Past&, broker::FormatVersion) const override { return {}; }
 
@@ -136,12 +150,8 @@ private:
     protocol::HttpRequest http_request() const override {
         return {"POST", {}, {}, {}, packet_.body.value_or(""), nullptr, false};
     }
-    tl::expected<auth::Caller, auth::Denial> authenticated(std::chrono::seconds) override {
-        return caller_;
-    }
 
-    const protocol::tcp::Packet packet_;  // points into the request
-    const auth::Caller caller_;
+    protocol::tcp::Packet packet_;  // points into the request
     const net::Responder answer_;
 };
 
@@ -163,7 +173,7 @@ public:
             return void(reply_.send(cluster::encode(cluster::Relayed{true, {}, {}})));
         if (is(unknown_outcome))
             return void(reply_.fail({Code::unknown_outcome, "the leader changed"}));
-        if (const auto leases = cluster::leases_in(call, answer)) given_ = cluster::encode(*leases);
+        if (const auto leases = leases_in(answer)) given_ = cluster::encode(*leases);
         FormExchange::answered(may_be_done_ ? cluster::told_after_failure(answer) : answer);
     }
     void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
@@ -196,8 +206,8 @@ void HttpApi::on_relayed(cluster::RelayedRequest relayed, const cluster::Respond
     begin(std::make_shared<OldNode>(*this, std::move(relayed), reply), std::chrono::seconds{0});
 }
 
-void HttpApi::on_packet(net::Request request, const auth::Caller& caller, net::Responder answer) {
-    begin(std::make_shared<TcpClient>(*this, std::move(request), caller, std::move(answer)),
+void HttpApi::on_packet(net::Request request, net::Responder answer) {
+    begin(std::make_shared<TcpClient>(*this, std::move(request), std::move(answer)),
           options_.timestamp_window);
 }
 

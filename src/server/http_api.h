@@ -33,7 +33,7 @@ public:
     /// force.
     void on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply);
     /// Serves an action of the HTTP API in a TCP packet, from an authenticated client.
-    void on_packet(net::Request request, const auth::Caller& caller, net::Responder answer);
+    void on_packet(net::Request request, net::Responder answer);
 
 private:
     class FormExchange;

@@ -70,25 +70,25 @@ decltype(cluster::Call::what) routed(What& what) {
 Exchange::Exchange(Service& its_service, net::Request its_request, Steady its_time)
     : Errand(its_time),
       service(its_service),
-      request(std::move(its_request)),
+      session(std::static_pointer_cast<const Session>(std::move(its_request.session))),
+      request(std::make_unique<Incoming>(std::move(its_request))),
       request_id(its_service.next_request_id()) {}
 
 Exchange::~Exchange() {
-    if (polls_) --polls_->polls;
+    if (is_counted_) --session->polls;
 }
 
 bool Exchange::may_poll() {
     constexpr int polls_max = 2'000;  // with more, nothing else of the connection would be read
-    if (!request.session) return true;
-    polls_ = static_cast<const Session*>(request.session.get());
-    return ++polls_->polls <= polls_max;
+    is_counted_ = session != nullptr;
+    return !is_counted_ || ++session->polls <= polls_max;
 }
 
 /// The text is made on the connection's loop, not on this thread.
 void Exchange::answered(const broker::Answer& answer) {
     if (loses_answer) return cut();
     std::function<void(bool)> written;
-    if (auto leases = cluster::leases_in(call, answer)) {
+    if (auto leases = leases_in(answer)) {
         const bool repeats =
             service.faults.next({protocol::Fault::Kind::repetition}, action).has_value();
         written = [&router = service.router, leases = *std::move(leases), repeats](bool done) {
@@ -143,8 +143,9 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
             return done({tl::unexpected(broker::Refusal{*reason, {}}), {}});
         return options_.on_own(*own, done);
     }
-    exchange->call = {routed(what), call.polling_wait, exchange->request.remote, exchange->key};
-    if (cluster::receive_in(exchange->call)) {
+    const auto& request = *exchange->request;
+    exchange->set_call({routed(what), call.polling_wait, request.remote, request.key});
+    if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));
         exchange->on_client_gone([this, weak = exchange->weak_from_this()] {
@@ -155,9 +156,9 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
 }
 
 void Service::log_refusal(const Exchange& exchange, const protocol::WireError& error) const {
-    const auto& request = exchange.request;
-    const auto detail = exchange.denial ? std::string(reason_of(*exchange.denial)) : error.text;
-    if (exchange.denial != auth::Denial::stale)
+    const auto& request = *exchange.request;
+    const auto detail = request.denial ? std::string(reason_of(*request.denial)) : error.text;
+    if (request.denial != auth::Denial::stale)
         return log::warn("refused", {{"request", exchange.request_id},
                                      {"remote", request.remote},
                                      {"code", error.module},
@@ -165,7 +166,7 @@ void Service::log_refusal(const Exchange& exchange, const protocol::WireError& e
     log::warn("refused", {{"request", exchange.request_id},
                           {"remote", request.remote},
                           {"code", error.module},
-                          {"clock_off", std::to_string(exchange.clock_off.count()) + 's'},
+                          {"clock_off", std::to_string(request.clock_off.count()) + 's'},
                           {"detail", detail}});
 }
 

@@ -36,6 +36,13 @@ struct Session final : net::ClientSession {
     mutable std::atomic<int> polls = 0;  // receives that are not answered
 };
 
+/// A request, and what is known of its client.
+struct Incoming : net::Request {
+    std::string_view key{};  // id of the client's key
+    std::optional<auth::Denial> denial{};
+    std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
+};
+
 /// One request, until its answer is written. An API derives from it.
 class Exchange : public cluster::Errand {
 public:
@@ -55,6 +62,7 @@ public:
     virtual bool is_from_previous_release() const { return false; }
 
     void answered(const broker::Answer& answer) override;
+    void release_request() override { request.reset(); }
     void count(bool good) const;
     /// Counts a receive that begins. False: too many of its TCP connection wait already.
     bool may_poll();
@@ -63,17 +71,15 @@ public:
     }
 
     Service& service;
-    const net::Request request;
+    const std::shared_ptr<const Session> session;  // null: HTTP, or not authenticated
+    std::unique_ptr<Incoming> request;             // null once a receive is on its way
     const std::uint64_t request_id;
     std::string_view action{};  // empty: not known, or not authenticated
-    std::string_view key{};     // id of the client's key
     bool is_admitted = false;   // the client is authenticated
     bool loses_answer = false;
-    std::optional<auth::Denial> denial{};
-    std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
 
 private:
-    const Session* polls_ = nullptr;  // where this receive is counted; `request` keeps it alive
+    bool is_counted_ = false;  // in Session::polls
 };
 
 struct ServiceOptions {

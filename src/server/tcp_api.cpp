@@ -20,12 +20,20 @@ class TcpApi::Exchange final : public server::Exchange {
 public:
     Exchange(TcpApi& api, net::Request its_request, net::Responder answer)
         : server::Exchange(api.service_, std::move(its_request), api.service_.clock.steady()),
-          packet(tcp::read(request.body).value_or(tcp::Packet{})),
+          packet(tcp::read(request->body).value_or(tcp::Packet{})),
           api_(api),
-          answer_(std::move(answer)) {}
+          answer_(std::move(answer)) {
+        is_admitted = session != nullptr;
+        if (session) request->key = session->caller.id;
+    }
+
+    void release_request() override {
+        packet.body.reset();
+        server::Exchange::release_request();
+    }
 
     void answered(const broker::Answer& answer) override {
-        if (answer.outcome) note_producer(*answer.outcome);
+        if (answer.outcome && !is_receive()) note_producer(*answer.outcome);
         server::Exchange::answered(answer);
     }
 
@@ -53,28 +61,23 @@ public:
         answer_.send(std::move(response));
     }
 
-    void set_client(std::shared_ptr<const Session> known) {
-        known_ = std::move(known);
-        is_admitted = known_ != nullptr;
-        if (known_) key = known_->caller.id;
-    }
-
-    const tcp::Packet packet;  // points into the request
+    tcp::Packet packet;  // points into the request
 
 private:
     /// A producer that sends in a transaction, or ends one, can be asked later.
     void note_producer(const broker::Reply& reply) const {
-        const auto& command = std::get<broker::Command>(call.what);
+        const auto asked = call();
+        const auto& command = std::get<broker::Command>(asked->what);
         const auto* send = std::get_if<broker::Send>(&command.action);
         const auto* end = std::get_if<broker::EndTransactions>(&command.action);
         const auto* sent = std::get_if<broker::Sent>(&reply);
         const auto* ended = std::get_if<broker::Deleted>(&reply);
         auto& check_backs = api_.check_backs_;
-        const auto space = known_->caller.space;
+        const auto space = session->caller.space;
         if (send && sent && broker::kind_of(command.space) == broker::Kind::transaction)
-            check_backs.know(space, send->queue, {answer_, known_}, *sent);
+            check_backs.know(space, send->queue, {answer_, session}, *sent);
         if (end && ended && ended->failed.size() < end->committed.size() + end->rolled_back.size())
-            check_backs.know(space, end->queue, {answer_, known_}, {});
+            check_backs.know(space, end->queue, {answer_, session}, {});
     }
 
     net::Response packed(std::string text) const {
@@ -83,23 +86,20 @@ private:
 
     TcpApi& api_;
     const net::Responder answer_;
-    std::shared_ptr<const Session> known_;  // null: not authenticated
 };
 
 void TcpApi::on_request(net::Request request, net::Responder answer) {
     const auto packet = tcp::read(request.body);
     if (!packet) return answer.cut();
-    const auto known = std::static_pointer_cast<const Session>(request.session);
-    if (known && packet->command == tcp::command::action)
-        return actions_.on_packet(std::move(request), known->caller, std::move(answer));
+    if (request.session && packet->command == tcp::command::action)
+        return actions_.on_packet(std::move(request), std::move(answer));
     const auto exchange = std::make_shared<Exchange>(*this, std::move(request), std::move(answer));
-    exchange->set_client(known);
     if (packet->command == tcp::command::heartbeat)
         return exchange->reply(tcp::write({packet->number, packet->command}));
     if (packet->command == tcp::command::authenticate) return authenticate(exchange);
-    if (!known) return service_.refuse(*exchange, not_authenticated);
+    if (!exchange->session) return service_.refuse(*exchange, not_authenticated);
     exchange->action = tcp::action_name(exchange->packet);
-    auto call = tcp::decode(exchange->packet, known->caller.space);
+    auto call = tcp::decode(exchange->packet, exchange->session->caller.space);
     if (!call) return service_.refuse(*exchange, call.error());
     service_.serve(exchange, *std::move(call));
 }
@@ -110,13 +110,13 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     if (tcp::is_for_other_cluster(*who, cluster_)) return service_.refuse(*exchange, other_cluster);
     const auto caller = auth::verify(who->secret_id, who->client, who->signature, credentials_);
     if (!caller) {
-        exchange->denial = caller.error();
+        exchange->request->denial = caller.error();
         return service_.refuse(*exchange, protocol::wire_error(caller.error()));
     }
     exchange->is_admitted = true;
     // A client that authenticates again keeps its session: its receives are counted there, and it
     // can still be asked about its transactions.
-    const auto* present = static_cast<const Session*>(exchange->request.session.get());
+    const auto& present = exchange->session;
     const bool is_same =
         present && present->caller.id == caller->id && present->caller.space == caller->space;
     exchange->reply(tcp::encode_done(exchange->packet),

@@ -52,6 +52,10 @@ class Caller:
         return (await answer(self.reader)).decode()
 
 
+async def parked(caller):
+    return float(re.search(r"^cmq_parked_polls(?:{[^}]*})? (\S+)", await caller.text("/metrics"), re.M)[1])
+
+
 def memory():
     with open(f"/proc/{pid}/status") as status:
         return int(re.search(r"VmRSS:\s+(\d+)", status.read())[1]) * 1024

@@ -7,11 +7,10 @@ Each poll must get one message, no message may come twice. Prints what a parked 
 
 import asyncio
 import json
-import re
 import sys
 import time
 
-from calls import Caller, answer, memory, request
+from calls import Caller, answer, memory, parked, request
 
 count = int(sys.argv[5])
 
@@ -28,10 +27,6 @@ async def in_turns(work, parties=16):
         caller.writer.close()
 
     await asyncio.gather(*(party() for _ in range(parties)))
-
-
-async def parked(caller):
-    return float(re.search(r"^cmq_parked_polls(?:{[^}]*})? (\S+)", await caller.text("/metrics"), re.M)[1])
 
 
 async def park(queues):

@@ -9,6 +9,7 @@
 #include "net/addresses.h"
 #include "tests/support/broker.h"
 #include "tests/support/process.h"
+#include "tests/support/sanitized.h"
 
 using namespace cmq::support;
 
@@ -122,6 +123,17 @@ TEST_SUITE("api") {
         const auto outcome =
             run_python(broker, "tests/api/parked.py", {std::to_string(broker.id()), "2000"});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
+    SCENARIO("a connection with a parked poll takes 2 KiB") {
+        for (const auto* protocol : {"http", "tcp"}) {
+            const Broker broker;
+            std::vector<std::string> words{std::to_string(broker.id()), protocol, "3000"};
+            if (!is_sanitized) words.emplace_back("2048");
+            const auto outcome = run_python(broker, "tests/api/idle.py", words);
+            CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+            MESSAGE(outcome.out);
+        }
     }
 
     SCENARIO("crowds that never finish a request, or never read an answer, take little memory") {

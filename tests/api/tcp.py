@@ -332,4 +332,5 @@ assert packet(9, 1040).hex() == "00000b0000000809109008"
 assert packet(1, 1021, (10, 1), (200, message((1, "q1"), (2, "hi")))).hex() == \
     "000018000000080110fd075001c20c080a02713112026869"
 assert address
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main())

@@ -11,6 +11,7 @@
 #include "client/endpoint.h"
 #include "tests/support/broker.h"
 #include "tests/support/readiness.h"
+#include "tests/support/sanitized.h"
 #include "tests/unit/net/raw_client.h"
 
 using namespace cmq::support;
@@ -28,13 +29,6 @@ const Broker& broker() {
 }
 
 RawClient client() { return RawClient(port_of(broker().http())); }
-
-// Under a sanitizer, whose allocator is no measure.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool keeps_what_is_freed = true;
-#else
-constexpr bool keeps_what_is_freed = false;
-#endif
 
 /// field  VmHWM: the peak; RssAnon: what belongs to this process alone.
 std::uint64_t kib_of(pid_t process, const std::string& field) {
@@ -177,7 +171,7 @@ TEST_SUITE("cli") {
     SCENARIO("an idle broker needs little memory of its own") {
         const Broker idle;
         const auto own = kib_of(idle.id(), "RssAnon");
-        if (!keeps_what_is_freed) CHECK_MESSAGE(own < (3 << 10), own, " KiB");
+        if (!is_sanitized) CHECK_MESSAGE(own < (3 << 10), own, " KiB");
     }
 
     SCENARIO("a client that does not read its answers costs little, and gets all in the end") {
@@ -192,7 +186,7 @@ TEST_SUITE("cli") {
             CHECK(lazy.back().read_answer().status == 200);
         }
         const auto cost = kib_of(broker().id(), "VmHWM") - before;
-        if (!keeps_what_is_freed)
+        if (!is_sanitized)
             CHECK_MESSAGE(cost < (64 << 10), cost, " KiB");  // 64 answers each were over 100 MiB
         for (int number = 1; number < asked; ++number)
             REQUIRE(lazy.front().read_answer().status == 200);

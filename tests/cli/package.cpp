@@ -5,6 +5,7 @@
 #include <set>
 
 #include "tests/support/process.h"
+#include "tests/support/sanitized.h"
 
 using namespace cmq::support;
 
@@ -23,18 +24,11 @@ std::set<std::string> found(const std::string& text, const std::regex& wanted) {
     return all;
 }
 
-// Those of a sanitizer need more.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool is_plain = false;
-#else
-constexpr bool is_plain = true;
-#endif
-
 }  // namespace
 
 TEST_SUITE("cli") {
     TEST_CASE("the binary needs glibc 2.35 or newer, and no other library" *
-              doctest::skip(!is_plain)) {
+              doctest::skip(is_sanitized)) {
         const auto libraries = found(output_of({"/usr/bin/objdump", "-p", cmq_binary()}),
                                      std::regex("NEEDED +([^ \n]+)"));
         for (const auto& library : libraries)

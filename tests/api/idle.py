@@ -1,0 +1,56 @@
+"""What a connection with a parked poll costs the broker in memory, over HTTP or TCP.
+
+Usage: idle.py HOST:PORT SECRET_ID SECRET_KEY PID http|tcp COUNT [BYTES-MAX]
+The first connections are not counted: they make each thread of the broker touch its buffers.
+"""
+
+import asyncio
+import resource
+import socket
+import sys
+
+from calls import Caller, host, memory, parked, port, request
+from tcp import introduction, message, packet
+
+protocol, count = sys.argv[5], int(sys.argv[6])
+uncounted = 200
+
+
+def poll_over_http():
+    connection = socket.create_connection((host, port))
+    connection.sendall(request("ReceiveMessage", queueName="idle", pollingWaitSeconds=30))
+    return connection
+
+
+def poll_over_tcp(tcp_port):
+    connection = socket.create_connection((host, tcp_port))
+    connection.sendall(packet(1, 1020, (199, introduction())))
+    assert connection.recv(100), "the broker closed the connection"
+    connection.sendall(packet(2, 1023, (202, message((1, "idle"), (2, 30)))))
+    return connection
+
+
+async def main():
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    caller = await Caller().open()
+    await caller.ask("CreateQueue", queueName="idle")
+    route = await caller.ask("QueryQueueRoute", queueName="idle")
+    tcp_port = int(route["addr"][0].rsplit(":", 1)[1])
+    connections = []
+
+    async def memory_with(polls):
+        while len(connections) < polls:
+            for _ in range(min(20, polls - len(connections))):
+                connections.append(poll_over_http() if protocol == "http" else poll_over_tcp(tcp_port))
+            while await parked(caller) < len(connections):
+                await asyncio.sleep(0.001)
+        return memory()
+
+    before = await memory_with(uncounted)
+    each = (await memory_with(uncounted + count) - before) / count
+    print(f"{protocol}: {count} connections with a parked poll, {each:.0f} bytes each")
+    assert len(sys.argv) == 7 or each <= int(sys.argv[7])
+
+
+asyncio.run(main())

@@ -1,0 +1,13 @@
+// tests/support/sanitized.h: whether the tests, and so the program, are built with a sanitizer.
+#pragma once
+
+namespace cmq::support {
+
+/// Then the program links more libraries, and its memory is no measure: it keeps what is freed.
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+inline constexpr bool is_sanitized = true;
+#else
+inline constexpr bool is_sanitized = false;
+#endif
+
+}  // namespace cmq::support
