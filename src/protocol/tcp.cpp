@@ -125,6 +125,8 @@ enum class State : std::uint64_t { committed = 1, rolled_back = 2, unknown = 3 }
 
 Decoded<Call> end_transactions(const Message& message, broker::Namespace space) {
     broker::EndTransactions command{CMQ_TRY(text_of(message, 1, "queueName")), {}, {}};
+    if (!broker::is_queue_name(command.queue))
+        return refuse(broker::Reason::queue_name_format, "queueName");
     const auto items = message.all_bytes(2);
     if (items.empty()) return refuse(Row::missing, "msgId");
     if (items.size() > static_cast<std::size_t>(broker::batch.most))
@@ -138,6 +140,9 @@ Decoded<Call> end_transactions(const Message& message, broker::Namespace space) 
             return refuse(Row::out_of_range, "state");
         (state == State::committed ? command.committed : command.rolled_back).push_back(*id);
     }
+    if (std::ranges::find_first_of(command.committed, command.rolled_back) !=
+        command.committed.end())
+        return refuse(Row::out_of_range, "state");
     return call_of(space, broker::Action{std::move(command)});
 }
 

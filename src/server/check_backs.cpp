@@ -46,7 +46,7 @@ std::vector<CheckBacks::Producer>* CheckBacks::present(const Queue& queue) {
     const auto found = watched_.find(queue);
     if (found == watched_.end()) return nullptr;
     auto& all = found->second.producers;
-    std::erase_if(all, [](const Producer& known) { return known.session.expired(); });
+    std::erase_if(all, std::mem_fn(&Producer::is_gone));
     return &all;
 }
 
@@ -67,7 +67,7 @@ void CheckBacks::on_due(const Queue& queue, const broker::Answer& answer) {
     const auto* received =
         answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
     if (received)
-        for (const auto& due : received->deliveries) ask(queue, due);
+        for (const auto& due : received->deliveries) ask(queue, due, producers_for(queue, due));
     const bool is_empty =
         !answer.outcome && answer.outcome.error().reason == broker::Reason::no_message;
     milliseconds pause{1'000};  // until there is a leader again
@@ -89,37 +89,37 @@ bool CheckBacks::goes_on(const Queue& queue, const broker::Answer& answer) {
     return false;
 }
 
-std::optional<CheckBacks::Producer> CheckBacks::producer_for(const Queue& queue,
-                                                             const broker::Delivery& due) {
+std::deque<CheckBacks::Producer> CheckBacks::producers_for(const Queue& queue,
+                                                           const broker::Delivery& due) {
     const std::lock_guard lock(mutex_);
     const auto* all = present(queue);
     if (!all || all->empty()) return {};
-    const auto sender = senders_.find(due.id);
-    if (due.receives == 1 && sender != senders_.end())
-        for (const auto& known : *all)
-            if (known.is({known.line, sender->second})) return known;
-    return (*all)[due.receives % all->size()];
+    std::deque<Producer> in_order(all->begin(), all->end());
+    auto first = in_order.begin() + static_cast<std::ptrdiff_t>(due.receives % all->size());
+    if (const auto sender = senders_.find(due.id); due.receives == 1 && sender != senders_.end()) {
+        const auto own = std::ranges::find_if(in_order, [&](const Producer& known) {
+            return known.is({known.line, sender->second});
+        });
+        if (own != in_order.end()) first = own;
+    }
+    std::ranges::rotate(in_order, first);
+    return in_order;
 }
 
-/// If the question cannot be written to a producer, the next one is asked.
-void CheckBacks::ask(const Queue& queue, const broker::Delivery& due) {
-    const auto next = producer_for(queue, due);
-    if (!next)
+/// If the question cannot be written to a producer, the next one is asked. That producer may only
+/// be slow to read, so it is asked again another time.
+void CheckBacks::ask(const Queue& queue, const broker::Delivery& due,
+                     std::deque<Producer> producers) {
+    if (producers.empty())
         return router_.give_back({broker::space_of(queue.first, broker::Kind::transaction),
                                   queue.second,
                                   {due.handle.value}});
-    next->line.tell(protocol::tcp::check_back(queue.second, due.id),
-                    [this, queue, due, asked = *next](bool was_written) {
-                        if (was_written) return;
-                        forget(queue, asked);
-                        ask(queue, due);
-                    });
-}
-
-void CheckBacks::forget(const Queue& queue, const Producer& gone) {
-    const std::lock_guard lock(mutex_);
-    auto* all = present(queue);
-    if (all) std::erase_if(*all, [&](const Producer& known) { return known.is(gone); });
+    const auto line = producers.front().line;
+    producers.pop_front();
+    line.tell(protocol::tcp::check_back(queue.second, due.id),
+              [this, queue, due, others = std::move(producers)](bool was_written) {
+                  if (!was_written) ask(queue, due, others);
+              });
 }
 
 }  // namespace cmq::server

@@ -7,11 +7,11 @@
 #pragma once
 
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "cluster/router.h"
 #include "net/server.h"
+#include "server/service.h"
 
 namespace cmq::server {
 
@@ -31,9 +32,13 @@ public:
         : clock_(clock), router_(router), later_(std::move(later)) {}
 
     struct Producer {
-        net::Responder line;                              // to its connection
-        std::weak_ptr<const net::ClientSession> session;  // expired: the connection has ended
+        net::Responder line;                   // to its connection
+        std::weak_ptr<const Session> session;  // expired: the connection has ended
 
+        bool is_gone() const {
+            const auto present = session.lock();
+            return !present || present->has_ended;
+        }
         bool is(const Producer& other) const {
             return !session.owner_before(other.session) && !other.session.owner_before(session);
         }
@@ -53,13 +58,13 @@ private:
 
     /// The connected producers of a queue; null: nobody watches it. `mutex_` must be held.
     std::vector<Producer>* present(const Queue& queue);
-    std::optional<Producer> producer_for(const Queue& queue, const broker::Delivery& due);
+    /// In the order in which they are asked.
+    std::deque<Producer> producers_for(const Queue& queue, const broker::Delivery& due);
     void watch(const Queue& queue);
     void on_due(const Queue& queue, const broker::Answer& answer);
     /// False: the queue does not exist, so nobody can have transactions there.
     bool goes_on(const Queue& queue, const broker::Answer& answer);
-    void ask(const Queue& queue, const broker::Delivery& due);
-    void forget(const Queue& queue, const Producer& gone);
+    void ask(const Queue& queue, const broker::Delivery& due, std::deque<Producer> producers);
 
     const Clock& clock_;
     cluster::Router& router_;
@@ -67,7 +72,7 @@ private:
 
     std::mutex mutex_;
     std::map<Queue, Watched> watched_;
-    std::map<broker::MessageId, std::weak_ptr<const net::ClientSession>> senders_;  // of the latest
+    std::map<broker::MessageId, std::weak_ptr<const Session>> senders_;  // of the latest
 };
 
 }  // namespace cmq::server

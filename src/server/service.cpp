@@ -9,6 +9,14 @@
 namespace cmq::server {
 namespace {
 
+using namespace std::chrono_literals;
+
+template <class... Actions>
+bool is_any(const protocol::Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command && (std::holds_alternative<Actions>(command->action) || ...);
+}
+
 /// Whether a subscription names a private host to push to. Names that resolve to a private address
 /// are refused at each push.
 bool names_private_host(const protocol::Call& call) {
@@ -97,15 +105,18 @@ void Exchange::answered(const broker::Answer& answer) {
     }
     send(
         [self = self(), answer] {
-            self->count(answer.outcome.has_value());
+            self->finish(answer.outcome.has_value());
             return self->response(answer);
         },
         std::move(written));
 }
 
-void Exchange::count(bool good) const {
+void Exchange::finish(bool good) {
     const auto took = service.clock.steady() - asked_at;
     action.empty() ? service.figures.count_refused() : service.figures.count(action, good, took);
+    if (!request || !request->is_send) return;
+    if (session->last_send.lock().get() == this) session->last_send.reset();
+    for (const auto& serve : std::exchange(request->followers, {})) serve();
 }
 
 std::optional<protocol::WireError> Service::objection_to(const protocol::Call& call) const {
@@ -116,8 +127,20 @@ std::optional<protocol::WireError> Service::objection_to(const protocol::Call& c
     return std::nullopt;
 }
 
-/// Faults are errors that a client asked for, to test itself (server/faults.h).
+/// A receive finds what was sent before it on the same TCP connection. One that waits does anyway.
 void Service::serve(const Shared& exchange, protocol::Call call) {
+    using namespace broker;
+    const auto& session = exchange->session;
+    exchange->request->is_send = session && is_any<Send, Publish, EndTransactions>(call);
+    if (exchange->request->is_send) session->last_send = exchange;
+    const bool may_miss = session && is_any<Receive>(call) && call.polling_wait.value_or(0s) == 0s;
+    const auto send = may_miss ? session->last_send.lock() : nullptr;
+    if (!send) return begin(exchange, std::move(call));
+    send->request->followers.emplace_back([this, exchange, call] { begin(exchange, call); });
+}
+
+/// Faults are errors that a client asked for, to test itself (server/faults.h).
+void Service::begin(const Shared& exchange, protocol::Call call) {
     using enum protocol::Fault::Kind;
     if (const auto objection = objection_to(call)) return refuse(*exchange, *objection);
     if (call.for_development) return submit(exchange, std::move(call));
@@ -171,7 +194,7 @@ void Service::log_refusal(const Exchange& exchange, const protocol::WireError& e
 }
 
 void Service::refuse(Exchange& exchange, const protocol::WireError& error) {
-    exchange.count(false);
+    exchange.finish(false);
     log_refusal(exchange, error);
     exchange.send([response = exchange.refusal(error)] { return response; }, {});
 }

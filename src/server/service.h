@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "auth/verify.h"
 #include "base/clock.h"
@@ -27,13 +28,18 @@ namespace cmq::server {
 /// Calls that every node answers itself, without the leader.
 using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack>;
 
+class Exchange;
 class Service;
 
 /// The authenticated client of a TCP connection.
 struct Session final : net::ClientSession {
     explicit Session(const auth::Caller& who) : caller(who) {}
     const auth::Caller caller;
-    mutable std::atomic<int> polls = 0;  // receives that are not answered
+    mutable std::atomic<int> polls = 0;           // receives that are not answered
+    mutable std::atomic<bool> has_ended = false;  // the connection has another key now
+    /// The latest request that makes messages ready, until it is answered. Only for the loop of the
+    /// connection.
+    mutable std::weak_ptr<Exchange> last_send;
 };
 
 /// A request, and what is known of its client.
@@ -41,6 +47,9 @@ struct Incoming : net::Request {
     std::string_view key{};  // id of the client's key
     std::optional<auth::Denial> denial{};
     std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
+    bool is_send = false;               // over TCP; or a publish, or the end of a transaction
+    /// Serve the receives that came after this send, once it is answered.
+    std::vector<std::function<void()>> followers{};
 };
 
 /// One request, until its answer is written. An API derives from it.
@@ -63,7 +72,7 @@ public:
 
     void answered(const broker::Answer& answer) override;
     void release_request() override { request.reset(); }
-    void count(bool good) const;
+    void finish(bool good);  // on the loop of its connection, when its response is made
     /// Counts a receive that begins. False: too many of its TCP connection wait already.
     bool may_poll();
     std::shared_ptr<Exchange> self() {
@@ -103,7 +112,8 @@ public:
 
     using Shared = std::shared_ptr<Exchange>;
 
-    /// Executes the call of an authenticated client. It points into the exchange.
+    /// Executes the call of an authenticated client. It points into the exchange. On the loop of
+    /// its connection.
     void serve(const Shared& exchange, protocol::Call call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
     std::uint64_t next_request_id() { return ++request_ids_; }
@@ -115,6 +125,7 @@ public:
 
 private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
+    void begin(const Shared& exchange, protocol::Call call);
     void submit(const Shared& exchange, protocol::Call call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 

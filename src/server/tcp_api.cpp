@@ -119,6 +119,7 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     const auto& present = exchange->session;
     const bool is_same =
         present && present->caller.id == caller->id && present->caller.space == caller->space;
+    if (present && !is_same) present->has_ended = true;
     exchange->reply(tcp::encode_done(exchange->packet),
                     is_same ? nullptr : std::make_shared<const Session>(*caller));
 }

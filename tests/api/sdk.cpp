@@ -60,7 +60,7 @@ TEST_SUITE("api") {
         const auto port = cmq::net::free_ports("127.0.0.1", 1)->front();
         run_configured(
             "tests/api/tcp.py", {"AKIDown", "secret", "0", std::to_string(port)},
-            "  - {id: AKIDown, secret_key: secret}\n",
+            "  - {id: AKIDown, secret_key: secret}\n  - {id: AKIDother, secret_key: other}\n",
             "tcp_port: 0\ntcps_port: " + std::to_string(port) +
                 "\ntls: {certificate: identity/certificate.pem, key: identity/key.pem}\n");
     }

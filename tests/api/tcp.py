@@ -1,6 +1,7 @@
 """CMQ's TCP protocol as the public Java client speaks it, byte by byte, with the standard library only.
 
 Usage: tcp.py HOST:PORT SECRET_ID SECRET_KEY 0 TLS-PORT
+The broker also knows the key AKIDother, with the secret "other".
 """
 
 import asyncio
@@ -168,6 +169,8 @@ async def with_errors(tcp, http):
             ("an empty body", tcp.send("q", ""), None),
             ("a delay of years", tcp.send("q", "x", delay=10**9), 10692),
             ("a routing key that is no text", tcp.ask(1027, 208, message((1, "t"), (2, "x"), (4, b"a\xff"))), 10360),
+            ("a wrong name at the end of a transaction", tcp.end("x" * 70_000, commit=[1]), 10020),
+            ("a commit together with its rollback", tcp.end("q", rollback=[1], commit=[1]), 10350),
             ("a command that is none", tcp.ask(1099), 10430),
             ("a message without its field", tcp.ask(1021), 10420)]:
         answer = await asked
@@ -268,6 +271,45 @@ async def with_two_producers(http):
     check("and others are still answered", (await again.ask(1040))[2] == [1040])
 
 
+async def with_order(tcp, http):
+    await http.ask("CreateQueue", queueName="order")
+    pairs = [(tcp.send("order", str(n)), tcp.receive("order", 0)) for n in range(50)]
+    check("a receive finds what was sent just before it", [(await got)[3] for _, got in pairs] == [[0]] * 50)
+    begun = (await tcp.begin("order", "x"))[29]
+    tcp.end("order", commit=begun)
+    check("or committed", (await tcp.receive("order", 0))[3] == [0])
+    tcp.send("nowhere", "x")
+    check("a send that is refused holds up nothing", (await tcp.receive("order", 0))[3] == [10200])
+
+
+async def with_slow_producer(http):
+    """It is asked while it has megabytes to read."""
+    await http.ask("CreateQueue", queueName="slow", maxMsgSize=1 << 20, maxQueryCount=1000)
+    slow, other = [await Connection().open(port_of["tcp"]) for _ in range(2)]
+    for _ in range(20):
+        await other.send("slow", "x" * 1_000_000)
+    begun = (await slow.begin("slow", "x", query=1))[29]
+    slow.writer.transport.pause_reading()
+    polls = [slow.receive("slow") for _ in range(20)]
+    await asyncio.sleep(2.5)
+    slow.writer.transport.resume_reading()
+    await asyncio.gather(*polls)
+    check("a producer that was slow to read is still asked",
+          (await asyncio.wait_for(slow.questions.get(), 30))[2] == begun)
+
+
+async def with_another_key(http):
+    await http.ask("CreateQueue", queueName="keys", firstQueryInterval=1, maxQueryCount=1000)
+    both = await Connection().open(port_of["tcp"])
+    poll = both.receive("keys", 3)  # keeps the first session alive
+    await both.begin("keys", "x")
+    check("a connection may change its key", (await both.ask(1020, 199, introduction("other", "AKIDother")))[3] == [0])
+    while not both.questions.empty():
+        both.questions.get_nowait()
+    await poll
+    check("then it hears nothing of the first key's transactions", both.questions.empty())
+
+
 async def with_strangers():
     stranger = await Connection().open(port_of["tcp"], authenticates=False)
     check("an unauthenticated client gets an error", (await stranger.send("q", "x"))[3] == [306])
@@ -319,6 +361,9 @@ async def main():
     await with_topics(tcp, http)
     await with_transactions(tcp, http)
     await with_two_producers(http)
+    await with_order(tcp, http)
+    await with_slow_producer(http)
+    await with_another_key(http)
     await with_actions(tcp)
     await with_strangers()
     tls = ssl.create_default_context()
