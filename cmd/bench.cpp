@@ -267,14 +267,16 @@ struct Bench final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Senders and receivers have connections of their own, with --window requests "
-            "outstanding on each. Nothing is sent twice: what gets no answer is counted.");
+            "outstanding on each. Nothing is sent twice: what gets no answer is counted. The "
+            "latency of a receive includes its wait for a message.");
         arguments.about(
             "Several endpoints are one broker: senders and receivers are spread over them, and go "
             "on at the next one where one is gone, silent, or has no leader. The longest gap is "
             "the time without an acknowledged send, up to the end of sending.");
         arguments.about(
             "--tcp sends and receives over the broker's unencrypted port for CMQ's TCP protocol. "
-            "To measure that protocol with TLS, give an endpoint like tcps://host:port.");
+            "To measure that protocol with TLS, give an endpoint like tcps://host:port. The "
+            "broker's own costs are shown only with HTTP and HTTPS endpoints.");
         arguments.about(
             "--verify keeps a history, drains the queue at the end, and fails when a message is "
             "lost, invented, or comes again without a reason, or when messages come again without "

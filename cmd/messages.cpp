@@ -276,8 +276,8 @@ struct TransactionCommit final : TransactionEnd {
     void describe(Arguments& arguments) override {
         arguments.about(
             "They join the end of the queue and keep their ids. A message that was already "
-            "committed "
-            "or rolled back is reported as an error.");
+            "committed or rolled back gets the same error as an unknown one, exit status 3; if the "
+            "queue has --trace on, cmq trace tells which it was.");
         ending.describe_rest(arguments, "id, as cmq send --transaction printed it");
         arguments.example("cmq transaction commit orders $(cmq send orders --transaction paid)",
                           "sent, and then decided");
@@ -293,8 +293,7 @@ struct TransactionRollback final : TransactionEnd {
     void describe(Arguments& arguments) override {
         arguments.about(
             "They are gone for good. A message that was already committed or rolled back is "
-            "reported "
-            "as an error.");
+            "reported as an error.");
         ending.describe_rest(arguments, "id, as cmq send --transaction printed it");
         arguments.example("cmq transaction rollback orders $(cmq send orders --transaction paid)",
                           "as if it had not been sent");
@@ -315,11 +314,12 @@ struct TransactionList final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Sent with cmq send --transaction, or by a producer over TCP, and neither committed "
-            "nor rolled back. When a message has waited long enough, the broker asks a producer "
-            "connected over TCP. After the last unanswered query the message is dropped, or "
-            "becomes "
-            "a dead letter if the queue has a dead-letter queue. Without such a producer it waits "
-            "for 15 days, and is then dropped. See also cmq-api(7).");
+            "nor rolled back. Nobody asks a script: what it leaves undecided is dropped after 15 "
+            "days, whatever the queue's retention, and does not become a dead letter.");
+        arguments.about(
+            "A producer that uses an SDK for TCP is asked while it is connected, from NEXT QUERY "
+            "on. After the last unanswered query the message is dropped, or becomes a dead letter "
+            "if the queue has a dead-letter queue. See also cmq-api(7).");
         arguments.queue(queue);
         arguments.option("--count", count, "how many at most", count_within(broker::peek));
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
@@ -339,8 +339,9 @@ struct TransactionList final : Command {
                                   each.visible ? Value{*each.visible} : Value{},
                                   to_utf8_lossy(each.body)});
         print(context.out, table, form);
-        if (open.next && context.reader_of_err() == Reader::terminal)
-            context.err << "cmq: there are more; see --count\n";
+        if (open.next)  // also in a script, which may take the list for complete
+            context.err << "cmq: these are the oldest " << open.messages.size()
+                        << "; decide them, and list again\n";
         return {};
     }
 };

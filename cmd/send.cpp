@@ -294,7 +294,8 @@ struct Send : Putting {
         arguments.option("--delay", common.delay, "deliver it only after this time",
                          seconds_within(broker::delay));
         arguments.flag("--transaction", common.in_transaction,
-                       "hidden from consumers until `cmq transaction commit`");
+                       "hidden from consumers until `cmq transaction commit`; dropped if it is "
+                       "still undecided after 15 days");
         arguments.example("echo hello | cmq send orders", "the input is one message");
         arguments.example("seq 100 | cmq send orders --lines --delay 5s",
                           "a hundred messages that come in five seconds");

@@ -81,7 +81,7 @@ constexpr std::array modules{
            "the queue keeps no deleted messages; `cmq queue set QUEUE --rewind 1h` changes that"},
     Module{10680, Code::invalid, "that time is not within the queue's rewind time"},
     Module{10681, Code::not_found,
-           "no such message is waiting: it was handled already, or never existed"},
+           "no such message is waiting: it was handled already, has expired, or never existed"},
     Module{11000, Code::invalid, "this broker does not take requests about a cluster"},
     Module{11010, Code::not_found, "the cluster has no such node; see: cmq cluster status"},
     Module{11020, Code::exists, "the join token was used already; a new one: cmq cluster token"},
