@@ -1,6 +1,6 @@
 """Calls to a broker over asyncio, with the standard library only; for the other scripts here.
 
-Their first arguments are HOST:PORT SECRET_ID SECRET_KEY PID.
+Their first arguments are HOST:PORT SECRET_ID SECRET_KEY PID. With PID 0 the broker's memory is not measured.
 """
 
 import asyncio
@@ -57,5 +57,7 @@ async def parked(caller):
 
 
 def memory():
+    if pid == "0":
+        return 0
     with open(f"/proc/{pid}/status") as status:
         return int(re.search(r"VmRSS:\s+(\d+)", status.read())[1]) * 1024

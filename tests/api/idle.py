@@ -1,6 +1,6 @@
 """What a connection with a parked poll costs the broker in memory, over HTTP or TCP.
 
-Usage: idle.py HOST:PORT SECRET_ID SECRET_KEY PID http|tcp COUNT [BYTES-MAX]
+Usage: idle.py HOST:PORT SECRET_ID SECRET_KEY PID http|tcp COUNT
 The first connections are not counted: they make each thread of the broker touch its buffers.
 """
 
@@ -50,7 +50,7 @@ async def main():
     before = await memory_with(uncounted)
     each = (await memory_with(uncounted + count) - before) / count
     print(f"{protocol}: {count} connections with a parked poll, {each:.0f} bytes each")
-    assert len(sys.argv) == 7 or each <= int(sys.argv[7])
+    assert each <= 2048
 
 
 asyncio.run(main())

@@ -26,6 +26,11 @@ Outcome run_python(const Broker& broker, const std::string& script,
     return run(words);
 }
 
+/// The PID for a script that looks at memory (calls.py).
+std::string measured(const Broker& broker) {
+    return is_sanitized ? "0" : std::to_string(broker.id());
+}
+
 /// The script is told the broker's address, then `more`.
 void run_configured(const std::string& script, const std::vector<std::string>& more,
                     const std::string& keys, const std::string& settings) {
@@ -128,9 +133,8 @@ TEST_SUITE("api") {
     SCENARIO("a connection with a parked poll takes 2 KiB") {
         for (const auto* protocol : {"http", "tcp"}) {
             const Broker broker;
-            std::vector<std::string> words{std::to_string(broker.id()), protocol, "3000"};
-            if (!is_sanitized) words.emplace_back("2048");
-            const auto outcome = run_python(broker, "tests/api/idle.py", words);
+            const auto outcome =
+                run_python(broker, "tests/api/idle.py", {measured(broker), protocol, "3000"});
             CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
             MESSAGE(outcome.out);
         }
@@ -138,8 +142,7 @@ TEST_SUITE("api") {
 
     SCENARIO("crowds that never finish a request, or never read an answer, take little memory") {
         const Broker broker;
-        const auto outcome =
-            run_python(broker, "tests/api/crowds.py", {std::to_string(broker.id())});
+        const auto outcome = run_python(broker, "tests/api/crowds.py", {measured(broker)});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         MESSAGE(outcome.out);
     }

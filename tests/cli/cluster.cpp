@@ -178,13 +178,17 @@ TEST_SUITE("cli") {
         nodes.erase(2);
         nodes[2]["role"] = "learner";
         nodes[2]["progress"] = "stands by";
-        cluster.broker.on("DescribeCluster", [&](const auto&) { return answer.dump(); });
+        const auto status = [&] {
+            cluster.broker.on("DescribeCluster",
+                              [text = answer.dump()](const auto&) { return text; });
+            return cluster.cmq({"status", "-o", "table"}).out;
+        };
         const std::string stands_by =
             "node 3 stands by: it has a copy of every message, but no vote";
-        const auto of_three = cluster.cmq({"status", "-o", "table"}).out;
+        const auto of_three = status();
         CHECK(of_three.find(stands_by + "; it gets the vote of a node") != std::string::npos);
         nodes.erase(1);
-        const auto of_two = cluster.cmq({"status", "-o", "table"}).out;
+        const auto of_two = status();
         CHECK(of_two.find(stands_by + "; with two votes neither") != std::string::npos);
     }
 

@@ -9,6 +9,7 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/sanitized.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
@@ -405,7 +406,9 @@ TEST_SUITE("cli") {
         CHECK(home.cmq({"context", "show", "-o", "template={context}"}).out == "dev\n");
     }
 
-    TEST_CASE("a context that cannot be written leaves nothing behind") {
+    // ThreadSanitizer itself writes a file at the start.
+    TEST_CASE("a context that cannot be written leaves nothing behind" *
+              doctest::skip(is_sanitized)) {
         Home home;
         const auto folder = home.directory.write(".config/cmq/contexts.yaml", "").parent_path();
         auto options = ProcessOptions{.environment = home.environment};

@@ -192,17 +192,13 @@ TEST_SUITE("cli") {
         auto connection = server.accept();
         connection.read_request();
         connection.write("HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n");
-        std::string end;
-        std::thread dripping([&] {
-            for (int left = 3'000; left > 0 && end.empty(); --left) {
+        std::jthread dripping([&](const std::stop_token& stop) {
+            for (int left = 3'000; left > 0 && !stop.stop_requested(); --left) {
                 connection.write("{");
                 std::this_thread::sleep_for(std::chrono::milliseconds{10});
             }
         });
-        const auto listed = listing.finish();
-        end = "over";
-        dripping.join();
-        CHECK(listed.status == 5);
+        CHECK(listing.finish().status == 5);
     }
 
     TEST_CASE("a limit of requests does not end a stream of messages") {

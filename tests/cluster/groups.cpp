@@ -64,13 +64,13 @@ private:
     std::vector<Group> groups_;
 };
 
-client::Client client_of(const chaos::Nodes& nodes) {
-    auto opened = client::Client::open(nodes.broker());
+client::Client client_of(const client::Options& nodes) {
+    auto opened = client::Client::open(nodes);
     REQUIRE(opened);
     return *std::move(opened);
 }
 
-void send_all(const chaos::Nodes& nodes, std::size_t groups) {
+void send_all(const client::Options& nodes, std::size_t groups) {
     auto client = client_of(nodes);
     for (unsigned number = 1; number <= messages; ++number)
         for (std::size_t group = 0; group < groups; ++group) {
@@ -84,7 +84,7 @@ void send_all(const chaos::Nodes& nodes, std::size_t groups) {
 }
 
 /// One of five times it is gone before it deletes anything.
-void consume(const chaos::Nodes& nodes, unsigned seed, Ledger& ledger) {
+void consume(const client::Options& nodes, unsigned seed, Ledger& ledger) {
     std::mt19937 chance(seed);
     for (auto client = client_of(nodes); !ledger.is_complete();) {
         const auto received = client.receive(queue, {.count = 8, .wait = 1'000ms});
@@ -113,12 +113,13 @@ TEST_SUITE("cluster") {
         broker::AttributeChanges changes;
         changes.fifo = true;
         changes.visibility_timeout = lease.count();
-        REQUIRE(client_of(nodes).create_queue(queue, changes));
+        const auto all = nodes.broker();  // nodes keep their ports when they start again
+        REQUIRE(client_of(all).create_queue(queue, changes));
         Ledger ledger(groups);
         std::vector<std::jthread> threads;
-        threads.emplace_back([&] { send_all(nodes, groups); });
+        threads.emplace_back([&] { send_all(all, groups); });
         for (unsigned number = 0; number < consumers; ++number)
-            threads.emplace_back([&, number] { consume(nodes, number, ledger); });
+            threads.emplace_back([&, number] { consume(all, number, ledger); });
         for (unsigned kill = 0; kill < kills; ++kill) {
             std::this_thread::sleep_for(300ms);
             const auto leader = nodes.await_leader();

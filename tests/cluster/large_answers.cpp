@@ -12,7 +12,9 @@ namespace {
 /// What a client of one node that follows asks for.
 struct Follower {
     Follower() {
-        auto opened = client::Client::open(nodes.broker({nodes.other(nodes.await_leader())}));
+        auto options = nodes.broker({nodes.other(nodes.await_leader())});
+        options.answer_time = std::chrono::minutes{3};  // megabytes of JSON, under a sanitizer
+        auto opened = client::Client::open(options);
         REQUIRE(opened);
         client.emplace(*std::move(opened));
         broker::AttributeChanges attributes;

@@ -19,6 +19,7 @@ BadDisk::BadDisk() {
 
 std::map<std::string, std::string> BadDisk::environment() const {
     return {{"LD_PRELOAD", (directory_.path() / "preload.so").string()},
+            {"ASAN_OPTIONS", "verify_asan_link_order=0"},  // it wants to be loaded first
             {"BAD_DISK", (directory_.path() / "fault").string()}};
 }
 

@@ -14,10 +14,12 @@
 #include <stdexcept>
 #include <utility>
 
+#include "tests/support/sanitized.h"
+
 namespace cmq::support {
 namespace {
 
-constexpr int patience = 60'000;  // ms without a sign of life
+constexpr int patience = is_sanitized ? 300'000 : 60'000;  // ms without a sign of life
 
 struct Pipe {
     Pipe() {
