@@ -314,11 +314,13 @@ struct TransactionList final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Sent with cmq send --transaction, or by a producer over TCP, and neither committed "
-            "nor rolled back. Nobody asks a script: what it leaves undecided is dropped after 15 "
-            "days, whatever the queue's retention, and does not become a dead letter.");
+            "nor rolled back. Nobody asks a script. While the queue has no producer over TCP, "
+            "an undecided message is dropped after 15 days, whatever the queue's retention, and "
+            "does not become a dead letter.");
         arguments.about(
             "A producer that uses an SDK for TCP is asked while it is connected, from NEXT QUERY "
-            "on. After the last unanswered query the message is dropped, or becomes a dead letter "
+            "on, also about the messages of others. After the last unanswered query the message is "
+            "dropped, or becomes a dead letter "
             "if the queue has a dead-letter queue. See also cmq-api(7).");
         arguments.queue(queue);
         arguments.option("--count", count, "how many at most", count_within(broker::peek));
