@@ -118,7 +118,8 @@ private:
         auto given = queue.given.changes(is_new ? std::optional(usual) : std::nullopt);
         if (!given) return wanted_.wrong(queue.place, given.error());
         auto before = is_new ? new_queue(given->retention.value_or(usual)) : present->attributes;
-        if (!is_new)
+        before.fifo |= broker::is_fifo_name(queue.name);
+        if (!is_new || before.fifo)
             CMQ_TRY(
                 check_fixed(queue.place, "fifo of \"" + queue.name + '"', queue.fifo, before.fifo));
         *given = fitted(*given, before);
@@ -273,6 +274,7 @@ private:
         after.by_routing_key = topic.by_routing_key.value_or(before.by_routing_key);
         after.max_message_bytes = given.max_message_bytes.value_or(before.max_message_bytes);
         after.trace = given.trace.value_or(before.trace);
+        after.dedup_by_content = given.dedup_by_content.value_or(before.dedup_by_content);
         topics_[topic.name] = after.by_routing_key;
 
         auto all = differences(settings_of(before), settings_of(after));

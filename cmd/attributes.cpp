@@ -17,6 +17,10 @@ namespace {
 constexpr std::string_view to_queue = "queue:", to_function = "function:", to_cluster = "cmq+";
 constexpr std::string_view none = "none";  // shown in place of a setting that is left out
 
+constexpr auto trace_help = "record what happens to each message, for cmq trace";
+constexpr auto by_content_help =
+    "clients of SQS and SNS may leave out the deduplication id; then equal bodies are duplicates";
+
 std::string text_of(std::int64_t number, broker::Unit unit) {
     switch (unit) {
         case broker::Unit::seconds:
@@ -140,12 +144,11 @@ Status parse_value(const std::string& text, RetryDelay& value) {
                                    seconds_within(broker::retry_delay).text + ", or 0 for none");
 }
 
-void TraceOption::describe(Arguments& arguments) {
-    arguments.option("--trace", text_, "record what happens to each message, for cmq trace")
-        .one_of({"on", "off"});
+void Switch::describe(Arguments& arguments, const std::string& name, const std::string& help) {
+    arguments.option(name, text_, help).one_of({"on", "off"});
 }
 
-std::optional<bool> TraceOption::value() const {
+std::optional<bool> Switch::value() const {
     if (text_.empty()) return {};
     return text_ == "on";
 }
@@ -160,7 +163,10 @@ void QueueAttributes::describe(Arguments& arguments) {
     arguments.option("--retry-delay", retry_,
                      "pause before a message that was received but not deleted is delivered again: "
                      "MIN, doubled each time up to MAX; 0 for none");
-    trace_.describe(arguments);
+    trace_.describe(arguments, "--trace", trace_help);
+    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
+    by_group_.describe(arguments, "--dedup-by-group",
+                       "a deduplication id counts only within the group of its message");
 }
 
 Result<broker::AttributeChanges> QueueAttributes::changes(
@@ -168,6 +174,8 @@ Result<broker::AttributeChanges> QueueAttributes::changes(
     broker::AttributeChanges changes;
     numbers_.put_into(changes);
     changes.trace = trace_.value();
+    changes.dedup_by_content = by_content_.value();
+    changes.dedup_by_group = by_group_.value();
     if (dead_letter_) changes.dead_letters = *dead_letter_;  // a view into this object
     if (retry_) {
         changes.retry_delay = retry_->least.count();
@@ -190,13 +198,15 @@ Result<broker::AttributeChanges> QueueAttributes::changes(
 void TopicAttributes::describe(Arguments& arguments) {
     arguments.option("--max-message-size", max_message_size_, "largest body",
                      bytes_within(broker::max_message_bytes));
-    trace_.describe(arguments);
+    trace_.describe(arguments, "--trace", trace_help);
+    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
 }
 
 broker::AttributeChanges TopicAttributes::changes() const {
     broker::AttributeChanges given;
     if (max_message_size_) given.max_message_bytes = number_in(*max_message_size_);
     given.trace = trace_.value();
+    given.dedup_by_content = by_content_.value();
     return given;
 }
 
@@ -210,13 +220,17 @@ Pairs settings_of(const broker::Attributes& queue) {
                               to == none ? config::yaml_quoted(to) : config::yaml_text(to));
     settings.emplace_back("fifo", queue.fifo ? "true" : "false");
     settings.emplace_back("trace", queue.trace ? "on" : "off");
+    if (queue.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
+    if (queue.dedup_by_group) settings.emplace_back("dedup_by_group", "on");
     return settings;
 }
 
 Pairs settings_of(const client::TopicDetails& topic) {
-    return {{"max_message_size", text_of(topic.max_message_bytes, broker::Unit::bytes)},
-            {"by_routing_key", topic.by_routing_key ? "true" : "false"},
-            {"trace", topic.trace ? "on" : "off"}};
+    Pairs settings{{"max_message_size", text_of(topic.max_message_bytes, broker::Unit::bytes)},
+                   {"by_routing_key", topic.by_routing_key ? "true" : "false"},
+                   {"trace", topic.trace ? "on" : "off"}};
+    if (topic.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
+    return settings;
 }
 
 Pairs settings_of(const client::SubscriptionDetails& subscription) {
@@ -231,9 +245,13 @@ Pairs settings_of(const client::SubscriptionDetails& subscription) {
     list("tag", subscription.tags);
     list("binding_key", subscription.bindings);
     settings.emplace_back("retry", subscription.retry);
-    // A queue gets the bare message anyway.
+    if (!subscription.policy.empty())
+        settings.emplace_back("filter_policy", config::yaml_quoted(subscription.policy));
+    if (subscription.scope == "body") settings.emplace_back("filter_scope", subscription.scope);
+    // A queue gets the bare message, unless it wants the envelope.
     const bool is_pushed = !to.empty() && !to.starts_with(to_queue);
-    settings.emplace_back("content", is_pushed ? subscription.content : "json");
+    settings.emplace_back(
+        "content", is_pushed || subscription.content == "envelope" ? subscription.content : "json");
     add_numbers<broker::subscription_rows>(settings, subscription.attributes);
     return settings;
 }
@@ -269,6 +287,9 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     set(details.bindings, options.bindings);
     set(details.retry, options.retry);
     set(details.content, options.content);
+    set(details.policy, options.policy);
+    if (details.policy == "{}") details.policy.clear();
+    set(details.scope, options.scope);
     (void)broker::change<broker::subscription_rows>(details.attributes, options.attributes);
     return details;
 }
@@ -331,8 +352,14 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
     arguments
         .option("--content", options.content,
                 "what an endpoint gets: json, an object with names and times; body, the bare "
-                "message")
-        .one_of({"json", "body"});
+                "message. A queue gets the body, or with envelope what SNS would deliver")
+        .one_of({"json", "body", "envelope"});
+    arguments
+        .option("--filter-policy", options.policy,
+                "only messages that pass this filter policy of SNS; {} for none")
+        .placeholder("JSON");
+    arguments.option("--filter-scope", options.scope, "what the filter policy looks at")
+        .one_of({"attributes", "body"});
     arguments.option("--secret-file", options.secret_file,
                      "file with what signs messages to a function, or with a key of the other "
                      "cluster, as ID:SECRET");
@@ -361,11 +388,14 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
         return fail(Code::invalid, "--to " + options.to +
                                        " needs a key of that cluster: --secret-file with a line "
                                        "ID:SECRET");
-    if (is("queue:") && is_pushed(all))
-        return fail(Code::invalid,
-                    "--parallel, --retry, --content and --secret-file are for what is pushed to an "
-                    "endpoint, not for --to " +
-                        options.to);
+    auto for_endpoints = all;
+    if (all.content != "json") for_endpoints.content.clear();
+    if (is("queue:") && is_pushed(for_endpoints))
+        return fail(
+            Code::invalid,
+            "--parallel, --retry, --content json and --secret-file are for what is pushed to an "
+            "endpoint, not for --to " +
+                options.to);
     return all;
 }
 

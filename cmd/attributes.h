@@ -87,10 +87,10 @@ struct Placeholder<RetryDelay> {
     static constexpr auto text = "MIN..MAX";
 };
 
-/// `--trace on`, of queues and topics.
-class TraceOption {
+/// An option that is `on` or `off`.
+class Switch {
 public:
-    void describe(Arguments& arguments);
+    void describe(Arguments& arguments, const std::string& name, const std::string& help);
     std::optional<bool> value() const;
 
 private:
@@ -102,7 +102,8 @@ class QueueAttributes {
 public:
     void describe(Arguments& arguments);
     bool are_given() const {
-        return numbers_.are_given() || dead_letter_ || retry_ || trace_.value();
+        return numbers_.are_given() || dead_letter_ || retry_ || trace_.value() ||
+               by_content_.value() || by_group_.value();
     }
     const std::optional<std::string>& dead_letter() const { return dead_letter_; }
     /// The result points into this object.
@@ -114,19 +115,19 @@ private:
     NumberOptions<broker::attribute_rows> numbers_;
     std::optional<std::string> dead_letter_;
     std::optional<RetryDelay> retry_;
-    TraceOption trace_;
+    Switch trace_, by_content_, by_group_;
 };
 
 /// The options of `topic create` and `topic set`.
 class TopicAttributes {
 public:
     void describe(Arguments& arguments);
-    bool are_given() const { return max_message_size_ || trace_.value(); }
+    bool are_given() const { return max_message_size_ || trace_.value() || by_content_.value(); }
     broker::AttributeChanges changes() const;
 
 private:
     std::optional<Size> max_message_size_;
-    TraceOption trace_;
+    Switch trace_, by_content_;
 };
 
 /// The settings of a queue, topic or subscription as in a file for `cmq apply`: options with _ for

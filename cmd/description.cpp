@@ -85,7 +85,13 @@ private:
     template <class Wish, class TakeOther>
     Status take_options(Wish& wish, const std::string& command, const Yaml& map,
                         TakeOther take_other) {
-        if (!broker::is_queue_name(wish.name))  // topics and subscriptions have the same rule
+        const bool is_subscription = command == "subscribe";
+        if (!is_subscription && !broker::is_queue_name(wish.name))
+            return all_.wrong(wish.place,
+                              in_quotes(wish.name) +
+                                  " is not a name: "
+                                  "up to 80 letters, digits, '-' or '_'; may end in .fifo");
+        if (is_subscription && !broker::is_plain_name(wish.name))
             return all_.wrong(wish.place, in_quotes(wish.name) +
                                               " is not a name: a letter, then up to 63 letters, "
                                               "digits, '-' or '_'");

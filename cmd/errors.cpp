@@ -1,5 +1,6 @@
 #include "cmd/errors.h"
 
+#include "broker/attributes.h"
 #include "cmd/text.h"
 
 namespace cmq::cmd {
@@ -14,8 +15,9 @@ constexpr std::string_view no_queue_name = "(10020)", no_topic_name = "(10590)";
 /// `kind`: "queue" or "topic".
 std::string advice_about(client::Client& client, const std::string& kind, const std::string& name,
                          Advice advice) {
-    if (const auto dot = name.find('.'); kind == "queue" && dot != name.npos)
-        return " Subscribe: cmq subscribe " + name.substr(0, dot) + ' ' + name.substr(dot + 1);
+    if (const auto parts = broker::subscription_in(name); parts && kind == "queue")
+        return " Subscribe: cmq subscribe " + std::string(parts->topic) + ' ' +
+               std::string(parts->name);
     if (kind == "queue" && client.topics().find(name))
         return " It is a topic: cmq subscribe " + name + ", cmq publish " + name;
     if (kind == "topic" && client.queue(name)) return " It is a queue: cmq send " + name;

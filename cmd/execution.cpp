@@ -89,7 +89,10 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
         {"CMQ_MESSAGE_GROUP", message.group},
         {"CMQ_MESSAGE_TAGS", to_text(message.tags)},
         {"CMQ_DEAD_LETTER_FROM", message.origin ? message.origin->queue : ""}};
+    constexpr std::size_t value_bytes_max =
+        65'536;  // Linux starts no program with much longer ones
     for (const auto& [name, value] : message.attributes) {
+        if (value.size() > value_bytes_max) continue;
         variables["CMQ_ATTRIBUTE_" + variable_name(name)] = value;
         if (name == "traceparent" || name == "tracestate") variables[variable_name(name)] = value;
     }

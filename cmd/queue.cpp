@@ -43,10 +43,12 @@ struct QueueCreate final : Command {
             "differ, the exit status is 7. Deleted messages can be brought back for an hour, "
             "unless --rewind says "
             "otherwise.");
-        arguments.required("queue", queue, "a letter, then up to 63 letters, digits, '-' or '_'");
+        arguments.required("queue", queue,
+                           "up to 80 letters, digits, '-' or '_'; may end in .fifo");
         attributes.describe(arguments);
         arguments.flag("--fifo", is_fifo,
-                       "strict order within each group; cannot be changed later");
+                       "strict order within each group, as if the name ended in .fifo; cannot be "
+                       "changed later");
         arguments.output({Format::plain, Format::json}, keys_of(queue_record({}, std::string())));
         arguments.connects();
         arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 1h",
@@ -80,6 +82,8 @@ struct QueueCreate final : Command {
         wanted.dead_letters = given.dead_letters.value_or(wanted.dead_letters);
         wanted.fifo = given.fifo.value_or(wanted.fifo);
         wanted.trace = given.trace.value_or(wanted.trace);
+        wanted.dedup_by_content = given.dedup_by_content.value_or(wanted.dedup_by_content);
+        wanted.dedup_by_group = given.dedup_by_group.value_or(wanted.dedup_by_group);
         CMQ_TRY(check_same(
             "queue \"" + queue + '"', settings_of(present.attributes), settings_of(wanted),
             wanted.fifo != present.attributes.fifo ? "That cannot be changed; take another name"
@@ -193,6 +197,8 @@ Record queue_record(const client::QueueDetails& queue) {
     add("dead_letter", "dead letters go to", or_none(attributes.dead_letters));
     add("dead_letter_sources", "dead-letter queue for", or_none(queue.dead_letter_sources));
     add("fifo", "FIFO", attributes.fifo);
+    add("dedup_by_content", "deduplication by content", attributes.dedup_by_content);
+    add("dedup_by_group", "deduplication by group", attributes.dedup_by_group);
     add("trace", "tracing", attributes.trace);
     record.fields.push_back({{"created", "created"}, queue.created});
     record.fields.push_back({{"modified", "modified"}, queue.modified});

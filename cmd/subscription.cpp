@@ -18,6 +18,9 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
         {{"to", "delivers to"}, or_none(subscription.to)},
         {{"tags", "tags"}, or_none(subscription.tags)},
         {{"binding_keys", "binding keys"}, or_none(subscription.bindings)},
+        {{"filter_policy", "filter policy"}, or_none(subscription.policy)},
+        {{"filter_scope", "filter scope"},
+         subscription.policy.empty() ? Value{} : Value{subscription.scope}},
         {{"waiting", "waiting"}, subscription.waiting},
         {{"dropped", "dropped"}, subscription.dropped},
         {{"retry", "retry"}, subscription.retry},
@@ -44,9 +47,9 @@ struct SubscriptionCommand : Command {
     }
     /// Also accepts `news.audit` as one word, as output has it. errors  invalid: there is no name.
     Status check_names() {
-        if (const auto dot = topic.find('.'); name.empty() && dot != topic.npos) {
-            name = topic.substr(dot + 1);
-            topic.resize(dot);
+        if (const auto parts = broker::subscription_in(topic); parts && name.empty()) {
+            name = parts->name;
+            topic.resize(parts->topic.size());
         }
         if (!name.empty()) return {};
         return fail(Code::invalid, "which subscription of \"" + topic +
@@ -96,7 +99,7 @@ struct SubscriptionSet final : SubscriptionCommand {
         describe_names(arguments);
         describe_filter(arguments, given.tags, given.bindings);
         arguments.flag("--all-tags", wants_all,
-                       "every message again, whatever tags it has; --tag '' is the same");
+                       "messages with any tags again; --tag '' is the same");
         describe_target(arguments, given);
         describe_result(arguments);
         arguments.example("cmq subscription set news audit --tag sport --tag money",

@@ -18,6 +18,7 @@ Record topic_record(const client::TopicDetails& topic) {
         {{"subscriptions", "subscriptions"}, topic.subscriptions},
         {{"waiting", "waiting"}, topic.waiting},
         {{"max_message_size", "largest body, bytes"}, topic.max_message_bytes},
+        {{"dedup_by_content", "deduplication by content"}, topic.dedup_by_content},
         {{"trace", "keeps a track"}, topic.trace},
         {{"created", "created"}, topic.created},
         {{"modified", "modified"}, topic.modified},
@@ -56,7 +57,8 @@ struct TopicCreate final : TopicCommand {
         arguments.about(
             "A topic that already exists with these attributes is not changed; if its attributes "
             "differ, the exit status is 7.");
-        arguments.required("topic", topic, "a letter, then up to 63 letters, digits, '-' or '_'");
+        arguments.required("topic", topic,
+                           "up to 80 letters, digits, '-' or '_'; may end in .fifo");
         arguments.flag("--by-routing-key", by_routing_key,
                        "filter by routing key instead of tags; cannot be changed later");
         attributes.describe(arguments);
@@ -84,6 +86,7 @@ struct TopicCreate final : TopicCommand {
         wanted.by_routing_key = by_routing_key || present.by_routing_key;
         wanted.max_message_bytes = given.max_message_bytes.value_or(present.max_message_bytes);
         wanted.trace = given.trace.value_or(present.trace);
+        wanted.dedup_by_content = given.dedup_by_content.value_or(present.dedup_by_content);
         CMQ_TRY(check_same("topic \"" + topic + '"', settings_of(present), settings_of(wanted),
                            wanted.by_routing_key != present.by_routing_key
                                ? "That cannot be changed; take another name"

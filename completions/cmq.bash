@@ -202,9 +202,12 @@ _cmq() {
                 --max-messages) COMPREPLY=(); return;;
                 --max-receives) COMPREPLY=(); return;;
                 --max-age) COMPREPLY=(); return;;
+                --delay) COMPREPLY=(); return;;
                 --dead-letter) _cmq_names queue list; return;;
                 --retry-delay) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
+                --dedup-by-content) _cmq_words 'on off'; return;;
+                --dedup-by-group) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -215,7 +218,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --dead-letter --retry-delay --trace --fifo --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --fifo --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -261,9 +264,12 @@ _cmq() {
                 --max-messages) COMPREPLY=(); return;;
                 --max-receives) COMPREPLY=(); return;;
                 --max-age) COMPREPLY=(); return;;
+                --delay) COMPREPLY=(); return;;
                 --dead-letter) _cmq_names queue list; return;;
                 --retry-delay) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
+                --dedup-by-content) _cmq_words 'on off'; return;;
+                --dedup-by-group) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -274,7 +280,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --dead-letter --retry-delay --trace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -746,6 +752,7 @@ _cmq() {
             case "$before" in
                 --max-message-size) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
+                --dedup-by-content) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -756,7 +763,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--by-routing-key --max-message-size --trace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--by-routing-key --max-message-size --trace --dedup-by-content --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -796,6 +803,7 @@ _cmq() {
             case "$before" in
                 --max-message-size) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
+                --dedup-by-content) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -806,7 +814,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--max-message-size --trace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--max-message-size --trace --dedup-by-content --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -854,7 +862,9 @@ _cmq() {
                 --binding-key) COMPREPLY=(); return;;
                 --to) COMPREPLY=(); return;;
                 --retry) _cmq_words 'decay backoff'; return;;
-                --content) _cmq_words 'json body'; return;;
+                --content) _cmq_words 'json body envelope'; return;;
+                --filter-policy) COMPREPLY=(); return;;
+                --filter-scope) _cmq_words 'attributes body'; return;;
                 --secret-file) COMPREPLY=(); return;;
                 --parallel) COMPREPLY=(); return;;
                 --max-messages) COMPREPLY=(); return;;
@@ -870,7 +880,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --secret-file --parallel --max-messages --max-size --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -928,7 +938,9 @@ _cmq() {
                 --binding-key) COMPREPLY=(); return;;
                 --to) COMPREPLY=(); return;;
                 --retry) _cmq_words 'decay backoff'; return;;
-                --content) _cmq_words 'json body'; return;;
+                --content) _cmq_words 'json body envelope'; return;;
+                --filter-policy) COMPREPLY=(); return;;
+                --filter-scope) _cmq_words 'attributes body'; return;;
                 --secret-file) COMPREPLY=(); return;;
                 --parallel) COMPREPLY=(); return;;
                 --max-messages) COMPREPLY=(); return;;
@@ -943,7 +955,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --secret-file --parallel --max-messages --max-size --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;

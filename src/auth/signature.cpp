@@ -4,11 +4,11 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/params.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
 #include <array>
 
+#include "base/hash.h"
 #include "base/result.h"
 #include "base/text.h"
 
@@ -39,12 +39,6 @@ Sorted sorted(const Parameters& parameters, AtValues at_values) {
 constexpr std::string_view algorithm = "TC3-HMAC-SHA256", terminator = "tc3_request";
 /// SDKs sign two to four. A header that is named thousands of times would be hashed as often.
 constexpr auto signed_headers_max = 16;
-
-std::string hex_sha256(std::string_view text) {
-    std::array<unsigned char, SHA256_DIGEST_LENGTH> digest;
-    SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
-    return hex_encode({reinterpret_cast<const char*>(digest.data()), digest.size()});
-}
 
 /// The text after `name` up to a comma, a blank or the end.
 std::string_view part_of(std::string_view header, std::string_view name) {

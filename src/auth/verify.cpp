@@ -15,7 +15,8 @@ Credentials::Known known_of(const Credential& credential) {
             credential.token,
             HmacKey(credential.secret_key, Digest::sha1),
             HmacKey(credential.secret_key, Digest::sha256),
-            HmacKey("TC3" + credential.secret_key, Digest::sha256)};
+            HmacKey("TC3" + credential.secret_key, Digest::sha256),
+            HmacKey("AWS4" + credential.secret_key, Digest::sha256)};
 }
 
 constexpr std::size_t sha1_text_bytes = 28;  // base64 of 20 bytes

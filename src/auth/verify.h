@@ -43,7 +43,7 @@ public:
         bool allow_sha1 = true;
         bool allow_unsigned_at = true;
         std::string token;
-        HmacKey sha1, sha256, tc3;
+        HmacKey sha1, sha256, tc3, aws4;
     };
 
     /// Replaces a credential with the same id.

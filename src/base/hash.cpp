@@ -1,10 +1,14 @@
 #include "base/hash.h"
 
+#include <openssl/evp.h>
 #include <xxhash.h>
 
 #include <array>
 #include <bit>
 #include <cstring>
+
+#include "base/result.h"
+#include "base/text.h"
 
 namespace cmq {
 namespace {
@@ -41,7 +45,25 @@ __attribute__((target("sse4.2"))) std::uint32_t crc_by_instruction(const char* d
 }
 #endif
 
+/// `kind` is fetched once, as that takes longer than the digest of a small message.
+std::string hex_digest(std::string_view bytes, const EVP_MD* kind) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
+    unsigned size = 0;
+    CMQ_CHECK(EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, kind, nullptr) == 1);
+    return hex_encode({reinterpret_cast<const char*>(digest.data()), size});
+}
+
 }  // namespace
+
+std::string hex_sha256(std::string_view bytes) {
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    return hex_digest(bytes, kind);
+}
+
+std::string hex_md5(std::string_view bytes) {
+    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "MD5", "-fips");  // only a checksum
+    return hex_digest(bytes, kind);
+}
 
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc) {
 #if defined(__x86_64__)

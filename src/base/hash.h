@@ -1,4 +1,4 @@
-// base/hash.h: the two checksums of our formats, and the correction of single-bit errors.
+// base/hash.h: checksums and digests, and the correction of single-bit errors.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,10 @@ std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc = 0);
 
 /// XXH3-64 of `bytes` with `seed`. A chain is xxh3(payload, previous chain).
 std::uint64_t xxh3(std::string_view bytes, std::uint64_t seed = 0);
+
+/// Digests that other people's protocols ask for, in lower-case hex.
+std::string hex_sha256(std::string_view bytes);
+std::string hex_md5(std::string_view bytes);
 
 /// Returns the original of `bytes` if at most one bit was flipped, in them or in their checksum.
 /// `difference`  the CRC32C of `bytes` now, xor the one they were stored with.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <cstdint>
 #include <cstdio>
 #include <cstring>
@@ -256,6 +257,15 @@ std::optional<std::uint64_t> parse_hex(std::string_view text) {
         value = value * 16 + digit;
     }
     return value;
+}
+
+std::optional<double> parse_decimal(std::string_view text) {
+    if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+    double number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (error != std::errc{} || end != text.data() + text.size() || !std::isfinite(number))
+        return {};
+    return number;
 }
 
 bool is_trace_parent(std::string_view text) {

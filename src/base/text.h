@@ -27,6 +27,9 @@ std::optional<std::uint64_t> parse_digits(std::string_view text);
 /// The same for up to 8 hexadecimal digits, any case.
 std::optional<std::uint64_t> parse_hex(std::string_view text);
 
+/// All of `text` as a finite decimal number, such as -1.5 or +2e3.
+std::optional<double> parse_decimal(std::string_view text);
+
 /// A W3C trace context: 00-<32 hex digits>-<16>-<2>.
 bool is_trace_parent(std::string_view text);
 

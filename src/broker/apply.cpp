@@ -29,7 +29,8 @@ void clear(Core& core, Queue& queue, Stamp now) {
 /// Checks the dead-letter queue in `attributes`. Nothing: it can take dead letters of `queue`,
 /// which is null while it is created.
 std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namespace space,
-                                          std::string_view name, const Attributes& attributes) {
+                                          std::string_view name, const Attributes& attributes,
+                                          const AttributeChanges& changes) {
     const auto& to = attributes.dead_letters;
     if (to.empty()) return std::nullopt;
     const auto refused = [](std::string why) {
@@ -45,7 +46,8 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
     if (queue && !core.dead_letter_sources.of(*queue).empty())
         return refused("this queue takes dead letters itself");
     const auto& others = core.dead_letter_sources.of(*target);
-    if (others.size() >= dead_letter_sources_max && !(queue && others.contains(queue->id())))
+    if (!changes.sqs_ranges && others.size() >= dead_letter_sources_max &&
+        !(queue && others.contains(queue->id())))
         return refused("queue \"" + to + "\" takes those of " +
                        std::to_string(dead_letter_sources_max) + " queues already");
     return std::nullopt;
@@ -87,10 +89,11 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     if (auto refusal = core.check_new(context.space, command.queue))
         return tl::unexpected(std::move(*refusal));
     auto usual = usual_attributes();
-    usual.fifo = command.attributes.fifo.value_or(false);
+    usual.fifo = is_fifo_name(command.queue) || command.attributes.fifo.value_or(false);
     const auto attributes = changed(usual, command.attributes);
     if (!attributes) return tl::unexpected(attributes.error());
-    if (auto refusal = check_dead_letters(core, nullptr, context.space, command.queue, *attributes))
+    if (auto refusal = check_dead_letters(core, nullptr, context.space, command.queue, *attributes,
+                                          command.attributes))
         return tl::unexpected(std::move(*refusal));
     auto& queue = core.create(context.space, command.queue);
     core.set_attributes(queue, *attributes);
@@ -109,7 +112,8 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     auto& queue = **reached;
     const auto attributes = changed(queue.attributes, command.attributes);
     if (!attributes) return tl::unexpected(attributes.error());
-    if (auto refusal = check_dead_letters(core, &queue, queue.space, queue.name, *attributes))
+    if (auto refusal = check_dead_letters(core, &queue, queue.space, queue.name, *attributes,
+                                          command.attributes))
         return tl::unexpected(std::move(*refusal));
     core.store.flush.touch(queue);
     const bool drops_rewindable = queue.attributes.rewind > 0 && attributes->rewind == 0;

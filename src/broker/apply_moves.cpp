@@ -41,12 +41,6 @@ bool is_over(Store& store, Queue& queue, std::uint64_t sequence) {
     return ((masks.done | masks.gone) & block.bit(sequence)) != 0;
 }
 
-/// It was received as often as it may be.
-bool is_spent(const Queue& queue, const Held& held) {
-    const auto most = static_cast<std::uint32_t>(queue.attributes.max_receives);
-    return most > 0 && held.receives - held.earlier >= most;
-}
-
 /// `message` of a transaction is gone for good, so that its producer may send it again.
 void free_dedup_id(Core& core, Queue& waiting, std::uint64_t message) {
     if (core.format >= resend_format && waiting.dedup.sends)
@@ -154,7 +148,10 @@ void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
         store.flush.touch(queue);
         queue.due.age = std::min(queue.due.age, clock + move_pause);
     }
+    const auto lease = held.lease;
     broker::come_back(store, queue, held, at, pause);
+    if (format >= sqs_format && kind_of(queue.space) == Kind::queue)
+        queue.held.keep_lease(held, lease);  // for DeleteMessages::may_be_late
 }
 
 void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
@@ -165,7 +162,9 @@ void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
         if (held.phase == HeldPhase::leased) {
             come_back(queue, held, first->first, Happening::lapsed);
         } else {
+            const auto lease = held.lease;
             give_back(store, queue, held);
+            queue.held.keep_lease(held, lease);
         }
         look_at_ages(queue);
         wake(queue);

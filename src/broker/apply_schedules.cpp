@@ -10,7 +10,7 @@
 namespace cmq::broker {
 
 Outcome on(Core& core, const Context& context, const AddSchedule& command) {
-    if (!is_queue_name(command.name)) return refuse(Reason::out_of_range, "scheduleName");
+    if (!is_plain_name(command.name)) return refuse(Reason::out_of_range, "scheduleName");
     if (core.schedules.find(context.space, command.name))
         return refuse(Reason::schedule_exists, "scheduleName");
     const auto is_own = [&](const auto& entry) { return entry.second.view.space == context.space; };

@@ -1,11 +1,13 @@
 // Commands that add messages: sends, and publishes, which do the same for each subscriber.
 #include <algorithm>
 #include <chrono>
+#include <span>
 
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/core.h"
 #include "broker/limits.h"
+#include "broker/policy.h"
 #include "broker/routes.h"
 
 namespace cmq::broker {
@@ -14,53 +16,85 @@ namespace {
 using std::chrono::seconds;
 using Bodies = std::vector<std::string_view>;
 
-bool is_attribute_name(std::string_view name) {
-    constexpr std::string_view others = "-_.";
-    return !name.empty() && name.size() <= attribute_name_bytes_max &&
-           std::ranges::all_of(name, [&](char c) {
-               const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-               return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
-           });
+/// What the attributes of a message may be.
+struct AttributeLimits {
+    std::size_t name_bytes = attribute_name_bytes_max;
+    bool become_headers = false;  // so they are short, and have no tabs or line breaks
+    bool has_notes = true;
+};
+
+AttributeLimits limits_of(const Core& core, const Queue& queue) {
+    if (core.format < sqs_format) return {64, true, false};
+    return {.become_headers = kind_of(queue.space) == Kind::topic};
 }
 
-/// Nothing: the properties are valid, also as HTTP headers.
-std::optional<Refusal> check(const Properties& properties) {
+bool is_attribute_name(std::string_view name, std::size_t bytes_max) {
+    constexpr std::string_view others = "-_.";
+    return !name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, [&](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
+    });
+}
+
+bool is_attribute_value(std::string_view value, const AttributeLimits& limits) {
+    if (limits.become_headers) return !has_control_characters(value);
+    return std::ranges::none_of(
+        value, [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; });
+}
+
+/// Returns how many bytes of the message are attributes.
+tl::expected<std::int64_t, Refusal> check(const Properties& properties,
+                                          const AttributeLimits& limits) {
     const auto& [key, tags, group, attributes] = properties;
     if (group.size() > group_bytes_max || has_control_characters(group))
-        return Refusal{Reason::out_of_range, "msgGroup"};
-    if (attributes.size() > message_attributes_max)
-        return Refusal{Reason::out_of_range, "msgAttributeName"};
+        return refuse(Reason::out_of_range, "msgGroup");
+    struct {
+        std::size_t count = 0;
+        std::int64_t bytes = 0;
+    } own, notes;
     for (auto at = attributes.begin(); at != attributes.end(); ++at) {
+        const auto& [name, value] = *at;
+        const bool is_note = limits.has_notes && name.starts_with(note_prefix);
+        auto& sum = is_note ? notes : own;
+        sum.bytes += static_cast<std::int64_t>(name.size() + value.size());
         const auto same = [&](const auto& other) { return other.first == at->first; };
-        if (!is_attribute_name(at->first) || std::any_of(attributes.begin(), at, same))
-            return Refusal{Reason::out_of_range, "msgAttributeName"};
-        if (has_control_characters(at->second))
-            return Refusal{Reason::out_of_range, "msgAttributeValue"};
+        if (++sum.count > (is_note ? notes_max : message_attributes_max) ||
+            !is_attribute_name(name, limits.name_bytes + (is_note ? type_note.size() : 0)) ||
+            std::any_of(attributes.begin(), at, same))
+            return refuse(Reason::out_of_range, "msgAttributeName");
+        if (!is_attribute_value(value, limits))
+            return refuse(Reason::out_of_range, "msgAttributeValue");
     }
-    return std::nullopt;
+    if (notes.bytes > note_bytes_max || (limits.become_headers && own.bytes > attribute_bytes_max))
+        return refuse(Reason::out_of_range, "msgAttributeValue");
+    return own.bytes;
 }
 
 /// Nothing: the values are in range.
-std::optional<Refusal> check(const Bodies& bodies, const Properties& properties,
-                             std::string_view dedup_id, const Attributes& attributes) {
-    std::int64_t beside = 0;
-    for (const auto& [name, value] : properties.attributes)
-        beside += static_cast<std::int64_t>(name.size() + value.size());
-    if (beside > attribute_bytes_max) return Refusal{Reason::out_of_range, "msgAttributeValue"};
+template <class Sending>
+std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending& sending,
+                             std::span<const std::string_view> bodies,
+                             std::int64_t counted_bytes = 0) {
+    const auto beside = check(sending.properties, limits_of(core, queue));
+    if (!beside) return beside.error();
     if (!batch.holds(static_cast<std::int64_t>(bodies.size())))
         return Refusal{Reason::batch_size, "msgBody"};
-    if (dedup_id.size() > static_cast<std::size_t>(dedup_id_bytes_max))
+    if (sending.dedup_id.size() > static_cast<std::size_t>(dedup_id_bytes_max))
         return Refusal{Reason::out_of_range, "dedupId"};
+    if (sending.dedup_by == DedupBy::content && !queue.attributes.dedup_by_content)
+        return Refusal{Reason::out_of_range, "dedupBy"};
     std::int64_t sum = 0;
     for (const auto body : bodies) {
         const auto bytes = static_cast<std::int64_t>(body.size());
         if (bytes == 0) return Refusal{Reason::body_empty, "msgBody"};
-        if (bytes + beside > attributes.max_message_bytes)
+        if ((counted_bytes > 0 ? counted_bytes : bytes + *beside) >
+            queue.attributes.max_message_bytes)
             return Refusal{Reason::body_too_large, "msgBody"};
         sum += bytes;
     }
-    if (sum + beside > batch_bytes_max) return Refusal{Reason::batch_too_large, "msgBody"};
-    return check(properties);
+    if (counted_bytes == 0 && sum + *beside > batch_bytes_max)
+        return Refusal{Reason::batch_too_large, "msgBody"};
+    return std::nullopt;
 }
 
 /// Nothing: there is room.
@@ -115,23 +149,26 @@ std::string choice_of(const Properties& properties) {
     return text;
 }
 
+/// Appends messages that are ready after `wait` seconds.
+void put_later(Core& core, Queue& queue, const Arrival& arrival, std::int64_t wait) {
+    if (wait == 0) return put(core, queue, arrival);
+    const auto sequence = queue.next;
+    const auto now = arrival.first.born;
+    append(core.store, queue, arrival);
+    for (std::uint32_t at = 0; at < arrival.count; ++at)
+        hold_until(core.store, queue, sequence + at, behind(arrival.first, at),
+                   now + seconds(wait));
+    foresee(queue, now);
+    core.reschedule(queue);
+}
+
 /// Stores all bodies but the first `skipped`.
 Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& send,
                   std::int64_t wait, std::size_t skipped) {
     const auto count = static_cast<std::uint32_t>(send.bodies.size() - skipped);
     auto first = number(core, context, send.bodies);
     first = behind(first, static_cast<std::uint32_t>(skipped));
-    const auto sequence = queue.next;
-    const auto group = group_of(send.properties);
-    if (wait == 0) {
-        put(core, queue, {count, first, 0, group});
-        return {first.id, count, false};
-    }
-    append(core.store, queue, {count, first, 0, group});
-    for (std::uint32_t at = 0; at < count; ++at)
-        hold_until(core.store, queue, sequence + at, behind(first, at),
-                   context.now + seconds(wait));
-    foresee(queue, context.now);
+    put_later(core, queue, {count, first, 0, group_of(send.properties)}, wait);
     return {first.id, count, false};
 }
 
@@ -150,13 +187,21 @@ std::uint64_t content_of(const Publish& publish) {
     return digest_of(publish.bodies, xxh3(publish.block, seed));
 }
 
+/// The name under which its dedupId is remembered.
+template <class Sending>
+std::string dedup_key(const Queue& queue, const Sending& sending) {
+    if (!queue.attributes.dedup_by_group) return std::string(sending.dedup_id);
+    return std::string(sending.properties.group).append(1, '\0').append(sending.dedup_id);
+}
+
 /// Nothing: its dedupId was not used in the last minutes, or it has none.
 template <class Sending>
 std::optional<Outcome> sent_before(const Queue& queue, const Sending& sending, Stamp now) {
     if (sending.dedup_id.empty() || !queue.dedup.sends) return std::nullopt;
-    const auto earlier = queue.dedup.sends->find(sending.dedup_id, now);
+    const auto earlier = queue.dedup.sends->find(dedup_key(queue, sending), now);
     if (!earlier) return std::nullopt;
-    if (earlier->content && *earlier->content != content_of(sending))
+    if (sending.dedup_by == DedupBy::id_and_content && earlier->content &&
+        *earlier->content != content_of(sending))
         return refuse(Reason::dedup_id_used, "dedupId");
     return earlier->sent;
 }
@@ -164,12 +209,9 @@ std::optional<Outcome> sent_before(const Queue& queue, const Sending& sending, S
 template <class Sending>
 void remember(Core& core, Queue& queue, const Context& context, const Sending& sending, Sent sent) {
     if (sending.dedup_id.empty()) return;
-    core.store.flush.touch(queue);
-    if (!queue.dedup.sends) queue.dedup.sends = std::make_unique<Dedup>(core.store.time);
     Dedup::Earlier earlier{sent, {}};
     if (core.format >= FormatVersion{2}) earlier.content = content_of(sending);
-    queue.dedup.sends->remember(core.store.flush, queue.id(), queue.dedup.next++, sending.dedup_id,
-                                earlier, context.now);
+    core.remember(queue, dedup_key(queue, sending), earlier, context.now);
 }
 
 /// Nothing: the topic accepts these tags and this routing key.
@@ -241,7 +283,8 @@ void deliver(Core& core, Subscription& subscription, const Arrival& message, std
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
             core.track(waiting, message.first.id, Happening::moved, "to ", target->name);
-        return put(core, *target, message);
+        const bool may_wait = may_hold(core.store, target->tally.delayed, 1);
+        return put_later(core, *target, message, may_wait ? target->attributes.delay : 0);
     }
     if (!target)
         core.track(waiting, message.first.id, Happening::waits, "there is no queue ",
@@ -266,7 +309,41 @@ std::optional<Refusal> begin_transaction(Core& core, const Context& context, con
     return std::nullopt;
 }
 
+/// One message of a publish, for one subscription.
+struct Copy {
+    Subscription* to = nullptr;
+    std::uint32_t place = 0;  // among the bodies
+};
+
+/// Returns the copies to make, by subscription, then by place.
+tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish& publish,
+                                                     std::span<const std::string_view> messages) {
+    std::vector<Copy> copies;
+    Candidates candidates(publish.properties, messages);
+    const auto chosen = topic.routes.match(publish.properties);
+    copies.reserve(chosen.size() * messages.size());
+    for (const auto id : chosen) {
+        auto& subscription = topic.subscriptions.at(id);
+        for (std::uint32_t at = 0; at < messages.size(); ++at)
+            if (!subscription.policy || candidates.passes(at, *subscription.policy))
+                copies.push_back({&subscription, at});
+    }
+    if (candidates.is_too_much()) return refuse(Reason::out_of_range, "filterPolicy");
+    if (copies.empty()) return refuse(Reason::nothing_matches);
+    return copies;
+}
+
+std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t place) {
+    return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
+}
+
 }  // namespace
+
+void Core::remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now) {
+    store.flush.touch(queue);
+    if (!queue.dedup.sends) queue.dedup.sends = std::make_unique<Dedup>(store.time);
+    queue.dedup.sends->remember(store.flush, queue.id(), queue.dedup.next++, id, earlier, now);
+}
 
 bool takes(const Queue& queue, std::uint64_t group) {
     const auto digest = group == 0 ? digest_of_group({}) : group;
@@ -294,7 +371,8 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     const auto reached = core.reach(context, send.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    const auto wait = is_open && send.delay == 0 ? queue.attributes.visibility_timeout : send.delay;
+    const auto usual_wait = is_open ? queue.attributes.visibility_timeout : queue.attributes.delay;
+    const auto wait = send.delay != 0 || send.skips_delay ? send.delay : usual_wait;
     const auto& [source, positions] = send.stream;
     const bool is_numbered =
         positions.size() == send.bodies.size() &&
@@ -303,7 +381,7 @@ Outcome on(Core& core, const Context& context, const Send& send) {
         return refuse(Reason::out_of_range, "streamPosition");
     if (!delay.holds(send.delay)) return refuse(Reason::delay_out_of_range, "delaySeconds");
     if (queue.groups && send.delay > 0) return refuse(Reason::delay_out_of_range, "fifo");
-    if (auto refusal = check(send.bodies, send.properties, send.dedup_id, queue.attributes))
+    if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(queue, send, context.now)) return *std::move(answer);
     const auto skipped = taken_before(core, queue, send.stream);
@@ -334,33 +412,35 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     auto& queue = **reached;
     auto* topic = core.topics.find(queue.id());
     if (!topic) return refuse(Reason::topic_missing, "topicName");
-    if (auto refusal =
-            check(publish.bodies, publish.properties, publish.dedup_id, queue.attributes))
+    std::span<const std::string_view> messages = publish.bodies;
+    if (publish.has_envelope && messages.size() != 2) return refuse(Reason::batch_size, "msgBody");
+    if (publish.has_envelope) messages = messages.first(1);
+    if (auto refusal = check(core, queue, publish, messages))
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = check(publish.properties, topic->routes.type()))
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(queue, publish, context.now)) return *std::move(answer);
     if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
-    const auto subscriptions = topic->routes.match(publish.properties);
-    if (subscriptions.empty()) return refuse(Reason::nothing_matches);
-    for (const auto id : subscriptions) {  // first, as new dead letters need lower ids
-        const auto& to = topic->subscriptions.at(id);
-        auto* target =
-            to.protocol == Protocol::queue ? core.find(context.space, to.address) : nullptr;
-        if (target) core.fire_due(*target, context.now);
+    const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages));
+    const Subscription* last = nullptr;
+    for (const auto& [to, place] : copies) {  // first, as new dead letters need lower ids
+        if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
+        if (auto* target = core.find(context.space, to->address))
+            core.fire_due(*target, context.now);
     }
     const auto first = number(core, context, publish.bodies);
     const auto group = group_of(publish.properties);
-    for (std::uint32_t at = 0; queue.attributes.trace && at < publish.bodies.size(); ++at)
-        core.track(queue, behind(first, at).id, Happening::published, "for ", subscriptions.size(),
-                   " of ", topic->subscriptions.size(), " subscriptions",
-                   choice_of(publish.properties));
-    for (const auto id : subscriptions)
-        for (std::uint32_t at = 0; at < publish.bodies.size(); ++at)
-            deliver(core, topic->subscriptions.at(id), {1, behind(first, at), 0, group},
-                    publish.bodies[at].size());
-    const Sent sent{first.id, static_cast<std::uint32_t>(publish.bodies.size()), false,
-                    publish.bodies.size() * subscriptions.size()};
+    for (std::uint32_t at = 0; queue.attributes.trace && at < messages.size(); ++at)
+        core.track(queue, behind(first, at).id, Happening::published, "for ",
+                   count_subscriptions(copies, at), " of ", topic->subscriptions.size(),
+                   " subscriptions", choice_of(publish.properties));
+    for (const auto& [to, place] : copies) {
+        const bool is_wrapped = publish.has_envelope && to->wants_envelope();
+        auto message = behind(first, place);
+        message.body.slot += is_wrapped;  // the limits still count the message alone
+        deliver(core, *to, {1, message, 0, group}, messages[place].size());
+    }
+    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
     remember(core, queue, context, publish, sent);
     core.reschedule(queue);
     return sent;

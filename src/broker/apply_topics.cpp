@@ -24,6 +24,9 @@ std::string name_of(const Queue& topic, std::string_view subscription) {
 
 /// Nothing: the filter is valid for this type of topic. One that chooses by tags ignores bindings.
 std::optional<Refusal> check(const Filter& filter, FilterType type) {
+    if (!filter.policy.empty())
+        if (const auto policy = Policy::parse(filter.policy, filter.policy_of_body); !policy)
+            return Refusal{Reason::out_of_range, "filterPolicy: " + policy.error().message};
     if (filter.tags.size() > filters_max) return Refusal{Reason::too_many_filters, "filterTag"};
     if (!std::ranges::all_of(filter.tags, is_tag))
         return Refusal{Reason::out_of_range, "filterTag"};
@@ -185,12 +188,13 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     if (!found) return tl::unexpected(found.error());
     const auto& queue = **found;
     auto& topic = *core.topics.find(queue.id());
-    if (!is_queue_name(command.name))
+    if (!is_plain_name(command.name) || (core.format >= sqs_format && command.name == "fifo"))
         return refuse(Reason::subscription_name_format, "subscriptionName");
     const auto type = topic.routes.type();
-    const Filter filter{copies_of(command.tags), type == FilterType::tags
-                                                     ? std::vector<std::string>()
-                                                     : copies_of(command.bindings)};
+    const Filter filter{
+        copies_of(command.tags),
+        type == FilterType::tags ? std::vector<std::string>() : copies_of(command.bindings),
+        std::string(command.policy), command.policy_of_body};
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     if (command.lifetime != 0 && !subscription_lifetime.holds(command.lifetime))
         return refuse(Reason::out_of_range, "lifetimeSeconds");
@@ -201,9 +205,13 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return refuse(Reason::too_many_subscriptions);
     if (auto refusal = check(core, context.space, command.to))
         return tl::unexpected(std::move(*refusal));
+    if (command.content == Content::envelope && command.to.protocol != Protocol::queue)
+        return refuse(Reason::out_of_range, "notifyContentFormat");
     const auto attributes = changed({}, command.attributes, command.to.protocol);
     if (!attributes) return tl::unexpected(attributes.error());
-    auto& waiting = create(core, space, name, queue.attributes, context.now);
+    auto its = queue.attributes;
+    its.labels.reset();
+    auto& waiting = create(core, space, name, its, context.now);
     auto& subscription = core.topics.subscribe(topic, waiting.id(), filter);
     set(subscription, command.to);
     subscription.secret = command.to.secret;
@@ -229,6 +237,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     const auto type = core.topics.find((*topic)->id())->routes.type();
     if (command.bindings && type != FilterType::tags)
         filter.bindings = copies_of(*command.bindings);
+    filter.policy = std::string(command.policy.value_or(filter.policy));
+    filter.policy_of_body = command.policy_of_body.value_or(filter.policy_of_body);
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     auto to = command.to;
     if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;
@@ -236,11 +246,13 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         if (auto refusal = check(core, context.space, *to))
             return tl::unexpected(std::move(*refusal));
     const auto protocol = to ? to->protocol : subscription.protocol;
+    if (command.content == Content::envelope && protocol != Protocol::queue)
+        return refuse(Reason::out_of_range, "notifyContentFormat");
     const auto attributes = changed(subscription.attributes, command.attributes, protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     const bool changes = command.tags || command.bindings || command.to || command.retry ||
-                         command.content || command.secret ||
-                         names_any<subscription_rows>(command.attributes);
+                         command.content || command.secret || command.policy ||
+                         command.policy_of_body || names_any<subscription_rows>(command.attributes);
     if (changes) {
         core.topics.change(subscription, std::move(filter));
         if (to) set(subscription, *to);

@@ -61,12 +61,15 @@ inline constexpr std::array attribute_rows{
     AttributeRow{"maxTimeToLive", "--max-age", "maximum age",
                  "a message not deleted within this time becomes a dead letter", Unit::seconds,
                  max_age, &AttributeChanges::max_age, &Attributes::max_age, 9},
+    AttributeRow{"delaySeconds", "--delay", "delay", "delay of messages that are sent without one",
+                 Unit::seconds, delay, &AttributeChanges::delay, &Attributes::delay, 10},
     AttributeRow{"retryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
                  &AttributeChanges::retry_delay, &Attributes::retry_delay, 6},
     AttributeRow{"maxRetryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
                  &AttributeChanges::max_retry_delay, &Attributes::max_retry_delay, 7},
 };
-inline constexpr unsigned first_places = 6;  // attributes with later places are new in version 3
+inline constexpr unsigned first_places = 6;   // attributes with later places are new in version 3
+inline constexpr unsigned later_places = 10;  // from here on in version 9
 
 inline constexpr std::array subscription_rows{
     SubscriptionRow{"parallel", "--parallel", "parallel pushes",
@@ -116,13 +119,30 @@ Attributes usual_attributes();
 /// errors  out_of_range with the wire name; rewind_beyond_retention; dead_letters.
 tl::expected<Attributes, Refusal> changed(Attributes attributes, const AttributeChanges& changes);
 
-bool is_queue_name(std::string_view name);  // a letter, then letters, digits, '-', '_'; at most 64
+/// Of queues and topics: letters, digits, '-' and '_', then perhaps ".fifo"; at most 80 in all.
+bool is_queue_name(std::string_view name);
+/// The rule of the CMQ API, which subscriptions and schedules have, too: a letter, then letters,
+/// digits, '-' and '_'; at most 64.
+bool is_plain_name(std::string_view name);
+/// A queue with such a name is a FIFO queue.
+inline bool is_fifo_name(std::string_view name) { return name.ends_with(".fifo"); }
 
-/// Encoded in two parts. The second (`later`) is new in version 3, and left out unless has_later.
+/// Messages wait for a subscription in the queue "topic.name". No subscription is called "fifo".
+struct SubscriptionName {
+    std::string_view topic, name;
+};
+/// Nothing: `queue` is not the name of a subscription's queue.
+std::optional<SubscriptionName> subscription_in(std::string_view queue);
+
+/// Encoded in three parts. The second (`later`) is new in version 3, the third in version 9; a part
+/// is left out unless it or a later one has something to say.
 void encode(const Attributes& attributes, Encoder& out);
 Attributes decode_attributes(Decoder& in);
 bool has_later(const Attributes& attributes);
 void encode_later(const Attributes& attributes, Encoder& out);
 void decode_later(Attributes& attributes, Decoder& in);
+bool has_third(const Attributes& attributes);
+void encode_third(const Attributes& attributes, Encoder& out);
+void decode_third(Attributes& attributes, Decoder& in);
 
 }  // namespace cmq::broker

@@ -81,11 +81,78 @@ bool has_queries(const AttributeChanges& changes) {
     return changes.query_interval || changes.max_queries;
 }
 
+bool has_third(const AttributeChanges& changes) {
+    return changes.delay || changes.dedup_by_content || changes.dedup_by_group ||
+           !changes.labels.empty() || changes.sqs_ranges;
+}
+
 bool has_later(const AttributeChanges& changes) {
     const bool has_number = std::ranges::any_of(attribute_rows, [&](const auto& row) {
         return row.place >= first_places && changes.*row.change;
     });
-    return has_number || changes.dead_letters || changes.fifo || has_queries(changes);
+    return has_number || changes.dead_letters || changes.fifo || has_queries(changes) ||
+           has_third(changes);
+}
+
+/// Whether a command says something that is new in version 9.
+struct IsForSqs {
+    bool operator()(const CreateQueue& create) const { return has_third(create.attributes); }
+    bool operator()(const SetQueueAttributes& set) const { return has_third(set.attributes); }
+    bool operator()(const CreateTopic& create) const { return has_third(create.attributes); }
+    bool operator()(const Send& send) const {
+        return send.dedup_by != DedupBy::id_and_content || send.skips_delay ||
+               send.counted_bytes > 0;
+    }
+    bool operator()(const Publish& publish) const {
+        return publish.dedup_by != DedupBy::id_and_content || publish.has_envelope;
+    }
+    bool operator()(const Receive& receive) const { return receive.sqs_rules; }
+    bool operator()(const DeleteMessages& command) const { return command.may_be_late; }
+    bool operator()(const Subscribe& subscribe) const {
+        return !subscribe.policy.empty() || subscribe.policy_of_body ||
+               subscribe.content == Content::envelope;
+    }
+    bool operator()(const SetSubscription& set) const {
+        return set.policy || set.policy_of_body || set.content == Content::envelope;
+    }
+    bool operator()(const auto&) const { return false; }
+};
+constexpr IsForSqs is_for_sqs;
+
+void put(Encoder& out, std::optional<bool> choice) { out.u8(choice ? (*choice ? 2 : 1) : 0); }
+
+std::optional<bool> get_choice(Decoder& in) {
+    const auto choice = in.u8();
+    return choice == 0 ? std::nullopt : std::optional(choice > 1);
+}
+
+void put(Encoder& out, std::optional<std::string_view> text) {
+    out.u8(text ? 1 : 0).text(text.value_or(""));
+}
+
+std::optional<std::string_view> get_optional_text(Decoder& in) {
+    const bool is_given = in.u8() != 0;
+    const auto text = in.text();
+    return is_given ? std::optional(text) : std::nullopt;
+}
+
+void put_third(Encoder& out, const AttributeChanges& changes) {
+    put_numbers<attribute_rows>(out, changes, later_places, later_places + 8);
+    put(out, changes.dedup_by_content);
+    put(out, changes.dedup_by_group);
+    out.u8(changes.sqs_ranges).varint(changes.labels.size());
+    for (const auto& [name, value] : changes.labels) put(out.text(name), value);
+}
+
+void get_third(Decoder& in, AttributeChanges& changes) {
+    get_numbers<attribute_rows>(in, changes, later_places, later_places + 8);
+    changes.dedup_by_content = get_choice(in);
+    changes.dedup_by_group = get_choice(in);
+    changes.sqs_ranges = in.u8() != 0;
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        const auto name = in.text();
+        changes.labels.emplace_back(name, get_optional_text(in));
+    }
 }
 
 void put(Encoder& out, const AttributeChanges& changes) {
@@ -95,24 +162,26 @@ void put(Encoder& out, const AttributeChanges& changes) {
     auto others = changes.fifo ? fifo_given | (*changes.fifo ? fifo_on : 0U) : 0U;
     if (changes.query_interval) others |= interval_given;
     if (changes.max_queries) others |= queries_given;
-    put_numbers<attribute_rows>(out, changes, first_places, first_places + 4, others);
+    put_numbers<attribute_rows>(out, changes, first_places, later_places, others);
     out.u8(changes.dead_letters ? 1 : 0);
     if (changes.dead_letters) out.text(*changes.dead_letters);
     for (const auto& number : {changes.query_interval, changes.max_queries})
         if (number) out.zigzag(*number);
+    if (has_third(changes)) put_third(out, changes);
 }
 
 /// has_later  whether the fields of version 3 follow
-AttributeChanges get_changes(Decoder& in, bool has_later) {
+AttributeChanges get_changes(Decoder& in, bool has_later, FormatVersion version) {
     AttributeChanges changes;
     const auto given = get_numbers<attribute_rows>(in, changes, 0, first_places);
     if ((given & trace_given) != 0) changes.trace = (given & trace_on) != 0;
     if (!has_later) return changes;
-    const auto later = get_numbers<attribute_rows>(in, changes, first_places, first_places + 4);
+    const auto later = get_numbers<attribute_rows>(in, changes, first_places, later_places);
     if ((later & fifo_given) != 0) changes.fifo = (later & fifo_on) != 0;
     if (in.u8() != 0) changes.dead_letters = in.text();
     if ((later & interval_given) != 0) changes.query_interval = in.zigzag();
     if ((later & queries_given) != 0) changes.max_queries = in.zigzag();
+    if (version >= sqs_format) get_third(in, changes);
     return changes;
 }
 
@@ -197,13 +266,19 @@ struct Put {
     void operator()(const Send& send) const {
         tag(tag_send).text(send.queue).zigzag(send.delay).text(send.dedup_id);
         put(out, send.bodies);
-        if (send.stream.source.empty() && is_empty(send.properties)) return;
+        if (send.stream.source.empty() && is_empty(send.properties) && !is_for_sqs(send)) return;
         put(out.text(send.stream.source), send.stream.positions);
         out.text(block_of(send.properties));
+        if (is_for_sqs(send))
+            out.u8(static_cast<std::uint8_t>(send.dedup_by))
+                .u8(send.skips_delay)
+                .u32(send.counted_bytes);
     }
     void operator()(const Receive& receive) const {
         tag(tag_receive).text(receive.queue).varint(receive.count);
-        if (receive.visibility_timeout != 0) out.zigzag(receive.visibility_timeout);
+        if (receive.visibility_timeout != 0 || receive.sqs_rules)
+            out.zigzag(receive.visibility_timeout);
+        if (receive.sqs_rules) out.varint(receive.attempt);
     }
     void operator()(const DeleteMessages& command) const {
         put(tag(tag_delete_messages).text(command.queue), command.handles);
@@ -238,6 +313,8 @@ struct Put {
     void operator()(const Publish& publish) const {
         tag(tag_publish).text(publish.topic).text(publish.dedup_id);
         put(out.text(block_of(publish.properties)), publish.bodies);
+        if (is_for_sqs(publish))
+            out.u8(static_cast<std::uint8_t>(publish.dedup_by)).u8(publish.has_envelope);
     }
     void operator()(const Subscribe& subscribe) const {
         tag(tag_subscribe).text(subscribe.topic).text(subscribe.name);
@@ -247,6 +324,7 @@ struct Put {
         put_numbers<subscription_rows>(out.zigzag(subscribe.lifetime), subscribe.attributes);
         out.u8(static_cast<std::uint8_t>(subscribe.retry));
         out.u8(static_cast<std::uint8_t>(subscribe.content));
+        if (is_for_sqs(subscribe)) out.text(subscribe.policy).u8(subscribe.policy_of_body);
     }
     void operator()(const SetSubscription& set) const {
         tag(tag_set_subscription).text(set.topic).text(set.name);
@@ -257,7 +335,10 @@ struct Put {
         put_numbers<subscription_rows>(out, set.attributes);
         out.u8(set.retry ? static_cast<std::uint8_t>(*set.retry) : 0);
         out.u8(set.content ? static_cast<std::uint8_t>(*set.content) : 0);
-        out.u8(set.secret ? 1 : 0).text(set.secret.value_or(""));
+        put(out, set.secret);
+        if (!is_for_sqs(set)) return;
+        put(out, set.policy);
+        put(out, set.policy_of_body);
     }
     void operator()(const Settle& settle) const {
         put(tag(tag_settle).text(settle.queue), settle.delivered);
@@ -284,7 +365,7 @@ struct Put {
         put(out.zigzag(milliseconds_of(run.next)), run.bodies);
     }
     void operator()(const MoveClock& move) const {
-        tag(tag_move_clock).zigzag(move.by).u8(move.still ? (*move.still ? 2 : 1) : 0);
+        put(tag(tag_move_clock).zigzag(move.by), move.still);
     }
     void operator()(const EndTransactions& command) const {
         put(tag(tag_end_transactions).text(command.queue), command.committed);
@@ -302,7 +383,7 @@ struct Put {
 
 Action get_move_clock(Decoder& in) {
     MoveClock move{in.zigzag()};
-    if (const auto still = in.u8(); still > 0) move.still = still > 1;
+    move.still = get_choice(in);
     return move;
 }
 
@@ -335,6 +416,11 @@ Result<Action> get_send(Decoder& in, FormatVersion version) {
         send.block = in.text();
         send.properties = CMQ_TRY(decode_properties(send.block));
     }
+    if (version >= sqs_format) {
+        send.dedup_by = static_cast<DedupBy>(in.u8());
+        send.skips_delay = in.u8() != 0;
+        send.counted_bytes = in.u32();
+    }
     return send;
 }
 
@@ -344,7 +430,17 @@ Action get_receive(Decoder& in, FormatVersion version) {
     // More than fits is far out of range anyhow, and stays so.
     receive.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
     if (version >= transaction_format) receive.visibility_timeout = in.zigzag();
+    receive.sqs_rules = version >= sqs_format;
+    if (receive.sqs_rules) receive.attempt = in.varint();
     return receive;
+}
+
+Action get_delete_messages(Decoder& in, FormatVersion version) {
+    DeleteMessages command;
+    command.queue = in.text();
+    command.handles = get_handles(in);
+    command.may_be_late = version >= sqs_format;
+    return command;
 }
 
 Action get_rewind(Decoder& in) {
@@ -394,26 +490,30 @@ Action get_set_node(Decoder& in, FormatVersion version) {
     return set;
 }
 
-Action get_create_topic(Decoder& in) {
+Action get_create_topic(Decoder& in, FormatVersion version) {
     CreateTopic create;
     create.topic = in.text();
     create.filter = static_cast<FilterType>(in.u8());
     const bool has_later = in.u8() != 0;
-    create.attributes = get_changes(in, has_later);
+    create.attributes = get_changes(in, has_later, version);
     return create;
 }
 
-Result<Action> get_publish(Decoder& in) {
+Result<Action> get_publish(Decoder& in, FormatVersion version) {
     Publish publish;
     publish.topic = in.text();
     publish.dedup_id = in.text();
     publish.block = in.text();
     publish.properties = CMQ_TRY(decode_properties(publish.block));
     publish.bodies = get_texts(in);
+    if (version >= sqs_format) {
+        publish.dedup_by = static_cast<DedupBy>(in.u8());
+        publish.has_envelope = in.u8() != 0;
+    }
     return publish;
 }
 
-Action get_subscribe(Decoder& in) {
+Action get_subscribe(Decoder& in, FormatVersion version) {
     Subscribe subscribe;
     subscribe.topic = in.text();
     subscribe.name = in.text();
@@ -424,6 +524,10 @@ Action get_subscribe(Decoder& in) {
     get_numbers<subscription_rows>(in, subscribe.attributes);
     subscribe.retry = static_cast<Retry>(in.u8());
     subscribe.content = static_cast<Content>(in.u8());
+    if (version >= sqs_format) {
+        subscribe.policy = in.text();
+        subscribe.policy_of_body = in.u8() != 0;
+    }
     return subscribe;
 }
 
@@ -472,7 +576,7 @@ Action get_unsubscribe(Decoder& in) {
     return command;
 }
 
-Action get_set_subscription(Decoder& in) {
+Action get_set_subscription(Decoder& in, FormatVersion version) {
     SetSubscription set;
     set.topic = in.text();
     set.name = in.text();
@@ -482,8 +586,11 @@ Action get_set_subscription(Decoder& in) {
     get_numbers<subscription_rows>(in, set.attributes);
     if (const auto retry = in.u8(); retry != 0) set.retry = static_cast<Retry>(retry);
     if (const auto content = in.u8(); content != 0) set.content = static_cast<Content>(content);
-    const bool has_secret = in.u8() != 0;
-    if (const auto secret = in.text(); has_secret) set.secret = secret;
+    set.secret = get_optional_text(in);
+    if (version >= sqs_format) {
+        set.policy = get_optional_text(in);
+        set.policy_of_body = get_choice(in);
+    }
     return set;
 }
 
@@ -503,31 +610,30 @@ template <class WithAttributes>
 Action get_attributes(Decoder& in, FormatVersion version) {
     WithAttributes command;
     command.queue = in.text();
-    command.attributes = get_changes(in, version >= topic_format);
+    command.attributes = get_changes(in, version >= topic_format, version);
     return command;
 }
 
-template <class WithHandles>
-Action get_with_handles(Decoder& in) {
-    WithHandles command;
+Action get_unreceive(Decoder& in) {
+    Unreceive command;
     command.queue = in.text();
     command.handles = get_handles(in);
     return command;
 }
 
 /// Commands that are new in version 3, or later.
-Result<Action> get_later_action(Decoder& in, unsigned tag) {
+Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
         case tag_create_topic:
-            return get_create_topic(in);
+            return get_create_topic(in, version);
         case tag_publish:
-            return get_publish(in);
+            return get_publish(in, version);
         case tag_subscribe:
-            return get_subscribe(in);
+            return get_subscribe(in, version);
         case tag_unsubscribe:
             return get_unsubscribe(in);
         case tag_set_subscription:
-            return get_set_subscription(in);
+            return get_set_subscription(in, version);
         case tag_settle:
             return get_settle(in);
         case tag_cancel_message:
@@ -568,11 +674,11 @@ Result<Action> get_action(Decoder& in, FormatVersion version) {
         case tag_receive:
             return get_receive(in, version);
         case tag_delete_messages:
-            return get_with_handles<DeleteMessages>(in);
+            return get_delete_messages(in, version);
         case tag_change_visibility:
             return get_change_visibility(in, version);
         case tag_unreceive:
-            return get_with_handles<Unreceive>(in);
+            return get_unreceive(in);
         case tag_tick:
             return Action{Tick{}};
         case tag_add_node:
@@ -586,7 +692,7 @@ Result<Action> get_action(Decoder& in, FormatVersion version) {
         case tag_raise_format:
             return get_raise_format(in);
     }
-    return get_later_action(in, tag);
+    return get_later_action(in, tag, version);
 }
 
 }  // namespace
@@ -634,6 +740,7 @@ Command with_bodies(Command command, std::size_t first, std::size_t count) {
     if (auto* publish = std::get_if<Publish>(&command.action)) {
         cut(publish->bodies);
         publish->dedup_id = {};
+        publish->has_envelope &= count == 2;
     }
     if (auto* run = std::get_if<RunSchedule>(&command.action)) cut(run->bodies);
     return command;
@@ -653,6 +760,7 @@ void encode(const Command& command, std::string& out) {
 }
 
 FormatVersion version_of(const Action& action) {
+    if (std::visit(is_for_sqs, action)) return sqs_format;
     if (std::holds_alternative<MoveClock>(action)) return clock_format;
     if (std::holds_alternative<EndTransactions>(action)) return transaction_format;
     constexpr std::size_t first_of_topics = 17;  // CreateTopic and what follows it

@@ -45,9 +45,9 @@ enum class FilterType : std::uint8_t { tags = 1, routing_key = 2 };
 enum class Protocol : std::uint8_t { pull = 1, queue = 2, http = 3, function = 4, stream = 5 };
 
 /// How messages are pushed to an HTTP server: when a failed push is tried again, and what the
-/// request body holds.
+/// request body holds. `envelope` is for queues: they get that of a Publish, if it has one.
 enum class Retry : std::uint8_t { exponential_decay = 1, backoff = 2 };
-enum class Content : std::uint8_t { json = 1, simplified = 2 };
+enum class Content : std::uint8_t { json = 1, simplified = 2, envelope = 3 };
 
 /// What is published with a body and delivered with it. It lies beside the body in the log, not in
 /// the state.
@@ -56,7 +56,19 @@ struct Properties {
     std::vector<std::string_view> tags{};
     std::string_view group{};  // a FIFO queue delivers the messages of one group in order
     std::vector<std::pair<std::string_view, std::string_view>> attributes{};  // names and values
+
+    /// Returns the value of an attribute; empty: there is none.
+    std::string_view find(std::string_view name) const {
+        for (const auto& [own, value] : attributes)
+            if (own == name) return value;
+        return {};
+    }
 };
+
+/// Attributes whose names begin so are notes: what SQS and SNS know of a message beyond texts with
+/// names. They have limits of their own. "AWS.Type.price" is the type of the attribute "price"; one
+/// without such a note is a String.
+inline constexpr std::string_view note_prefix = "AWS.", type_note = "AWS.Type.";
 
 struct Endpoint {
     Protocol protocol = Protocol::pull;
@@ -83,6 +95,15 @@ struct AttributeChanges {
     // Since version 7. For transactions that their producers neither commit nor roll back:
     std::optional<std::int64_t> query_interval{};  // s, between questions to the producer
     std::optional<std::int64_t> max_queries{};     // then the message is dropped, or a dead letter
+    // Since version 9.
+    std::optional<std::int64_t> delay{};     // s, of messages that name none
+    std::optional<bool> dedup_by_content{};  // takes sends with DedupBy::content
+    std::optional<bool> dedup_by_group{};    // a dedupId counts only within its group
+    /// Names and new values; nothing: remove it.
+    std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
+    /// The ranges are those of SQS: the visibility timeout may be 0, and any number of queues may
+    /// share a dead-letter queue.
+    bool sqs_ranges = false;
 };
 
 /// The same for a subscription.
@@ -120,6 +141,12 @@ struct Stream {
     std::string_view source{};               // names the sender; empty: this is no stream
     std::vector<std::uint64_t> positions{};  // rising, one per body
 };
+/// What a second send with the same dedupId means. All but the first are new in version 9.
+enum class DedupBy : std::uint8_t {
+    id_and_content,  // a repetition if its content is the same, else a mistake
+    id,              // a repetition
+    content,         // the same, and the id is a digest of the body; the queue must allow that
+};
 /// In the space of transactions the messages stay hidden until EndTransactions.
 struct Send {
     std::string_view queue;
@@ -130,15 +157,30 @@ struct Send {
     Stream stream{};
     Properties properties{};   // of each body
     std::string_view block{};  // `properties` as they lie in the log; only decode sets it
+    DedupBy dedup_by = DedupBy::id_and_content;
+    bool skips_delay = false;  // that of the queue, if `delay` is 0. Since version 9
+    /// Unless 0, the size of each message as its client counts it, which the queue's limit is
+    /// compared with. The API must have limited the real one. Since version 9.
+    std::uint32_t counted_bytes = 0;
 };
+/// As Receive::visibility_timeout: the messages can be received again at once. Needs `sqs_rules`.
+inline constexpr std::int64_t unhidden = -1;
 struct Receive {
     std::string_view queue;
     std::uint32_t count = 1;
     std::int64_t visibility_timeout = 0;  // s; 0: that of the queue. Since version 7
+    /// Since version 9. A queue's visibility timeout of 0 holds, instead of 1 s; and messages of a
+    /// group that are tried again come together, as new ones do.
+    bool sqs_rules = false;
+    /// Needs `sqs_rules`. Unless 0, a receive with the same number gets the same messages and
+    /// handles, while they are in flight and for dedup_seconds at most.
+    std::uint64_t attempt = 0;
 };
 struct DeleteMessages {
     std::string_view queue;
     std::vector<std::uint64_t> handles;  // as the client gave them; 0 is never valid
+    /// A handle holds beyond its lease, until the message is received again. Since version 9.
+    bool may_be_late = false;
 };
 /// Ours: hides a received message for `timeout` from now; 0 gives it back.
 struct ChangeVisibility {
@@ -200,6 +242,9 @@ struct Publish {
     Properties properties;      // of each body
     std::vector<std::string_view> bodies;
     std::string_view block{};  // the properties as they lie in the log; of a decoded command only
+    DedupBy dedup_by = DedupBy::id_and_content;
+    /// There are two bodies: a message, and the same for Content::envelope. Since version 9.
+    bool has_envelope = false;
 };
 struct Subscribe {
     std::string_view topic;
@@ -210,6 +255,8 @@ struct Subscribe {
     SubscriptionChanges attributes{};
     Retry retry = Retry::exponential_decay;
     Content content = Content::json;
+    std::string_view policy{};    // broker/policy.h; empty: none. Since version 9
+    bool policy_of_body = false;  // it looks at the body, not at the attributes
 };
 /// Lists that are given replace the old ones. Also renews a subscription that has a lifetime.
 struct SetSubscription {
@@ -221,6 +268,8 @@ struct SetSubscription {
     std::optional<Retry> retry{};
     std::optional<Content> content{};
     std::optional<std::string_view> secret{};
+    std::optional<std::string_view> policy{};
+    std::optional<bool> policy_of_body{};
 };
 struct Unsubscribe {
     std::string_view topic;

@@ -126,6 +126,8 @@ tl::expected<Queue*, Refusal> Core::look_up(Namespace space, std::string_view na
 std::optional<Refusal> Core::check_new(Namespace space, std::string_view name) const {
     const auto& reasons = reasons_of(space);
     if (!is_name(space, name)) return Refusal{reasons.format, reasons.field};
+    if (format < sqs_format && kind_of(space) != Kind::subscription && !is_plain_name(name))
+        return Refusal{Reason::format_too_old, {}};
     if (names.contains(QueueName{space, name})) return Refusal{reasons.exists, reasons.field};
     const auto others = queues_of.find(space);
     if (others == queues_of.end() || others->second < reasons.most) return std::nullopt;

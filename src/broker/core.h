@@ -105,6 +105,8 @@ struct Core {
     /// Moves messages to the dead-letter queue that were ready for too long, or that were received
     /// too often when it had no room. Returns what is left of `budget`.
     std::int64_t bury_due(Queue& queue, Stamp now, std::int64_t budget);
+    /// Keeps what a request with a dedupId was answered, for dedup_seconds.
+    void remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now);
     void set_attributes(Queue& queue, const Attributes& attributes);
     /// Adds an event to the track, if `queue` keeps one. `detail` are texts and numbers, joined to
     /// one text.
@@ -210,6 +212,9 @@ bool takes(const Queue& queue, std::uint64_t group);
 
 /// Appends messages to `queue`, ready at once.
 void put(Core& core, Queue& queue, const Arrival& arrival);
+
+/// What the receive with this Receive::attempt got, up to the first that is not in flight.
+std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
 
 /// The first message that a rewind to `to` brings back; `floors` as of `now`.
 /// errors  cannot_rewind, rewind_time, too_many_rewinds.

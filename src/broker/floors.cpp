@@ -52,7 +52,7 @@ std::uint64_t sweep_blocks(Store& store, Queue& queue, std::uint64_t swept, std:
 
 bool holds_up_group(Store& store, Queue& queue, const Held& held) {
     const auto sequence = held.sequence();
-    if (!queue.groups || held.phase == HeldPhase::returned) return false;
+    if (!queue.groups || !held.is_busy()) return false;
     if (sequence >= queue.floors.retention) return true;
     const auto* chunk = queue.chunk_of(sequence);
     const auto number = sequence / block_messages;

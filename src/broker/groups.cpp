@@ -67,7 +67,7 @@ std::optional<std::uint64_t> Groups::next(std::uint64_t floor) const {
 
 bool Groups::is_first(std::uint64_t sequence, std::uint64_t group) const {
     const auto at = groups_.find(group);
-    return at != groups_.end() && at->second.first == sequence && at->second.busy_ == 0;
+    return at != groups_.end() && at->second.free_ == sequence;
 }
 
 std::uint64_t Groups::count_free(std::uint64_t floor) const {
@@ -82,7 +82,7 @@ std::optional<std::uint64_t> Groups::behind(Store& store, Queue& queue, std::uin
     const auto after = member_of(block_of(store, queue, sequence), sequence).after;
     if (after == 0) return std::nullopt;
     const auto next = first_from(store, queue, sequence + after);
-    if (next == Group::none || queue.held.find(next) != nullptr) return std::nullopt;
+    if (next == Group::none) return std::nullopt;
     return next;
 }
 
@@ -92,8 +92,10 @@ Group* Groups::of(Store& store, Queue& queue, std::uint64_t sequence) {
     return at == groups_.end() || sequence < at->second.since ? nullptr : &at->second;
 }
 
-void Groups::place(Group& group) {
-    const auto wanted = group.busy_ == 0 ? group.first : Group::none;
+void Groups::place(Queue& queue, Group& group) {
+    const auto* first = group.busy_ == 0 ? queue.held.find(group.first) : nullptr;
+    const bool waits = group.busy_ > 0 || (first && first->is_postponed());
+    const auto wanted = waits ? Group::none : group.first;
     if (wanted == group.free_) return;
     if (group.free_ != Group::none) free_.erase(group.free_);
     if (wanted != Group::none) free_.insert(wanted);
@@ -121,7 +123,7 @@ void Groups::append(Store& store, Queue& queue, std::uint64_t sequence) {
         if (group.first == Group::none) group.first = sequence;
     }
     group.last = sequence;
-    place(group);
+    place(queue, group);
 }
 
 /// The oldest message leaves the next one's `before` as it is: that block may be far away. Messages
@@ -153,7 +155,7 @@ void Groups::end(Store& store, Queue& queue, std::uint64_t sequence, bool for_go
         group->first =
             member.after == 0 ? Group::none : first_from(store, queue, sequence + member.after);
     const bool is_left = !for_good || unlink(store, queue, *group, sequence);
-    place(*group);
+    place(queue, *group);
     if (is_left) return;
     store.flush.forget(*group);
     groups_.erase(member.group);
@@ -162,7 +164,7 @@ void Groups::end(Store& store, Queue& queue, std::uint64_t sequence, bool for_go
 void Groups::hold(Store& store, Queue& queue, std::uint64_t sequence) {
     if (auto* group = of(store, queue, sequence)) {
         ++group->busy_;
-        place(*group);
+        place(queue, *group);
     }
 }
 
@@ -170,8 +172,12 @@ void Groups::release(Store& store, Queue& queue, std::uint64_t sequence) {
     if (auto* group = of(store, queue, sequence)) {
         CMQ_CHECK(group->busy_ > 0);
         --group->busy_;
-        place(*group);
+        place(queue, *group);
     }
+}
+
+void Groups::look_again(Store& store, Queue& queue, std::uint64_t sequence) {
+    if (auto* group = of(store, queue, sequence)) place(queue, *group);
 }
 
 std::int64_t Groups::catch_up(Store& store, Queue& queue, std::int64_t budget) {
@@ -193,7 +199,7 @@ std::int64_t Groups::catch_up(Store& store, Queue& queue, std::int64_t budget) {
             if (sequence < group.since || group.first <= sequence) continue;
             store.flush.touch(group);
             group.first = sequence;
-            place(group);
+            place(queue, group);
         }
         queue.regroup_from = block.end();
         budget -= static_cast<std::int64_t>(block_messages);
@@ -208,8 +214,8 @@ bool Groups::load(Flush& flush, const Row& row) {
     return true;
 }
 
-void Groups::place_all() {
-    for (auto& [digest, group] : groups_) place(group);
+void Groups::place_all(Queue& queue) {
+    for (auto& [digest, group] : groups_) place(queue, group);
 }
 
 bool Groups::drop_one(Flush& flush) {

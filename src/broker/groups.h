@@ -8,6 +8,7 @@
 //     group a    1 -> 3 -> 4              busy
 //     group c    6                        free: 6 is what the next receive gets
 //
+// A message that was sent with a delay holds up only those behind it.
 // What is deleted stays in the chain as long as a rewind can bring it back.
 #pragma once
 
@@ -54,7 +55,7 @@ public:
     /// Whether `group` is free and gives out `sequence` next. Unreliable until `catch_up` is done.
     bool is_first(std::uint64_t sequence, std::uint64_t group) const;
     std::uint64_t count_free(std::uint64_t floor) const;  // at most 4,096 if some lie below it
-    /// The next message of the same group; nothing: there is none, or it is held.
+    /// The next message of the same group; nothing: there is none.
     static std::optional<std::uint64_t> behind(Store& store, Queue& queue, std::uint64_t sequence);
 
     /// Adds `sequence`, the youngest message of the queue, which is in its block already.
@@ -63,20 +64,21 @@ public:
     void end(Store& store, Queue& queue, std::uint64_t sequence, bool for_good);
     void hold(Store& store, Queue& queue, std::uint64_t sequence);  // blocks its group
     void release(Store& store, Queue& queue, std::uint64_t sequence);
+    void look_again(Store& store, Queue& queue, std::uint64_t sequence);  // a delay began or ended
     /// Goes on putting messages that a rewind brought back at the head of their groups. Returns
     /// what is left of the budget.
     std::int64_t catch_up(Store& store, Queue& queue, std::int64_t budget);
 
     bool load(Flush& flush, const Row& row);
-    void place_all();             // after all is loaded
-    bool drop_one(Flush& flush);  // false: there is none
+    void place_all(Queue& queue);  // after all is loaded
+    bool drop_one(Flush& flush);   // false: there is none
     std::uint64_t hash(std::uint64_t seed) const;
     const std::map<std::uint64_t, Group>& all() const { return groups_; }
 
 private:
     /// The group of a message; null: the message is no longer in a chain.
     Group* of(Store& store, Queue& queue, std::uint64_t sequence);
-    void place(Group& group);
+    void place(Queue& queue, Group& group);
     bool unlink(Store& store, Queue& queue, Group& group, std::uint64_t sequence);  // any left?
 
     std::map<std::uint64_t, Group> groups_;  // by digest

@@ -143,6 +143,11 @@ void HeldSet::give_back(Flush& flush, Held& held) {
     link(held);
 }
 
+void HeldSet::keep_lease(Held& held, std::uint64_t lease) {
+    held.lease = lease;
+    if (lease != 0) by_lease_.emplace(lease, &held);
+}
+
 void HeldSet::remove(Flush& flush, Held& held) {
     unlink(held);
     flush.forget(held);

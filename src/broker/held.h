@@ -23,13 +23,17 @@ public:
     explicit Held(Key key_) : Record(Table::held, key_) {}
 
     std::uint64_t sequence() const { return key.minor; }
+    /// It was sent with a delay, which is not over.
+    bool is_postponed() const { return phase == HeldPhase::delayed && receives == 0; }
+    /// In flight, or waiting for a retry: its group gives out nothing else.
+    bool is_busy() const { return phase != HeldPhase::returned && !is_postponed(); }
     /// Its share in the counts, beside `undeleted`.
     Tally tally() const;
     std::string encoded() const override;
     bool decode(std::string_view bytes);
 
     HeldPhase phase = HeldPhase::returned;
-    std::uint64_t lease = 0;              // 0: none
+    std::uint64_t lease = 0;              // 0: none; unless it is leased, see keep_lease
     Stamp until;                          // leased: its end; delayed: when it is due
     Stamp eligible;                       // its place among the ready ones; kept when it returns
     std::uint32_t receives = 0;           // ever
@@ -75,6 +79,8 @@ public:
     void wait_until(Flush& flush, Held& held, Stamp until);  // keeps `eligible`
     void lease_until(Flush& flush, Held& held, std::uint64_t lease, Stamp until);
     void give_back(Flush& flush, Held& held);
+    /// Right after give_back or wait_until: find_lease still finds it by the lease that has ended.
+    void keep_lease(Held& held, std::uint64_t lease);
     void remove(Flush& flush, Held& held);
 
     Held* load(Flush& flush, const Row& row);  // null: the row is corrupt

@@ -14,7 +14,8 @@ namespace {
 Held& lease(Store& store, Queue& queue, Held& held, const Tally& before, Stamp now) {
     store.flush.touch(queue);
     if (queue.groups) queue.groups->hold(store, queue, held.sequence());
-    const auto until = now + std::chrono::seconds(queue.attributes.visibility_timeout);
+    const auto until = now + std::chrono::seconds(std::max(queue.attributes.visibility_timeout,
+                                                           visibility_timeout.least));
     queue.held.lease_until(store.flush, held, queue.next_lease++, until);
     ++held.receives;
     if (!held.first_received) held.first_received = now;
@@ -68,12 +69,21 @@ Held* next_in_order(Queue& queue) {
     return at == all.end() ? nullptr : queue.held.find(at->first);
 }
 
+/// Whether a message may go out in one receive with the one before it in its group.
+bool may_follow(Queue& queue, std::uint64_t sequence, const Receive& receive) {
+    const auto* held = queue.held.find(sequence);
+    if (held == nullptr) return true;
+    const bool was_postponed = held->receives == 0 && held->eligible > held->stored.born;
+    return held->phase == HeldPhase::returned && (was_postponed || receive.sqs_rules);
+}
+
 }  // namespace
 
 void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored stored, Stamp due) {
     auto& held = queue.held.add(store.flush, queue.id(), sequence, stored);
     queue.held.delay_until(store.flush, held, due);
     queue.recount(sequence, {}, held.tally());
+    if (queue.groups) queue.groups->look_again(store, queue, sequence);
 }
 
 bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count) {
@@ -108,10 +118,10 @@ Held* lease_next(Store& store, Queue& queue, Stamp now) {
     return &lease(store, queue, *returned, returned->tally(), now);
 }
 
-std::vector<Held*> lease_some(Store& store, Queue& queue, std::uint32_t count, Stamp now) {
+std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, Stamp now) {
     std::vector<Held*> leased;
     std::set<std::uint64_t> followers;  // the next of their groups, after those just leased
-    while (leased.size() < count && !is_at_cap(store, queue)) {
+    while (leased.size() < receive.count && !is_at_cap(store, queue)) {
         auto next = queue.groups ? first_ready(store, queue) : std::nullopt;
         if (!followers.empty() && (!next || *followers.begin() < *next))
             next = followers.extract(followers.begin()).value();
@@ -120,9 +130,9 @@ std::vector<Held*> lease_some(Store& store, Queue& queue, std::uint32_t count, S
                                      : nullptr;
         if (held == nullptr) break;
         leased.push_back(held);
-        if (!queue.groups || held->receives - held->earlier > 1) continue;
-        if (const auto follower = Groups::behind(store, queue, held->sequence()))
-            followers.insert(*follower);
+        if (!queue.groups || (held->receives - held->earlier > 1 && !receive.sqs_rules)) continue;
+        const auto follower = Groups::behind(store, queue, held->sequence());
+        if (follower && may_follow(queue, *follower, receive)) followers.insert(*follower);
     }
     return leased;
 }
@@ -148,20 +158,25 @@ Held* take_ready(Store& store, Queue& queue, std::uint64_t sequence) {
     return &held;
 }
 
-Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now) {
+Held* find_received(Queue& queue, std::uint64_t handle) {
     const auto number = queue.handles->lease(handle);
     if (!number || *number >= queue.next_lease) return nullptr;
     auto* held = queue.held.find_lease(*number);
-    if (held == nullptr || held->sequence() < queue.floors.retention) return nullptr;
-    return held->until > now ? held : nullptr;
+    return held && held->sequence() >= queue.floors.retention ? held : nullptr;
+}
+
+Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now) {
+    auto* held = find_received(queue, handle);
+    return held && held->phase == HeldPhase::leased && held->until > now ? held : nullptr;
 }
 
 void give_back(Store& store, Queue& queue, Held& held) {
     const auto before = held.tally();
-    const bool was_busy = held.phase != HeldPhase::returned;
+    const bool was_busy = held.is_busy(), was_postponed = held.is_postponed();
     queue.held.give_back(store.flush, held);
     queue.recount(held.sequence(), before, held.tally());
     if (queue.groups && was_busy) queue.groups->release(store, queue, held.sequence());
+    if (queue.groups && was_postponed) queue.groups->look_again(store, queue, held.sequence());
 }
 
 void take_back(Store& store, Queue& queue, Held& held) {
@@ -178,6 +193,11 @@ void retry_at(Store& store, Queue& queue, Held& held, Stamp until) {
 
 void extend(Store& store, Queue& queue, Held& held, Stamp until) {
     queue.held.lease_until(store.flush, held, held.lease, until);
+}
+
+bool is_spent(const Queue& queue, const Held& held) {
+    const auto most = static_cast<std::uint32_t>(queue.attributes.max_receives);
+    return most > 0 && held.receives - held.earlier >= most;
 }
 
 std::chrono::seconds retry_pause(const Queue& queue, const Held& held) {

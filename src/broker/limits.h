@@ -37,11 +37,14 @@ inline constexpr Range track_page{1, 1'000, 100};  // events of a track
 inline constexpr Range clock_move{0, std::int64_t{366} * 86'400'000, 0};  // ms at once
 
 inline constexpr std::int64_t batch_bytes_max = 1'048'576;  // sum of bodies
-/// Sum of the bodies in one answer to a receive or peek. Beyond it the answer has fewer messages,
-/// but at least one.
+/// Sum of bodies and properties in one answer to a receive or peek. Beyond it the answer has fewer
+/// messages, but at least one.
 inline constexpr std::size_t answer_bytes_max = 2'097'152;
 static_assert(max_message_bytes.most <= static_cast<std::int64_t>(answer_bytes_max));
-inline constexpr std::int64_t name_bytes_max = 64;
+inline constexpr std::int64_t name_bytes_max = 80;        // of a queue or topic
+inline constexpr std::int64_t plain_name_bytes_max = 64;  // see is_plain_name
+inline constexpr std::size_t labels_max = 100;            // per queue
+inline constexpr std::size_t label_bytes_max = 131'072;   // all names and values together
 inline constexpr std::int64_t dedup_id_bytes_max = 128;
 inline constexpr std::int64_t dedup_seconds = 300;
 inline constexpr std::int64_t queues_max = 10'000;  // per namespace
@@ -71,8 +74,14 @@ inline constexpr Range schedule_interval{1, 31'536'000, 0};  // s
 inline constexpr std::size_t group_bytes_max = 128;          // of its name
 inline constexpr std::size_t groups_max = 1'000'000;         // per queue, of those with messages
 inline constexpr std::size_t message_attributes_max = 10;
-inline constexpr std::size_t attribute_name_bytes_max = 64;
-inline constexpr std::int64_t attribute_bytes_max = 4'096;  // of a message: they become headers
+inline constexpr std::size_t attribute_name_bytes_max = 256;
+inline constexpr std::int64_t attribute_bytes_max = 4'096;  // if published: they become headers
+inline constexpr std::size_t notes_max = 16;                // of a message; see note_prefix
+inline constexpr std::int64_t note_bytes_max = 8'192;       // together
+inline constexpr std::size_t policy_bytes_max = 16'384;     // broker/policy.h
+inline constexpr std::size_t policy_keys_max = 5;
+inline constexpr std::size_t policy_combinations_max = 150;
+inline constexpr std::int64_t policy_steps_max = 2'000'000;  // of all policies, for one publish
 inline constexpr std::size_t routing_key_bytes_max = 64;
 inline constexpr std::ptrdiff_t routing_key_dots_max = 15;
 inline constexpr std::int64_t held_max = 1'000'000;      // per queue: in flight; as many delayed

@@ -77,7 +77,7 @@ Status load_held(Core& core) {
     }
     for (auto& [id, queue] : core.queues) {
         queue.held.raise_floor(queue.floors.retention);
-        if (queue.groups) queue.groups->place_all();
+        if (queue.groups) queue.groups->place_all(queue);
     }
     return {};
 }

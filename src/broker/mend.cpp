@@ -165,7 +165,9 @@ private:
         for (const auto& [id, found] : queues_)
             for (const auto& [number, block] : found.blocks)
                 for (const auto& extent : block.extents) {
-                    first_ids[extent.index] = extent.shown().value - extent.slot;
+                    const auto* send = send_at({extent.index, extent.slot});
+                    const bool is_envelope = send && send->has_envelope && extent.slot > send->slot;
+                    first_ids[extent.index] = extent.shown().value - (extent.slot - is_envelope);
                     last_id_ = std::max(last_id_, extent.first.value + extent.count - 1);
                 }
         std::vector<std::uint64_t> ids;
@@ -236,7 +238,7 @@ private:
     void find_topic_of(Found& waiting) {
         const auto id = waiting.queue.id();
         const auto space = space_of(waiting.queue.space, Kind::topic);
-        const auto name = waiting.queue.name.substr(0, waiting.queue.name.find('.'));
+        const auto name = waiting.queue.name.substr(0, waiting.queue.name.rfind('.'));
         const auto* known = topics_.subscription(id);
         auto* topic = find(space, name);
         if (!topic) {
@@ -259,16 +261,16 @@ private:
         }
     }
 
-    /// Whether a send or publish put messages into the queue.
-    bool has_reached(std::size_t at, const Queue& queue) const {
-        const auto& send = evidence_.sends[at];
-        if (!send.is_publish()) return send.space == queue.space && send.queue == queue.name;
-        return std::ranges::any_of(subscribers_[at], [&](QueueId id) {
-            const auto& subscription = *topics_.subscription(id);
-            return id == queue.id() || (subscription.protocol == Protocol::queue &&
-                                        space_of(send.space, Kind::queue) == queue.space &&
-                                        subscription.address == queue.name);
-        });
+    /// The subscription through which a publish came to the queue; null: there is none.
+    const Subscription* subscription_to(std::size_t at, const Queue& queue) const {
+        for (const auto id : subscribers_[at]) {
+            const auto* subscription = topics_.subscription(id);
+            const bool names_it = subscription->protocol == Protocol::queue &&
+                                  space_of(evidence_.sends[at].space, Kind::queue) == queue.space &&
+                                  subscription->address == queue.name;
+            if (id == queue.id() || names_it) return subscription;
+        }
+        return nullptr;
     }
 
     /// Gives a queue without a row the name that its messages were sent to. False: none is known.
@@ -328,6 +330,7 @@ private:
         queue.space = send.space;
         queue.name = send.queue;
         queue.attributes = usual_attributes();
+        queue.attributes.fifo = kind_of(send.space) == Kind::queue && is_fifo_name(send.queue);
         queue.modified = core_.clock;
         for (const auto& [id, other] : queues_)  // a live queue has the name: this one was deleted
             queue.ended |= !other.nameless && !other.queue.ended &&
@@ -364,11 +367,15 @@ private:
         std::vector<Stored> all;
         for (std::size_t at = 0; at < evidence_.sends.size(); ++at) {
             const auto& send = evidence_.sends[at];
-            if (send.over || !has_reached(at, queue)) continue;
+            const auto* through = subscription_to(at, queue);
+            const bool was_sent =
+                !send.is_publish() && send.space == queue.space && send.queue == queue.name;
+            if (send.over || !(through || was_sent)) continue;
             if (send.born < queue.created || send.born < queue.floor_born) continue;
-            for (std::uint32_t body = 0; body < send.count; ++body) {
+            const auto first = send.slot + (send.has_envelope && through->wants_envelope());
+            for (std::uint32_t body = 0; body < send.count - send.has_envelope; ++body) {
                 const MessageId id{ids_[at] == 0 ? 0 : ids_[at] + body};
-                all.push_back({{send.index, send.slot + body}, id, send.born});
+                all.push_back({{send.index, first + body}, id, send.born});
             }
         }
         return all;
@@ -397,6 +404,13 @@ private:
         }
         if (takes_dead_letters(queue))
             mended_.forgotten.push_back("some of the dead letters in queue " + queue.name);
+        bool is_filtered = false;  // its lost blocks get all that was published
+        for (std::size_t at = 0; at < evidence_.sends.size(); ++at)
+            if (const auto* through = subscription_to(at, queue))
+                is_filtered |= through->policy.has_value();
+        if (is_filtered)
+            mended_.forgotten.push_back("which messages a filter policy kept out of queue " +
+                                        queue.name);
         const auto all = logged(queue);
         std::vector<Stored> surplus;
         auto first = all.begin();

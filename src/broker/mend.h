@@ -28,6 +28,7 @@ struct LoggedSend {
     std::string group{};
     std::string routing_key{};
     std::vector<std::string> tags{};
+    bool has_envelope = false;  // as in Publish
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };

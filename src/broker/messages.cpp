@@ -32,7 +32,7 @@ Block& block_for_append(Store& store, Queue& queue, Chunk& chunk) {
 /// Takes a message out of its group, which then no longer waits for it.
 void leave_group(Store& store, Queue& queue, std::uint64_t sequence, bool for_good) {
     const auto* held = queue.held.find(sequence);
-    if (held && held->phase != HeldPhase::returned) queue.groups->release(store, queue, sequence);
+    if (held && held->is_busy()) queue.groups->release(store, queue, sequence);
     queue.groups->end(store, queue, sequence, for_good);
 }
 

@@ -140,7 +140,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const GetTopic& question) {
 
 /// Without the name of the topic.
 std::string own_name(const Queue& waiting) {
-    return waiting.name.substr(waiting.name.find('.') + 1);
+    return waiting.name.substr(waiting.name.rfind('.') + 1);
 }
 
 SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now) {
@@ -160,7 +160,9 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
                           subscription.failure,
                           subscription.failed_at,
                           {},
-                          0};
+                          0,
+                          subscription.filter.policy,
+                          subscription.filter.policy_of_body};
     if (view.protocol == Protocol::queue && view.failure.empty() &&
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
         view.failure = "the queue does not exist";

@@ -39,7 +39,10 @@ void Queue::count_loaded(const Chunk& chunk) {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(byte_of(is_new() ? topic_format : dedup.first > 0 ? with_first_dedup : oldest_format));
+    out.u8(byte_of(has_third(attributes) ? sqs_format
+                   : is_new()            ? topic_format
+                   : dedup.first > 0     ? with_first_dedup
+                                         : oldest_format));
     out.varint(space.value).text(name);
     encode(attributes, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -54,10 +57,13 @@ std::string Queue::encoded() const {
     encode_later(attributes, out);
     out.varint(regroup_from + 1).varint(swept.settled).varint(young.from + 1);
     out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
+    if (has_third(attributes)) encode_third(attributes, out);
     return bytes;
 }
 
-bool Queue::is_new() const { return in_order || swept.settled > 0 || has_later(attributes); }
+bool Queue::is_new() const {
+    return in_order || swept.settled > 0 || has_later(attributes) || has_third(attributes);
+}
 
 bool Queue::decode(std::string_view bytes) {
     Decoder in(bytes);
@@ -91,8 +97,9 @@ bool Queue::decode(std::string_view bytes) {
         young.since = stamp_of(in.zigzag());
         due.age = stamp_of(in.zigzag());
     }
+    if (version >= sqs_format.value) decode_third(attributes, in);
     if (attributes.fifo) groups = std::make_unique<Groups>();
-    return can_read_row(version, topic_format) && in.done();
+    return can_read_row(version, sqs_format) && in.done();
 }
 
 }  // namespace cmq::broker

@@ -62,7 +62,7 @@ public:
     void recount(Chunk& chunk, const Tally& before, const Tally& after);
     void recount(std::uint64_t sequence, const Tally& before, const Tally& after);
     void count_loaded(const Chunk& chunk);  // at a start
-    bool is_new() const;                    // its row needs version 3
+    bool is_new() const;                    // its row needs version 3, or later
     std::string encoded() const override;
     bool decode(std::string_view bytes);
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -148,6 +149,9 @@ struct Moved {
     std::string full{};                   // the queue that has no room for the next one
 };
 
+/// Texts that a queue keeps for its clients, by name. They mean nothing to the broker.
+using Labels = std::map<std::string, std::string, std::less<>>;
+
 struct Attributes {
     std::int64_t max_messages = 0;
     std::int64_t polling_wait = 0;        // s
@@ -160,6 +164,9 @@ struct Attributes {
     std::string dead_letters;
     bool fifo = false;
     bool trace = false;
+    std::int64_t delay = 0;  // s
+    bool dedup_by_content = false, dedup_by_group = false;
+    std::shared_ptr<const Labels> labels{};  // null: none. Shared, as every receive copies this
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 
@@ -250,6 +257,8 @@ struct SubscriptionView {
     Stamp failed_at;           // when it first failed after its last success
     Stamp next_attempt;        // of the oldest waiting message, if that failed
     std::uint32_t failed = 0;  // attempts with that one
+    std::string policy{};
+    bool policy_of_body = false;
 };
 
 /// What a pusher must know of a subscription.

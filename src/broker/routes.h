@@ -16,10 +16,12 @@
 
 namespace cmq::broker {
 
-/// What a subscription asks for; which of the two counts is the topic's choice.
+/// What a subscription asks for; whether tags or bindings count is the topic's choice.
 struct Filter {
     std::vector<std::string> tags;
     std::vector<std::string> bindings;
+    std::string policy{};  // chooses among what those let through (broker/policy.h); empty: none
+    bool policy_of_body = false;
     friend bool operator==(const Filter&, const Filter&) = default;
 };
 

@@ -169,6 +169,11 @@ bool State::wants_renewal(QueueId queue) const {
     return core.clock >= subscription->renewed + std::chrono::seconds{subscription->lifetime / 4};
 }
 
+bool State::repeats_receive(QueueId queue, std::uint64_t attempt) const {
+    auto* found = attempt == 0 ? nullptr : parts_->core.find(queue);
+    return found && !leased_by(*found, attempt, parts_->core.clock).empty();
+}
+
 std::vector<QueueId> State::take_woken() {
     auto& core = parts_->core;
     for (const auto id : core.woken) {

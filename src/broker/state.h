@@ -110,6 +110,9 @@ public:
     /// renews a subscription that ends when nobody receives from it.
     bool wants_renewal(QueueId queue) const;
 
+    /// Whether a receive with this Receive::attempt would get the messages of an earlier one.
+    bool repeats_receive(QueueId queue, std::uint64_t attempt) const;
+
     /// Queues in which a message became ready, or that were deleted, since the last call.
     std::vector<QueueId> take_woken();
 

@@ -44,10 +44,19 @@ std::optional<FilterType> Topic::type_in(std::string_view row) {
     return type;
 }
 
+void Subscription::choose(Filter its_filter) {
+    filter = std::move(its_filter);
+    policy.reset();
+    if (filter.policy.empty()) return;
+    if (auto parsed = Policy::parse(filter.policy, filter.policy_of_body))
+        policy = *std::move(parsed);
+}
+
 std::string Subscription::encoded() const {
+    const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
     std::string bytes;
     Encoder out(bytes);
-    out.u8(byte_of(topic_format)).u8(static_cast<std::uint8_t>(protocol));
+    out.u8(byte_of(has_policy ? sqs_format : topic_format)).u8(static_cast<std::uint8_t>(protocol));
     out.text(address).text(secret).zigzag(lifetime);
     for (const auto& row : by_place<subscription_rows>) out.zigzag(attributes.*row.value);
     out.zigzag(milliseconds_of(renewed)).zigzag(milliseconds_of(move_at)).varint(dropped);
@@ -56,6 +65,7 @@ std::string Subscription::encoded() const {
     out.u8(static_cast<std::uint8_t>(retry)).u8(static_cast<std::uint8_t>(content));
     out.text(failure).zigzag(milliseconds_of(failed_at));
     backlog.encode(out);
+    if (has_policy) out.text(filter.policy).u8(filter.policy_of_body);
     return bytes;
 }
 
@@ -77,7 +87,13 @@ bool Subscription::decode(std::string_view bytes) {
     failure = in.text();
     failed_at = stamp_of(in.zigzag());
     backlog.decode(in);
-    return can_read_row(version, topic_format) && in.done();
+    if (version >= sqs_format.value) {
+        filter.policy = in.text();
+        filter.policy_of_body = in.u8() != 0;
+        choose(filter);
+    }
+    return can_read_row(version, sqs_format) && in.done() &&
+           policy.has_value() != filter.policy.empty();
 }
 
 Topic* Topics::find(QueueId topic) {
@@ -104,7 +120,7 @@ void Topics::remove(QueueId topic) {
 Subscription& Topics::subscribe(Topic& topic, QueueId id, Filter filter) {
     const Key key{topic.id().value, id.value};
     auto& added = topic.subscriptions.try_emplace(id, key).first->second;
-    added.filter = std::move(filter);
+    added.choose(std::move(filter));
     topic.routes.add(id, added.filter);
     by_id_[id] = &added;
     flush_.add(added);
@@ -127,7 +143,7 @@ void Topics::change(Subscription& subscription, Filter filter) {
     auto& routes = topics_.at(subscription.topic()).routes;
     routes.remove(subscription.id(), subscription.filter);
     flush_.touch(subscription);
-    subscription.filter = std::move(filter);
+    subscription.choose(std::move(filter));
     routes.add(subscription.id(), subscription.filter);
 }
 

@@ -11,6 +11,7 @@
 
 #include "broker/backlog.h"
 #include "broker/flush.h"
+#include "broker/policy.h"
 #include "broker/reply.h"
 #include "broker/routes.h"
 
@@ -29,9 +30,15 @@ public:
     /// Whether its messages are pushed to an endpoint, which happens outside of the state machine.
     bool is_pushed() const { return protocol != Protocol::pull && protocol != Protocol::queue; }
 
+    bool wants_envelope() const {
+        return protocol == Protocol::queue && content == Content::envelope;
+    }
+    void choose(Filter its_filter);  // sets `filter` and `policy`
+
     Protocol protocol = Protocol::pull;
     std::string address, secret;  // as in Endpoint
     Filter filter;
+    std::optional<Policy> policy;  // that of the filter, parsed
     Retry retry = Retry::exponential_decay;
     Content content = Content::json;
     SubscriptionAttributes attributes;

@@ -379,6 +379,10 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
             queue.attributes.*row.value = CMQ_TRY(number(fields, row.name));
     queue.attributes.fifo = is_true(fields, "fifo");
     queue.attributes.trace = is_true(fields, "trace");
+    queue.attributes.dedup_by_content = is_true(fields, "dedupByContent");
+    queue.attributes.dedup_by_group = is_true(fields, "dedupByGroup");
+    // A timeout of 0 holds only for clients of SQS.
+    if (queue.attributes.visibility_timeout == 0) queue.attributes.visibility_timeout = 1;
     if (const auto* policy = member(fields, "deadLetterPolicy"))
         queue.attributes.dead_letters = CMQ_TRY(text(*policy, "deadLetterQueueName"));
     if (has(fields, "deadLetterSource"))
@@ -413,6 +417,7 @@ Result<TopicDetails> decode_topic_details(std::string_view answer) {
     topic.max_message_bytes = CMQ_TRY(number(fields, "maxMsgSize"));
     topic.retention = CMQ_TRY(number(fields, "msgRetentionSeconds"));
     topic.trace = is_true(fields, "trace");
+    topic.dedup_by_content = is_true(fields, "dedupByContent");
     topic.created = CMQ_TRY(time(fields, "createTime"));
     topic.modified = CMQ_TRY(time(fields, "lastModifyTime"));
     return topic;
@@ -439,7 +444,10 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     const auto strategy = CMQ_TRY(text(fields, "notifyStrategy"));
     subscription.retry = strategy == "BACKOFF_RETRY" ? "backoff" : "decay";
     const auto format = CMQ_TRY(text(fields, "notifyContentFormat"));
-    subscription.content = format == "JSON" ? "json" : "body";
+    subscription.content = format == "JSON" ? "json" : format == "ENVELOPE" ? "envelope" : "body";
+    if (has(fields, "filterPolicy"))
+        subscription.policy = CMQ_TRY(free_text(fields, "filterPolicy"));
+    subscription.scope = is_true(fields, "filterBody") ? "body" : "attributes";
     if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
     if (has(fields, "failure")) {
         subscription.failure = CMQ_TRY(free_text(fields, "failure"));

@@ -31,7 +31,7 @@ struct Module {
 };
 constexpr std::array modules{
     Module{10020, Code::invalid,
-           "not a queue name: a letter, then up to 63 letters, digits, '-' or '_'"},
+           "not a queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo"},
     Module{10030, Code::unauthenticated,
            "the signature or its time was not accepted; check the secret key and the clock"},
     Module{10080, Code::unauthenticated, "the secret id is disabled"},
@@ -63,11 +63,12 @@ constexpr std::array modules{
     Module{10550, Code::exists, "a topic of that name exists already"},
     Module{10560, Code::not_found, "subscription does not exist"},
     Module{10590, Code::invalid,
-           "not a topic name: a letter, then up to 63 letters, digits, '-' or '_'"},
+           "not a topic name: up to 80 letters, digits, '-' or '_'; may end in .fifo"},
     Module{10600, Code::not_found, "topic does not exist"},
     Module{10610, Code::throttled, "the limit of topics is reached"},
-    Module{10620, Code::invalid,
-           "not a subscription name: a letter, then up to 63 letters, digits, '-' or '_'"},
+    Module{
+        10620, Code::invalid,
+        "not a subscription name: a letter, then up to 63 letters, digits, '-' or '_'; not fifo"},
     Module{10630, Code::forbidden,
            "this broker does not push to private or local addresses; push.private_networks in its "
            "cmq.yaml allows them after a restart"},

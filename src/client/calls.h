@@ -56,6 +56,10 @@ void add_given(auth::Parameters& parameters, std::string_view name,
                const std::optional<Value>& value) {
     if (value) parameters.emplace_back(name, std::to_string(*value));
 }
+inline void add_choice(auth::Parameters& parameters, std::string_view name,
+                       std::optional<bool> choice) {
+    if (choice) parameters.emplace_back(name, *choice ? "true" : "false");
+}
 
 auth::Parameters page_from(std::size_t offset, std::int64_t limit);
 

@@ -15,8 +15,10 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
         add_given(parameters, row.name, changes.*row.change);
     if (changes.dead_letters)
         parameters.emplace_back("deadLetterQueueName", std::string(*changes.dead_letters));
-    if (changes.fifo) parameters.emplace_back("fifo", *changes.fifo ? "true" : "false");
-    if (changes.trace) parameters.emplace_back("trace", *changes.trace ? "true" : "false");
+    add_choice(parameters, "fifo", changes.fifo);
+    add_choice(parameters, "trace", changes.trace);
+    add_choice(parameters, "dedupByContent", changes.dedup_by_content);
+    add_choice(parameters, "dedupByGroup", changes.dedup_by_group);
     return parameters;
 }
 
@@ -45,7 +47,9 @@ Result<Client> Client::open(Options options) {
 
 Result<std::string> Client::create_queue(std::string_view queue,
                                          const broker::AttributeChanges& with) {
-    const auto answer = CMQ_TRY(session_->call("CreateQueue", with_attributes(queue, with)));
+    auto parameters = with_attributes(queue, with);
+    if (!broker::is_plain_name(queue)) parameters.emplace_back("anyName", "true");
+    const auto answer = CMQ_TRY(session_->call("CreateQueue", parameters));
     return decode_queue_id(answer);
 }
 
@@ -55,8 +59,9 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
         CMQ_TRY(decode_done(unbound));
         auto others = changes;
         others.dead_letters.reset();
-        const bool has_more =
-            others.fifo || others.trace || broker::names_any<broker::attribute_rows>(others);
+        const bool has_more = others.fifo || others.trace || others.dedup_by_content ||
+                              others.dedup_by_group ||
+                              broker::names_any<broker::attribute_rows>(others);
         return has_more ? set_queue(queue, others) : Status{};
     }
     const auto answer =

@@ -115,6 +115,7 @@ struct TopicDetails {
     std::int64_t max_message_bytes = 0;
     std::int64_t retention = 0;  // s
     bool trace = false;
+    bool dedup_by_content = false;
     Stamp created;
     Stamp modified;
 };
@@ -133,12 +134,12 @@ struct SubscriptionDetails : SubscriptionName {
     std::uint64_t waiting = 0;
     std::uint64_t dropped = 0;
     broker::SubscriptionAttributes attributes;
-    std::string retry, content;          // as in SubscribeOptions
-    std::string secret;                  // may be empty
-    std::string failure;                 // of the last push; empty: it was taken
-    std::optional<Stamp> failing_since;  // then
-    std::uint64_t failed_attempts = 0;   // of the first message that waits
-    std::optional<Stamp> next_attempt;   // then
+    std::string retry, content, policy, scope;  // as in SubscribeOptions
+    std::string secret;                         // may be empty
+    std::string failure;                        // of the last push; empty: it was taken
+    std::optional<Stamp> failing_since;         // then
+    std::uint64_t failed_attempts = 0;          // of the first message that waits
+    std::optional<Stamp> next_attempt;          // then
     Stamp created;
     Stamp modified;
 };

@@ -40,14 +40,19 @@ auth::Parameters of_subscription(std::string_view topic, std::string_view name,
                                                       ? "BACKOFF_RETRY"
                                                       : "EXPONENTIAL_DECAY_RETRY");
     if (!options.content.empty())
-        parameters.emplace_back("notifyContentFormat",
-                                options.content == "json" ? "JSON" : "SIMPLIFIED");
+        parameters.emplace_back("notifyContentFormat", options.content == "json" ? "JSON"
+                                                       : options.content == "envelope"
+                                                           ? "ENVELOPE"
+                                                           : "SIMPLIFIED");
+    if (!options.policy.empty()) parameters.emplace_back("filterPolicy", options.policy);
+    if (!options.scope.empty()) add_choice(parameters, "filterBody", options.scope == "body");
     return parameters;
 }
 
 void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeChanges& changes) {
     add_given(parameters, "maxMsgSize", changes.max_message_bytes);
-    if (changes.trace) parameters.emplace_back("trace", *changes.trace ? "true" : "false");
+    add_choice(parameters, "trace", changes.trace);
+    add_choice(parameters, "dedupByContent", changes.dedup_by_content);
 }
 
 }  // namespace
@@ -56,6 +61,7 @@ Status Topics::create(std::string_view topic, bool by_routing_key,
                       const broker::AttributeChanges& with) {
     auto parameters = of_topic(topic);
     parameters.emplace_back("filterType", by_routing_key ? "2" : "1");
+    if (!broker::is_plain_name(topic)) parameters.emplace_back("anyName", "true");
     add_topic_attributes(parameters, with);
     const auto answer = CMQ_TRY(session_.call("CreateTopic", parameters));
     return decode_done(answer);

@@ -24,7 +24,9 @@ struct SubscribeOptions {
     std::chrono::seconds lifetime{0};  // until it is deleted, unless renewed; 0: it stays
     broker::SubscriptionChanges attributes{};
     std::string retry{};    // "decay", "backoff"
-    std::string content{};  // "json", "body"
+    std::string content{};  // "json", "body", "envelope"
+    std::string policy{};   // broker/policy.h; "{}": none
+    std::string scope{};    // of the policy: "attributes", "body"
     friend bool operator==(const SubscribeOptions&, const SubscribeOptions&) = default;
 };
 
@@ -34,8 +36,9 @@ public:
     explicit Topics(Session& session) : session_(session) {}
 
     /// errors  exists; invalid: an attribute is out of range.
-    Status create(std::string_view topic, bool by_routing_key,
-                  const broker::AttributeChanges& with);  // only max_message_bytes, trace
+    Status create(
+        std::string_view topic, bool by_routing_key,
+        const broker::AttributeChanges& with);  // max_message_bytes, trace, dedup_by_content
     Status set(std::string_view topic, const broker::AttributeChanges& changes);
     Status remove(std::string_view topic);  // errors  exists: it has subscriptions
     Result<TopicDetails> find(std::string_view topic);

@@ -6,13 +6,14 @@
 #include <type_traits>
 
 #include "base/bytes.h"
+#include "broker/attributes.h"
 #include "broker/codec.h"
 #include "broker/format_version.h"
 
 namespace cmq::cluster {
 namespace {
 
-constexpr AnswerVersion policy_answers{6};
+constexpr AnswerVersion policy_answers{6}, sqs_answers{7};
 static_assert(first_answers.value == broker::call_format.value);
 
 AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
@@ -187,6 +188,14 @@ public:
         put_members(view);
         if (version_ >= policy_answers) put(view.transactions);
     }
+    void put(const broker::Attributes& attributes) {
+        put_members(attributes);
+        if (version_ >= sqs_answers) broker::encode_third(attributes, out_);
+    }
+    void put(const broker::SubscriptionView& view) {
+        put_members(view);
+        if (version_ >= sqs_answers) out_.text(view.policy).u8(view.policy_of_body);
+    }
     template <class T>
     requires std::is_class_v<T>
     void put(const T& all) { put_members(all); }
@@ -265,6 +274,16 @@ public:
     void get(broker::QueueView& view) {
         get_members(view);
         if (version_ >= policy_answers) get(view.transactions);
+    }
+    void get(broker::Attributes& attributes) {
+        get_members(attributes);
+        if (version_ >= sqs_answers) broker::decode_third(attributes, in_);
+    }
+    void get(broker::SubscriptionView& view) {
+        get_members(view);
+        if (version_ < sqs_answers) return;
+        view.policy = in_.text();
+        view.policy_of_body = in_.u8() != 0;
     }
     template <class T>
     requires std::is_class_v<T>

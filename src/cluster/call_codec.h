@@ -12,6 +12,7 @@
 //
 //     5   the first, named after the cluster format that introduced calls (broker::call_format)
 //     6   the view of a queue has its transaction policy
+//     7   the attributes that are new in broker::sqs_format; filter policies
 #pragma once
 
 #include <chrono>
@@ -25,7 +26,7 @@
 namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
-inline constexpr AnswerVersion first_answers{5}, newest_answers{6};
+inline constexpr AnswerVersion first_answers{5}, newest_answers{7};
 
 struct WaitingCall {
     Call call;

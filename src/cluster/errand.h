@@ -79,8 +79,10 @@ private:
         broker::Namespace space;
         std::string queue;
         std::uint32_t count = 1;
-        std::int64_t visibility_timeout = 0;
-        std::optional<std::chrono::seconds> wait;
+        std::int32_t visibility_timeout = 0;  // the APIs have checked the range of this and `wait`
+        std::optional<std::chrono::duration<std::int16_t>> wait;
+        bool sqs_rules = false;
+        std::uint64_t attempt = 0;
         std::string remote;
         std::string_view key;
     };

@@ -10,7 +10,7 @@ namespace {
 
 /// Points into `poll`.
 broker::Receive receive_of(const Poll& poll) {
-    return {poll.queue, poll.count, poll.visibility_timeout};
+    return {poll.queue, poll.count, poll.visibility_timeout, poll.sqs_rules, poll.attempt};
 }
 
 }  // namespace
@@ -36,8 +36,9 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     const bool is_due = due && *due <= group_.time.now();
     const bool may_get_one = is_due || state.ready(*queue) > waiting_.promised(*queue);
     // Receives that are parked already come first. One that keeps a temporary subscription alive
-    // goes through the log even without a message.
-    if ((may_get_one && !waiting_.has(*queue)) || state.wants_renewal(*queue))
+    // goes through the log even without a message, and so does one that is repeated.
+    if ((may_get_one && !waiting_.has(*queue)) || state.wants_renewal(*queue) ||
+        state.repeats_receive(*queue, waiter.poll.attempt))
         return enqueue(std::move(waiter));
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.
     // So only the log can say "no message" then.

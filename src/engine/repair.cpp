@@ -44,7 +44,8 @@ broker::LoggedSend logged(broker::Namespace space, const broker::Publish& publis
             false,
             std::string(properties.group),
             std::string(properties.routing_key),
-            {properties.tags.begin(), properties.tags.end()}};
+            {properties.tags.begin(), properties.tags.end()},
+            publish.has_envelope};
 }
 
 class Planner {

@@ -11,9 +11,10 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
                     receive->count,
                     wait,
                     {},
-                    false,
                     std::string(command.caller),
-                    receive->visibility_timeout};
+                    receive->visibility_timeout,
+                    receive->attempt,
+                    receive->sqs_rules};
     constexpr std::size_t usual_head_bytes = 128, length_bytes = 3;
     const auto& bodies = broker::bodies_of(command.action);
     auto bytes = usual_head_bytes;

@@ -32,9 +32,11 @@ struct Poll {
     std::uint32_t count = 1;
     std::optional<std::chrono::seconds> wait;  // nothing: as the queue's attribute says
     std::optional<Steady> asked{};             // when its client asked; nothing: now
-    bool relayed = false;                      // by another node, which can ask elsewhere
     std::string caller{};                      // as in broker::Command
-    std::int64_t visibility_timeout = 0;       // as in broker::Receive
+    std::int64_t visibility_timeout = 0;       // these three as in broker::Receive
+    std::uint64_t attempt = 0;
+    bool sqs_rules = false;
+    bool relayed = false;  // by another node, which can ask elsewhere
 };
 
 /// A question; writes nothing to the log. `owner` keeps alive what the query points into.

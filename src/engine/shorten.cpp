@@ -10,7 +10,7 @@ namespace {
 std::size_t count_that_fit(const std::vector<broker::Body>& bodies) {
     std::size_t count = 0, bytes = 0;
     for (const auto& body : bodies) {
-        bytes += body.text.size();
+        bytes += body.text.size() + body.properties.size();
         if (count > 0 && bytes > broker::answer_bytes_max) break;
         ++count;
     }

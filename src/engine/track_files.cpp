@@ -28,7 +28,8 @@ constexpr auto of_message = "id = ?4 AND id <> 0";
 constexpr auto of_queue = "queue = ?4";
 constexpr auto of_whole_queue = "id = 0 AND queue = ?4";
 constexpr auto select_subscriptions =
-    "SELECT DISTINCT queue FROM event WHERE space = ?1 AND queue > ?2 || '.' AND queue < ?2 || '/'";
+    "SELECT DISTINCT queue FROM event WHERE space = ?1 AND queue > ?2 || '.' AND queue < ?2 || '/' "
+    "AND queue <> ?2 || '.fifo' AND instr(substr(queue, length(?2) + 2), '.') = 0";
 
 constexpr std::size_t open_max = 2;  // late events of the hour before come beside new ones
 

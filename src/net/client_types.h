@@ -41,6 +41,7 @@ struct Response {
     /// For packets: sent instead of a long body while too many responses are unread.
     std::string instead{};
     std::shared_ptr<const ClientSession> session{};
+    std::string fields{};  // more header fields, each with CR LF before it
 };
 
 enum class Speaks { http, packets };

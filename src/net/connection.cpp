@@ -18,6 +18,8 @@ std::string_view phrase(int status) {
             return "OK";
         case 400:
             return "Bad Request";
+        case 403:
+            return "Forbidden";
         case 404:
             return "Not Found";
         case 408:
@@ -68,6 +70,7 @@ void append(std::string& bytes, const Pending& pending, const std::string& date,
     bytes.append("\r\nDate: ").append(date);
     bytes.append("\r\nContent-Type: ").append(response.content_type);
     bytes.append("\r\nContent-Length: ").append(std::to_string(response.body.size()));
+    bytes.append(response.fields);
     if (pending.has_alt_svc) bytes.append("\r\nAlt-Svc: ").append(alt_svc);
     if (!pending.keep_alive) bytes.append("\r\nConnection: close");
     if (pending.keep_alive && pending.http_1_0) bytes.append("\r\nConnection: keep-alive");

@@ -39,9 +39,13 @@ Decoded<std::string_view> topic_name(const Fields& fields) {
 
 Decoded<std::string_view> subscription_name(const Fields& fields) {
     const auto name = CMQ_TRY(fields.required("subscriptionName"));
-    if (!broker::is_queue_name(name))
+    if (!broker::is_plain_name(name))
         return refuse(broker::Reason::subscription_name_format, "subscriptionName");
     return name;
+}
+
+Decoded<bool> may_create(const Fields& fields, std::string_view name) {
+    return CMQ_TRY(truth(fields, "anyName")).value_or(false) || broker::is_plain_name(name);
 }
 
 Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {
@@ -49,10 +53,9 @@ Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {
 }
 
 Decoded<Place> place_named(std::string_view name, broker::Namespace space) {
-    const auto dot = name.find('.');
-    if (dot == name.npos && broker::is_queue_name(name)) return Place{space, name};
-    if (dot == name.npos || !broker::is_queue_name(name.substr(0, dot)) ||
-        !broker::is_queue_name(name.substr(dot + 1)))
+    if (broker::is_queue_name(name)) return Place{space, name};
+    const auto parts = broker::subscription_in(name);
+    if (!parts || !broker::is_queue_name(parts->topic) || !broker::is_plain_name(parts->name))
         return refuse(broker::Reason::queue_name_format, "queueName");
     return Place{broker::space_of(space, broker::Kind::subscription), name};
 }

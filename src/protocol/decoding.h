@@ -26,6 +26,10 @@ Decoded<std::string_view> queue_name(const Fields& fields);
 Decoded<std::string_view> topic_name(const Fields& fields);
 Decoded<std::string_view> subscription_name(const Fields& fields);
 
+/// Whether a queue or topic may get this name: the contract allows only plain ones. `anyName`,
+/// which is ours, allows all. errors  10360.
+Decoded<bool> may_create(const Fields& fields, std::string_view name);
+
 /// Where messages wait: in queue "orders", or for subscription "news.audit".
 /// errors  10390, 10020.
 struct Place {

@@ -160,6 +160,8 @@ void write_settings(JsonWriter& json, broker::QueueId id, const broker::Attribut
     json.text("queueId", id_text("queue-", id));
     for (const auto& row : broker::attribute_rows) json.number(row.name, given.*row.value);
     json.truth("fifo", given.fifo).truth("trace", given.trace);
+    if (given.dedup_by_content) json.truth("dedupByContent", true);
+    if (given.dedup_by_group) json.truth("dedupByGroup", true);
     if (given.dead_letters.empty()) return;
     json.begin_object("deadLetterPolicy")
         .text("deadLetterQueueName", given.dead_letters)
@@ -274,6 +276,7 @@ void topic_attributes(JsonWriter& json, const broker::Answer& answer, const Enco
         .begin_list("tags")
         .end_list()
         .truth("trace", queue.attributes.trace);
+    if (queue.attributes.dedup_by_content) json.truth("dedupByContent", true);
 }
 
 void topic_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
@@ -317,6 +320,8 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     for (const auto& row : broker::subscription_rows)
         json.number(row.name, view.attributes.*row.value);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
+    if (!view.policy.empty()) json.text("filterPolicy", view.policy);
+    if (view.policy_of_body) json.truth("filterBody", true);
     // The key for another cluster is not shown again.
     if (view.protocol != broker::Protocol::stream && !view.secret.empty())
         json.text("secret", view.secret);

@@ -206,14 +206,21 @@ WireError wire_error(const broker::Refusal& refusal) {
         if (refusal.field == "bindingKey") return {4000, 10680, "too many bindingKey"};
         return {4000, 10490, "number of filterTag exceed limit"};
     }
+    if (refusal.reason == out_of_range && refusal.field.starts_with("filterPolicy: ")) {
+        auto error = wire_error(Row::out_of_range, "filterPolicy");
+        error.text += refusal.field.substr(refusal.field.find(':'));
+        return error;
+    }
     if (refusal.reason == out_of_range) {
         auto error = wire_error(Row::out_of_range, refusal.field);
         if (refusal.field == "msgAttributeName")
-            error.text += ": up to 10 different names of up to 64 letters, digits, - _ and .";
+            error.text += ": up to 10 different names of up to 256 letters, digits, - _ and .";
         if (refusal.field == "scheduleName")
             error.text += ": a letter, then up to 63 letters, digits, - or _";
         if (refusal.field == "msgAttributeValue")
-            error.text += ": no control characters, and 4096 bytes of attributes in all";
+            error.text +=
+                ": no control characters but tabs and line breaks; for a topic none, and "
+                "4096 bytes of attributes in all";
         return error;
     }
     if (refusal.reason == batch_size)

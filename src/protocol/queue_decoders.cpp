@@ -20,6 +20,8 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
         (*policy == 0 ? changes.max_age : changes.max_receives) = 0;
     changes.fifo = CMQ_TRY(truth(fields, "fifo"));
     changes.trace = CMQ_TRY(truth(fields, "trace"));
+    changes.dedup_by_content = CMQ_TRY(truth(fields, "dedupByContent"));
+    changes.dedup_by_group = CMQ_TRY(truth(fields, "dedupByGroup"));
     CMQ_TRY(truth(fields, "transaction"));  // only checked here: see create_queue
     // SDKs send 0 for what is not set.
     for (const auto& [name, change] :
@@ -46,10 +48,13 @@ namespace decoders {
 
 Decoded<Call> create_queue(const Fields& fields, broker::Namespace space) {
     const auto queue = CMQ_TRY(queue_name(fields));
+    if (!CMQ_TRY(may_create(fields, queue)))
+        return refuse(broker::Reason::queue_name_format, "queueName");
     auto attributes = CMQ_TRY(attributes_of(fields));
     // Any queue but a FIFO queue takes transactions. One that is created for them says so at once.
     if (CMQ_TRY(truth(fields, "transaction")).value_or(false)) {
-        if (attributes.fifo.value_or(false)) return refuse(broker::Reason::no_transactions, "");
+        if (attributes.fifo.value_or(broker::is_fifo_name(queue)))
+            return refuse(broker::Reason::no_transactions, "");
         if (!attributes.query_interval) attributes.query_interval = broker::query_interval.usual;
     }
     return call_of(space, broker::Action{broker::CreateQueue{queue, attributes}});

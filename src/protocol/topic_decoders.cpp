@@ -21,6 +21,7 @@ Decoded<broker::AttributeChanges> topic_attributes(const Fields& fields) {
     broker::AttributeChanges changes;
     changes.max_message_bytes = CMQ_TRY(fields.number("maxMsgSize"));
     changes.trace = CMQ_TRY(truth(fields, "trace"));
+    changes.dedup_by_content = CMQ_TRY(truth(fields, "dedupByContent"));
     return changes;
 }
 
@@ -60,8 +61,16 @@ Decoded<std::optional<Retry>> retry_of(const Fields& fields) {
 }
 
 Decoded<std::optional<Content>> content_of(const Fields& fields) {
-    return named(fields, "notifyContentFormat", {Content::json, Content::simplified},
-                 Row::unknown_content);
+    return named(fields, "notifyContentFormat",
+                 {Content::json, Content::simplified, Content::envelope}, Row::unknown_content);
+}
+
+/// Ours. "{}" is none.
+Decoded<std::optional<std::string_view>> policy_of(const Fields& fields) {
+    const auto policy = fields.find("filterPolicy");
+    if (policy && policy->size() > broker::policy_bytes_max)
+        return refuse(Row::out_of_range, "filterPolicy");
+    return policy == "{}" ? "" : policy;
 }
 
 /// The PHP SDK misspells the name of the parameter.
@@ -151,7 +160,9 @@ std::string_view name_of(Protocol protocol) {
 }
 
 std::string_view name_of(Content content) {
-    return content == Content::json ? "JSON" : "SIMPLIFIED";
+    return content == Content::json       ? "JSON"
+           : content == Content::envelope ? "ENVELOPE"
+                                          : "SIMPLIFIED";
 }
 
 namespace decoders {
@@ -160,6 +171,8 @@ Decoded<Call> create_topic(const Fields& fields, broker::Namespace space) {
     constexpr broker::Range types{1, 2, 1};
     broker::CreateTopic create;
     create.topic = CMQ_TRY(topic_name(fields));
+    if (!CMQ_TRY(may_create(fields, create.topic)))
+        return refuse(broker::Reason::topic_name_format, "topicName");
     create.attributes = CMQ_TRY(topic_attributes(fields));
     constexpr broker::Range retention{broker::retention.least, broker::topic_retention, 0};
     create.attributes.retention = CMQ_TRY(within(fields, "msgRetentionSeconds", retention));
@@ -201,6 +214,8 @@ Decoded<Call> subscribe(const Fields& fields, broker::Namespace space) {
     broker::Subscribe command;
     command.topic = CMQ_TRY(topic_name(fields));
     command.name = CMQ_TRY(subscription_name(fields));
+    if (command.name == "fifo")  // "topic.fifo" is the name of a queue
+        return refuse(broker::Reason::subscription_name_format, "subscriptionName");
     command.to = CMQ_TRY(endpoint_of(fields));
     if (command.to.protocol == Protocol::stream && command.to.secret.find(':') == std::string::npos)
         return refuse(Row::missing, "secret");
@@ -208,9 +223,11 @@ Decoded<Call> subscribe(const Fields& fields, broker::Namespace space) {
     command.bindings = CMQ_TRY(bindings_of(fields));
     command.retry = CMQ_TRY(retry_of(fields)).value_or(command.retry);
     const auto content = CMQ_TRY(content_of(fields));
-    // A queue gets the bare message, whatever format the SDK asks for.
-    command.content = command.to.protocol == Protocol::queue ? Content::simplified
-                                                             : content.value_or(Content::json);
+    // A queue gets the bare message, whichever format of the contract the SDK asks for.
+    const bool is_bare = command.to.protocol == Protocol::queue && content != Content::envelope;
+    command.content = is_bare ? Content::simplified : content.value_or(Content::json);
+    command.policy = CMQ_TRY(policy_of(fields)).value_or("");
+    command.policy_of_body = CMQ_TRY(truth(fields, "filterBody")).value_or(false);
     command.attributes = CMQ_TRY(changes_of(fields));
     command.lifetime =
         CMQ_TRY(within(fields, "lifetimeSeconds", broker::subscription_lifetime)).value_or(0);
@@ -231,6 +248,8 @@ Decoded<Call> set_subscription_attributes(const Fields& fields, broker::Namespac
         set.bindings = std::move(bindings);
     set.retry = CMQ_TRY(retry_of(fields));
     set.content = CMQ_TRY(content_of(fields));
+    set.policy = CMQ_TRY(policy_of(fields));
+    set.policy_of_body = CMQ_TRY(truth(fields, "filterBody"));
     return of_subscription(space, std::move(set));
 }
 

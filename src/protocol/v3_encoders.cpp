@@ -111,7 +111,7 @@ void write(JsonWriter& json, const broker::SubscriptionView& view, Unit unit) {
         .text("NotifyStrategy", name_of(view.retry))
         .text("NotifyContentFormat", name_of(view.content));
     if (unit == Unit::milliseconds)
-        json.text("TopicName", waiting.name.substr(0, waiting.name.find('.')));
+        json.text("TopicName", waiting.name.substr(0, waiting.name.rfind('.')));
     const auto list = [&json](const char* name, const std::vector<std::string>& texts) {
         json.begin_list(name);
         for (const auto& text : texts) json.element(text);

@@ -23,10 +23,10 @@ bool is_trace(std::string_view name) { return name == "traceparent" || name == "
 
 /// The two parts of "topic.name".
 std::string_view topic_of(const broker::PushTarget& target) {
-    return std::string_view(target.queue).substr(0, target.queue.find('.'));
+    return std::string_view(target.queue).substr(0, target.queue.rfind('.'));
 }
 std::string_view name_of(const broker::PushTarget& target) {
-    return std::string_view(target.queue).substr(target.queue.find('.') + 1);
+    return std::string_view(target.queue).substr(target.queue.rfind('.') + 1);
 }
 
 std::string joined(const std::vector<std::string_view>& tags) {

@@ -106,7 +106,7 @@ TEST_SUITE("cli") {
                                                    {"receive", "q", "--drain", "--follow"},
                                                    {"receive", "q", "-o", "xml"},
                                                    {"receive", "q", "--secret-key", "x"},
-                                                   {"queue", "create", "9wrong"},
+                                                   {"queue", "create", "not/right"},
                                                    {"queue", "create", "q", "--retention", "1s"},
                                                    {"rewind", "done", "--to", "yesterday"},
                                                    {"queue", "list", "--context", "nowhere"}}) {

@@ -24,7 +24,7 @@ void read_all(const protocol::Call& call) {
         require(!send->bodies.empty() && send->bodies.size() <= 16);
         for (const auto body : send->bodies) require(is_utf8(body));
         require(send->delay >= 0 && send->delay <= 3'600);
-        require(send->queue.size() <= 64 && send->dedup_id.size() <= 128);
+        require(send->queue.size() <= 80 && send->dedup_id.size() <= 128);
     }
     if (const auto* remove = std::get_if<broker::DeleteMessages>(&command->action))
         require(!remove->handles.empty() && remove->handles.size() <= 16);

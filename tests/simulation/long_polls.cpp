@@ -56,7 +56,9 @@ void LongPolls::send() {
 }
 
 engine::Request LongPolls::request(const Poll& poll, bool relayed) const {
-    return engine::Poll{broker::Namespace{1}, queue_, 1, poll.wait, poll.asked, relayed};
+    engine::Poll request{broker::Namespace{1}, queue_, 1, poll.wait, poll.asked};
+    request.relayed = relayed;
+    return request;
 }
 
 void LongPolls::go_on(const Shared& poll, const cluster::Routing::Next& next) {

@@ -52,19 +52,21 @@ TEST_SUITE("unit/broker") {
         }
     }
 
-    TEST_CASE("a name is a letter, then letters, digits, '-' and '_', 64 at most") {
+    TEST_CASE("a name is letters, digits, '-' and '_', then perhaps .fifo; 80 at most") {
         Broker broker;
-        const std::string longest(64, 'n');
-        for (const auto* name : {"a", "Z9", "a-b_c"}) CHECK(broker.apply(CreateQueue{name, {}}));
+        REQUIRE(broker.apply(RaiseFormat{latest_format, {}}));
+        const std::string longest(80, 'n');
+        for (const auto* name : {"a", "Z9", "a-b_c", "1a", "-a", "_a", "a.fifo"})
+            CHECK(broker.apply(CreateQueue{name, {}}));
         CHECK(broker.apply(CreateQueue{longest, {}}));
         const auto too_long = longest + "n";
-        for (const std::string_view name : {"", "1a", "-a", "_a", "a b", "a.b", "\xc3\xa4"}) {
+        for (const std::string_view name : {"", ".fifo", "a.fifo.fifo", "a b", "a.b", "\xc3\xa4"}) {
             CHECK(refused(broker.apply(CreateQueue{name, {}})) == Reason::queue_name_format);
         }
         const auto outcome = broker.apply(CreateQueue{too_long, {}});
         REQUIRE(refused(outcome) == Reason::queue_name_format);
         CHECK(outcome.error().field == "queueName");
-        CHECK(refused(broker.apply(ClearQueue{"1a"})) == Reason::queue_name_format);
+        CHECK(refused(broker.apply(ClearQueue{"a b"})) == Reason::queue_name_format);
     }
 
     TEST_CASE("an attribute out of its range is refused by its wire name, and nothing changes") {

@@ -175,7 +175,7 @@ TEST_SUITE("unit/broker") {
         News broker;
         CHECK(refused(broker.apply(CreateTopic{"News", {}, FilterType::tags})) ==
               Reason::topic_exists);
-        CHECK(refused(broker.apply(CreateTopic{"1", {}, FilterType::tags})) ==
+        CHECK(refused(broker.apply(CreateTopic{"a.b", {}, FilterType::tags})) ==
               Reason::topic_name_format);
         CHECK(refused(broker.apply(Publish{"olds", {}, {}, {"x"}})) == Reason::topic_missing);
         CHECK(broker.create());  // queues have names of their own

@@ -109,8 +109,10 @@ TEST_SUITE("unit/engine") {
         const broker::Namespace space{1};
         const auto asked = world.clock.steady();
         world.clock.pass(15s);
-        const auto poll = world.poll({space, "orders", 1, 20s, asked, true});
-        const auto late = world.poll({space, "orders", 1, 10s, asked, true});
+        const auto poll = world.poll(
+            {.space = space, .queue = "orders", .wait = 20s, .asked = asked, .relayed = true});
+        const auto late = world.poll(
+            {.space = space, .queue = "orders", .wait = 10s, .asked = asked, .relayed = true});
         CHECK(world.refused(late) == broker::Reason::no_message);
         world.clock.pass(4999ms);
         world.group.advance();
@@ -125,8 +127,9 @@ TEST_SUITE("unit/engine") {
         world.put(broker::CreateQueue{"orders", {}});
         world.settle();
         const broker::Namespace space{1};
-        const auto own = world.poll({space, "orders", 1, 20s, {}, false});
-        const auto relayed = world.poll({space, "orders", 1, 20s, {}, true});
+        const auto own = world.poll({.space = space, .queue = "orders", .wait = 20s});
+        const auto relayed =
+            world.poll({.space = space, .queue = "orders", .wait = 20s, .relayed = true});
         world.group.handle(Stop{});
         CHECK(world.refused(own) == broker::Reason::no_message);
         CHECK(world.refused(relayed) == broker::Reason::stopping);
