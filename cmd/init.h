@@ -21,7 +21,9 @@ struct Access {
     std::string secret_key{};     // only where it may be printed
 };
 
-/// Environment variables by which clients find the broker. What is not known is left out.
+/// Environment variables by which clients find the broker. What is not known is left out. Where the
+/// key may be printed, those of Amazon's SDKs are among them; but not a key or a region if this
+/// process has one, as other services may need it.
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access);
 
 /// Prints shell lines that export them; others keep their values in the shell.

@@ -1,6 +1,7 @@
 // `cmq trace` tells what became of messages.
 #include <algorithm>
 
+#include "amazon/conversation.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "broker/limits.h"
@@ -44,6 +45,7 @@ struct Trace final : Command {
     }
 
     Status run(Context& context) override {
+        if (id) id = amazon::own_id_in(*id).value_or(*id);
         if (id && !parse_digits(*id))
             return fail(Code::invalid,
                         '"' + *id +

@@ -189,6 +189,10 @@ struct With final : Command {
             "is for clients that cannot be given a CA file. `cmq serve --dev --print-env` sets the "
             "same variables.");
         arguments.about(
+            "Clients of Amazon's SQS and SNS find it by AWS_ENDPOINT_URL_SQS and "
+            "AWS_ENDPOINT_URL_SNS. They get a key and a region, too, unless the environment has "
+            "them; any key is accepted. See cmq-sqs(7).");
+        arguments.about(
             "CMQ_WITH is a directory in which each node has its data: 1, 2 and so on. `cmq stop "
             "--data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` kills "
             "it.");

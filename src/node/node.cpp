@@ -191,6 +191,9 @@ Status Node::Parts::start_listeners() {
             options.timestamp_window,
             [this](std::string_view host) { return tcp_routes.addresses(host); }},
         credentials, *service);
+    const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
+    amazon_api = std::make_unique<server::AmazonApi>(
+        amazon::Options{options.timestamp_window, any_key}, credentials, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, [this](std::chrono::milliseconds pause, std::function<void()> task) {
             loops->post_after(pause, std::move(task));
@@ -333,7 +336,8 @@ void Node::Parts::on_request(net::Request request, net::Responder answer) {
     if (auto page = pages.find(request)) return answer.send(*std::move(page));
     if (request.path == "/metrics" && (request.method == "GET" || request.method == "HEAD"))
         return show_metrics(request, answer);
-    if (auto refusal = server::refuse_amazon(request)) return answer.send(*std::move(refusal));
+    if (server::AmazonApi::is_for(request))
+        return amazon_api->on_request(std::move(request), std::move(answer));
     if (server::JoinApi::is_for(request))
         return join_api->on_request(
             request, [answer](net::Response response) { answer.send(std::move(response)); });

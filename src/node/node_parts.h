@@ -26,6 +26,7 @@
 #include "node/pushing.h"
 #include "node/recurring.h"
 #include "node/tcp_routes.h"
+#include "server/amazon_api.h"
 #include "server/api_figures.h"
 #include "server/http_api.h"
 #include "server/join_api.h"
@@ -81,6 +82,7 @@ struct Node::Parts {
     std::unique_ptr<server::ApiFigures> api_figures;
     std::unique_ptr<server::Service> service;
     std::unique_ptr<server::HttpApi> api;
+    std::unique_ptr<server::AmazonApi> amazon_api;
     std::unique_ptr<server::CheckBacks> check_backs;
     std::unique_ptr<server::TcpApi> tcp_api;
     BusyQueues busy_queues{registry, clock};

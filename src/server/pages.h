@@ -34,11 +34,6 @@ private:
     Steady made_at_{};
 };
 
-/// Refuses a request for Amazon's SQS, SNS and the like, in a form that its client reports as an
-/// error. Our own errors have status 200, which it would take for success. Returns nothing for any
-/// other request.
-std::optional<net::Response> refuse_amazon(const net::Request& request);
-
 struct Pages {
     std::function<Status()> ready;  // an error says why not
 

@@ -96,13 +96,7 @@ bool Exchange::may_poll() {
 void Exchange::answered(const broker::Answer& answer) {
     if (loses_answer) return cut();
     std::function<void(bool)> written;
-    if (auto leases = leases_in(answer)) {
-        const bool repeats =
-            service.faults.next({protocol::Fault::Kind::repetition}, action).has_value();
-        written = [&router = service.router, leases = *std::move(leases), repeats](bool done) {
-            if (!done || repeats) router.give_back(leases);
-        };
-    }
+    if (auto leases = leases_in(answer)) written = service.giving_back(*std::move(leases), action);
     send(
         [self = self(), answer] {
             self->finish(answer.outcome.has_value());
@@ -117,6 +111,13 @@ void Exchange::finish(bool good) {
     if (!request || !request->is_send) return;
     if (session->last_send.lock().get() == this) session->last_send.reset();
     for (const auto& serve : std::exchange(request->followers, {})) serve();
+}
+
+std::function<void(bool)> Service::giving_back(engine::GiveBack leases, std::string_view action) {
+    const bool repeats = faults.next({protocol::Fault::Kind::repetition}, action).has_value();
+    return [this, leases = std::move(leases), repeats](bool written) {
+        if (!written || repeats) router.give_back(leases);
+    };
 }
 
 std::optional<protocol::WireError> Service::objection_to(const protocol::Call& call) const {

@@ -116,6 +116,8 @@ public:
     /// its connection.
     void serve(const Shared& exchange, protocol::Call call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
+    /// What to do once an answer with messages is written, or could not be: then they go back.
+    std::function<void(bool written)> giving_back(engine::GiveBack leases, std::string_view action);
     std::uint64_t next_request_id() { return ++request_ids_; }
 
     const Clock& clock;

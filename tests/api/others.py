@@ -34,17 +34,12 @@ def greet(data, at=plain):
         return b"".join(iter(lambda: connection.recv(4096), b""))
 
 
-query = "Action=SendMessage&Version=2012-11-05&QueueUrl=http%3A%2F%2Fx%2Fq&MessageBody=hello"
-signed = {"Authorization": "AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/sqs/aws4_request"}
-for name, headers in (("SQS, Query", signed), ("SQS, Query without a signature", {})):
-    status, kind, text = ask("POST", "/", query, **headers)
-    check(name, status == 400 and "cmq broker" in text, (status, text))
-    space = "{http://queue.amazonaws.com/doc/2012-11-05/}"
-    error = xml.etree.ElementTree.fromstring(text).find(space + "Error")
-    check(name + ": code", error.find(space + "Code").text.endswith("UnsupportedOperation"), text)
-status, kind, text = ask("POST", "/", '{"QueueUrl": "http://x/q", "MessageBody": "hello"}',
-                         X_Amz_Target="AmazonSQS.SendMessage", Content_Type="application/x-amz-json-1.0")
-check("SQS, JSON", status == 400 and json.loads(text)["__type"].endswith("#UnsupportedOperation"), (status, text))
+status, kind, text = ask("POST", "/", "Action=ListQueues&Version=2012-11-05")
+code = xml.etree.ElementTree.fromstring(text).find(".//{http://queue.amazonaws.com/doc/2012-11-05/}Code")
+check("SQS without a signature", status == 403 and code.text == "MissingAuthenticationToken", (status, text))
+status, kind, text = ask("POST", "/", "{}", X_Amz_Target="DynamoDB_20120810.ListTables",
+                         Authorization="AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/dynamodb/aws4_request")
+check("another service of Amazon's", status == 400 and "cmq broker" in json.loads(text)["message"], (status, text))
 status, kind, text = ask("GET", "/")
 check("a browser", status == 200 and kind.startswith("text/plain") and "cmq broker" in text, (status, text))
 

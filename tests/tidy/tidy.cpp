@@ -128,7 +128,8 @@ TEST_SUITE("tidy") {
                 return starts_with_any(path, {"src/base/", "src/net/", "src/client/", "src/load/"});
             });
         forbid(
-            sources_under({"src/raft", "src/broker", "src/check", "src/protocol", "src/auth"}),
+            sources_under(
+                {"src/raft", "src/broker", "src/check", "src/protocol", "src/amazon", "src/auth"}),
             R"(\bClock\b|random_bytes|random_number|std::thread|std::mutex|fstream|log::(info|warn|error|debug))",
             [](const auto&) { return false; });
     }

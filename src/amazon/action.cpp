@@ -1,0 +1,400 @@
+#include "amazon/action.h"
+
+#include <algorithm>
+#include <memory>
+#include <set>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/attributes.h"
+
+namespace cmq::amazon {
+namespace {
+
+constexpr std::size_t entries_max = 10, entry_id_bytes_max = 80;
+constexpr std::size_t tags_max = 50;
+constexpr std::ptrdiff_t tag_key_characters_max = 128, tag_value_characters_max = 256;
+constexpr std::size_t policy_text_bytes_max = 20'480;
+
+tl::unexpected<Failure> wrong_type(std::string_view name, std::string_view wanted) {
+    return refuse(errors::invalid, std::string(name) + " must be " + std::string(wanted) + '.');
+}
+
+/// The members of a list or a map, if each is of type `each`. In the Query protocol an empty one is
+/// an empty text.
+Checked<const Json*> members_in(const Json* all, std::string_view name, Json::value_t type,
+                                Json::value_t each) {
+    static const Json none = Json::object();
+    if (!all || *all == "") return &none;
+    const auto fits = [each](const Json& one) { return one.type() == each; };
+    if (all->type() == type && std::ranges::all_of(*all, fits)) return all;
+    return wrong_type(name, std::string(type == Json::value_t::array ? "a list of " : "a map of ") +
+                                Json(each).type_name() + 's');
+}
+
+std::ptrdiff_t characters_in(std::string_view text) {
+    return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
+}
+
+Step ask_for_more_names(broker::Namespace space, std::string_view prefix, std::uint64_t offset,
+                        std::set<std::string> found,
+                        std::function<Next(std::vector<std::string>)> then) {
+    const broker::CountQueues page{prefix, offset, broker::queue_counts_max};
+    return ask<broker::QueuesCounted>(
+        broker::Query{space, page}, [=](const auto& counted) mutable -> Next {
+            for (const auto& queue : counted.queues)
+                if (queue.name.starts_with(prefix)) found.insert(queue.name);
+            const auto next = offset + counted.queues.size();
+            if (next < counted.total)
+                return ask_for_more_names(space, prefix, next, std::move(found), then);
+            return then({found.begin(), found.end()});
+        });
+}
+
+/// The entries of a batch, until each has its outcome.
+class Batch : public std::enable_shared_from_this<Batch> {
+public:
+    explicit Batch(const Talk& talk) : talk_(talk) {}
+
+    void add(std::string_view id, Checked<Work> work) {
+        auto& entry = entries_.emplace_back(Entry{id});
+        if (work) entry.work = *std::move(work);
+        if (!work) entry.outcome.emplace(tl::unexpected(std::move(work.error())));
+    }
+
+    /// Each round has the first open entry of each order. Commands that are under way together
+    /// could pass each other when the leader changes.
+    Next next_round() {
+        Step step;
+        std::vector<Entry*> asked;
+        std::set<std::string_view> orders;
+        for (auto& entry : entries_) {
+            const auto order = entry.work.order;
+            if (entry.outcome || (!order.empty() && !orders.insert(order).second)) continue;
+            asked.push_back(&entry);
+            step.calls.emplace_back(broker::Command{talk_.space, entry.work.command});
+        }
+        if (asked.empty()) return summary();
+        step.then = [self = shared_from_this(), asked](const Answers& answers) {
+            for (std::size_t at = 0; at < asked.size(); ++at)
+                self->settle(*asked[at], answers[at].outcome);
+            return self->next_round();
+        };
+        return step;
+    }
+
+private:
+    struct Entry {
+        std::string_view id;
+        Work work{};
+        std::optional<Checked<Json>> outcome{};
+    };
+
+    /// If the client is to send an entry again, those behind it in its order must not get ahead.
+    void settle(Entry& entry, const broker::Outcome& outcome) {
+        const auto& result = entry.outcome.emplace(entry.work.result(outcome));
+        if (result || entry.work.order.empty()) return;
+        if (!result.error().may_pass() && !result.error().is(errors::over_limit)) return;
+        for (auto& other : entries_)
+            if (!other.outcome && other.work.order == entry.work.order) other.outcome = result;
+    }
+
+    /// If nothing was done for a reason that is no entry's own, the whole request fails.
+    Next summary() const {
+        Json done = Json::array(), failed = Json::array();
+        const Failure* of_all = nullptr;
+        for (const auto& [id, work, outcome] : entries_) {
+            if (*outcome) {
+                done.push_back(**outcome);
+                done.back()["Id"] = id;
+                continue;
+            }
+            const auto& failure = outcome->error();
+            if (failure.may_pass() || failure.is(errors::no_queue) || failure.is(errors::no_topic))
+                of_all = &failure;
+            failed.push_back({{"Id", id},
+                              {"SenderFault", !failure.may_pass()},
+                              {"Code", code_of(*failure.kind, talk_.dialect)},
+                              {"Message", failure.message}});
+        }
+        if (done.empty() && of_all) return tl::unexpected(*of_all);
+        return finish({{"Successful", done}, {"Failed", failed}});
+    }
+
+    const Talk& talk_;
+    std::vector<Entry> entries_;
+};
+
+}  // namespace
+
+const Json* Input::find(std::string_view name) const {
+    const auto found = object_->find(name);
+    return found == object_->end() || found->is_null() ? nullptr : &*found;
+}
+
+Checked<std::optional<std::string_view>> Input::text(std::string_view name) const {
+    const auto* value = find(name);
+    if (!value) return std::nullopt;
+    if (!value->is_string()) return wrong_type(name, "a string");
+    return value->get_ref<const std::string&>();
+}
+
+Checked<std::string_view> Input::required(std::string_view name) const {
+    if (const auto value = CMQ_TRY(text(name)).value_or(""); !value.empty()) return value;
+    return refuse(errors::missing,
+                  "The request must contain the parameter " + std::string(name) + '.');
+}
+
+Checked<std::optional<std::int64_t>> Input::number(std::string_view name, std::int64_t least,
+                                                   std::int64_t most) const {
+    const auto* value = find(name);
+    if (!value) return std::nullopt;
+    const auto given = value->is_number_unsigned() ? value->get<std::uint64_t>()
+                       : value->is_string() ? parse_digits(value->get_ref<const std::string&>())
+                                            : std::nullopt;
+    if (given && std::cmp_less_equal(least, *given) && std::cmp_less_equal(*given, most))
+        return static_cast<std::int64_t>(*given);
+    return wrong_type(name,
+                      "an integer from " + std::to_string(least) + " to " + std::to_string(most));
+}
+
+Checked<std::vector<std::string_view>> Input::texts(std::string_view name) const {
+    std::vector<std::string_view> all;
+    for (const auto& one :
+         *CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::string)))
+        all.push_back(one.get_ref<const std::string&>());
+    return all;
+}
+
+Checked<std::vector<Input>> Input::objects(std::string_view name) const {
+    std::vector<Input> all;
+    for (const auto& one :
+         *CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::object)))
+        all.emplace_back(one);
+    return all;
+}
+
+Checked<Input::Pairs> Input::map_of_texts(std::string_view name) const {
+    const auto* map =
+        CMQ_TRY(members_in(find(name), name, Json::value_t::object, Json::value_t::string));
+    Pairs all;
+    for (const auto& [key, value] : map->get_ref<const Json::object_t&>())
+        all.emplace_back(key, value.get_ref<const std::string&>());
+    return all;
+}
+
+Checked<std::vector<std::pair<std::string_view, Input>>> Input::map_of_objects(
+    std::string_view name) const {
+    const auto* map =
+        CMQ_TRY(members_in(find(name), name, Json::value_t::object, Json::value_t::object));
+    std::vector<std::pair<std::string_view, Input>> all;
+    for (const auto& [key, value] : map->get_ref<const Json::object_t&>())
+        all.emplace_back(key, Input(value));
+    return all;
+}
+
+std::string Talk::new_uuid() {
+    const auto digits = hex_sha256(random + std::to_string(++uuids));
+    return digits.substr(0, 8) + '-' + digits.substr(8, 4) + "-4" + digits.substr(12, 3) + "-8" +
+           digits.substr(15, 3) + '-' + digits.substr(18, 12);
+}
+
+std::string Talk::url_of(std::string_view queue) const {
+    return (origin + '/').append(account).append("/").append(queue);
+}
+
+std::string Talk::arn_of(std::string_view service, std::string_view name) const {
+    return std::string("arn:aws:")
+        .append(service)
+        .append(':' + region + ':')
+        .append(account)
+        .append(":")
+        .append(name);
+}
+
+Checked<std::string_view> Talk::queue() const {
+    const bool is_in_path = !input().find("QueueUrl") && path.size() > 1;
+    auto url = is_in_path ? std::string_view(path) : CMQ_TRY(input().required("QueueUrl"));
+    if (url.ends_with('/')) url.remove_suffix(1);
+    const auto name = url.substr(url.rfind('/') + 1);
+    if (!broker::is_queue_name(name)) return refuse({broker::Reason::queue_missing, {}});
+    return name;
+}
+
+std::optional<std::string_view> name_in(std::string_view arn, std::string_view service) {
+    constexpr std::size_t bytes_max = 512;
+    const auto parts = split(arn.substr(0, bytes_max), ':');
+    if (parts.size() < 6 || parts[0] != "arn" || parts[2] != service || arn.size() > bytes_max)
+        return {};
+    return arn.substr(static_cast<std::size_t>(parts[5].data() - arn.data()));
+}
+
+Step attempt(Call call, std::function<Next(const broker::Outcome&)> then) {
+    Step step;
+    step.calls.push_back(std::move(call));
+    step.then = [then = std::move(then)](const Answers& answers) {
+        return then(answers[0].outcome);
+    };
+    return step;
+}
+
+Step finish_with(Call call, Json result) {
+    return attempt(std::move(call), [result](const broker::Outcome& outcome) -> Next {
+        if (!outcome) return refuse(outcome.error());
+        return finish(result);
+    });
+}
+
+Step after_removing(std::vector<Call> calls, Step step) {
+    if (calls.empty()) return step;
+    const auto then = [step](const Answers& answers) -> Next {
+        for (const auto& answer : answers) {
+            if (answer.outcome) continue;
+            auto failure = refuse(answer.outcome.error());
+            if (!failure.value().is(errors::no_queue) && !failure.value().is(errors::no_topic))
+                return failure;
+        }
+        return step;
+    };
+    return {.calls = std::move(calls), .then = then};
+}
+
+Step finish_with(const Talk& talk, Work work) {
+    return attempt(broker::Command{talk.space, std::move(work.command)},
+                   [result = std::move(work.result)](const broker::Outcome& outcome) -> Next {
+                       return finish(CMQ_TRY(result(outcome)));
+                   });
+}
+
+Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
+                  const std::function<Checked<Work>(Input)>& work_of) {
+    const auto entries = CMQ_TRY(talk.input().objects(list));
+    if (entries.empty()) return refuse(errors::empty_batch, "The batch has no entries.");
+    if (entries.size() > entries_max)
+        return refuse(errors::large_batch, "A batch may have 10 entries, and this has " +
+                                               std::to_string(entries.size()) + '.');
+    const auto batch = std::make_shared<Batch>(talk);
+    std::set<std::string_view> ids;
+    std::size_t bytes = 0;
+    for (const auto& entry : entries) {
+        const auto id = CMQ_TRY(entry.text("Id")).value_or("");
+        if (id.size() > entry_id_bytes_max || !has_only(id, "-_"))
+            return refuse(
+                errors::entry_id,
+                "The Id of an entry has 1 to 80 letters, digits, hyphens or underscores.");
+        if (!ids.insert(id).second)
+            return refuse(errors::same_ids, "The Id " + quoted_text(id) + " is repeated.");
+        auto work = work_of(entry);
+        if (work) bytes += work->bytes;
+        batch->add(id, std::move(work));
+    }
+    if (bytes > bytes_max)
+        return refuse(errors::long_batch,
+                      "The messages of a batch may have " + std::to_string(bytes_max) +
+                          " bytes in all, and these have " + std::to_string(bytes) + '.');
+    return batch->next_round();
+}
+
+Step ask_for_names(broker::Namespace space, std::string_view prefix,
+                   std::function<Next(std::vector<std::string>)> then) {
+    return ask_for_more_names(space, prefix.substr(0, broker::name_bytes_max + 1), 0, {},
+                              std::move(then));
+}
+
+Checked<std::string> cut_page(std::vector<std::string>& names, std::string_view token,
+                              std::size_t size) {
+    const auto first = base64url_decode(token);
+    if (!first || (!token.empty() && !broker::is_queue_name(*first)))
+        return refuse(errors::invalid, "NextToken is not one that was given out.");
+    names.erase(names.begin(), std::ranges::lower_bound(names, *first));
+    if (names.size() <= size) return std::string();
+    auto next = base64url_encode(names[size]);
+    names.resize(size);
+    return next;
+}
+
+Json labels_of(const broker::Attributes& attributes, std::string_view prefix) {
+    auto found = Json::object();
+    if (!attributes.labels) return found;
+    for (const auto& [name, value] : *attributes.labels)
+        if (name.starts_with(prefix)) found[name.substr(prefix.size())] = value;
+    return found;
+}
+
+void keep_attribute(Talk& talk, broker::AttributeChanges& changes, std::string_view name,
+                    std::string_view value) {
+    changes.labels.emplace_back(talk.keep(std::string(attribute_label).append(name)),
+                                value.empty() ? std::nullopt : std::optional(value));
+}
+
+Checked<void> add_tags(Talk& talk, broker::AttributeChanges& changes, const Input::Pairs& tags,
+                       Json present) {
+    for (const auto& [key, value] : tags) {
+        if (key.empty() || characters_in(key) > tag_key_characters_max ||
+            characters_in(value) > tag_value_characters_max || !is_xml_text(key) ||
+            !is_xml_text(value))
+            return refuse(errors::invalid,
+                          "The key of a tag has 1 to 128 characters, and its value up to 256.");
+        present[std::string(key)] = value;
+        if (present.size() > tags_max) return refuse(errors::invalid, "There may be 50 tags.");
+        changes.labels.emplace_back(talk.keep(std::string(tag_label).append(key)), value);
+    }
+    return {};
+}
+
+Checked<broker::AttributeChanges> without_tags(Talk& talk) {
+    const auto keys = CMQ_TRY(talk.input().texts("TagKeys"));
+    if (keys.empty())
+        return refuse(errors::missing, "The request must contain the parameter TagKeys.");
+    broker::AttributeChanges changes;
+    for (const auto key : keys) {
+        if (keys.size() > tags_max || !is_utf8(key) || characters_in(key) > tag_key_characters_max)
+            return refuse(errors::invalid, "TagKeys takes up to 50 keys of up to 128 characters.");
+        changes.labels.emplace_back(talk.keep(std::string(tag_label).append(key)), std::nullopt);
+    }
+    return changes;
+}
+
+Checked<bool> truth_in(std::string_view name, std::string_view value) {
+    if (equal_ignoring_case(value, "true")) return true;
+    if (equal_ignoring_case(value, "false")) return false;
+    return refuse(errors::attribute_value, std::string(name) + " must be true or false.");
+}
+
+Checked<Json> object_in(std::string_view name, std::string_view value) {
+    auto object =
+        value.size() <= policy_text_bytes_max ? Json::parse(value, nullptr, false) : Json();
+    if (object.is_object()) return object;
+    return refuse(errors::attribute_value,
+                  std::string(name) + " must be a JSON object of up to 20480 bytes.");
+}
+
+Checked<void> check_encryption(const Talk& talk, std::string_view name, std::string_view value) {
+    constexpr std::size_t key_id_bytes_max = 2'048;
+    if (value.size() > key_id_bytes_max)
+        return refuse(errors::attribute_value, std::string(name) + " may have 2048 bytes.");
+    if (talk.development || value.empty() || value == "false") return {};
+    return refuse(
+        errors::attribute_value,
+        std::string(name) +
+            ": the broker does not encrypt what it stores. Use an encrypted file system.");
+}
+
+std::vector<std::string_view> split(std::string_view text, char separator) {
+    std::vector<std::string_view> parts;
+    for (std::size_t begin = 0; begin <= text.size();) {
+        const auto end = std::min(text.find(separator, begin), text.size());
+        parts.push_back(text.substr(begin, end - begin));
+        begin = end + 1;
+    }
+    return parts;
+}
+
+bool has_only(std::string_view text, std::string_view others) {
+    return !text.empty() && std::ranges::all_of(text, [others](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
+    });
+}
+
+}  // namespace cmq::amazon

@@ -1,0 +1,166 @@
+// amazon/action.h: what an action is, and what all of them share.
+//
+// An action checks its parameters and returns a Step: a result, or calls and what to do with their
+// answers. It checks everything that it can before its first command, so a refusal changes nothing.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "amazon/conversation.h"
+#include "amazon/wire.h"
+
+namespace cmq::amazon {
+
+/// The members of a JSON object. One that is null counts as not given. All errors are `invalid`,
+/// for a wrong type or range, or `missing`.
+class Input {
+public:
+    explicit Input(const Json& object) : object_(&object) {}
+
+    const Json* find(std::string_view name) const;
+    Checked<std::optional<std::string_view>> text(std::string_view name) const;
+    Checked<std::string_view> required(std::string_view name) const;  // and not empty
+    Checked<std::optional<std::int64_t>> number(std::string_view name, std::int64_t least,
+                                                std::int64_t most) const;
+    Checked<std::vector<std::string_view>> texts(std::string_view name) const;
+    Checked<std::vector<Input>> objects(std::string_view name) const;
+
+    using Pairs = std::vector<std::pair<std::string_view, std::string_view>>;
+    Checked<Pairs> map_of_texts(std::string_view name) const;  // sorted by name
+    Checked<std::vector<std::pair<std::string_view, Input>>> map_of_objects(
+        std::string_view name) const;
+
+private:
+    const Json* object_;
+};
+
+/// A request. It outlives all steps, so these may refer to it and to what it keeps.
+struct Talk {
+    Json parameters;
+    Dialect dialect = Dialect::sqs_query;
+    broker::Namespace space;
+    std::string region;
+    std::string origin;  // as the client sees it: "http://localhost:7801"
+    std::string path;
+    std::string random;
+    bool development = false;
+    Stamp now;  // of the present step
+
+    Input input() const { return Input(parameters); }
+    std::string_view keep(std::string text) { return kept.emplace_back(std::move(text)); }
+    std::string new_uuid();
+
+    std::string url_of(std::string_view queue) const;
+    std::string arn_of(std::string_view service, std::string_view name) const;
+    /// The queue that QueueUrl names, or else the path of the request.
+    Checked<std::string_view> queue() const;
+
+    std::deque<std::string> kept{};
+    std::uint64_t uuids = 0;
+};
+
+/// The key decides the namespace, so this is the only account; others in a request are ignored.
+inline constexpr std::string_view account = "000000000000";
+
+/// What follows the account in "arn:aws:SERVICE:REGION:ACCOUNT:NAME"; nothing: it is no such ARN.
+std::optional<std::string_view> name_in(std::string_view arn, std::string_view service);
+
+struct Step;
+using Next = Checked<Step>;
+using Answers = std::vector<broker::Answer>;
+
+struct Step {
+    std::optional<Json> result{};  // for the client; null: the action returns nothing
+    std::vector<Call> calls{};     // as in Turn
+    std::function<Next(const Answers&)> then{};
+    std::optional<std::chrono::seconds> wait{};
+    std::chrono::seconds pause{0};
+};
+
+inline Step finish(Json result = {}) {
+    return {.result = std::optional<Json>(std::in_place, std::move(result))};
+}
+
+/// Makes one call, and goes on with its outcome.
+Step attempt(Call call, std::function<Next(const broker::Outcome&)> then);
+
+/// The same, but a refusal ends the action.
+template <class Reply>
+Step ask(Call call, std::function<Next(const Reply&)> then) {
+    return attempt(std::move(call),
+                   [then = std::move(then)](const broker::Outcome& outcome) -> Next {
+                       if (!outcome) return refuse(outcome.error());
+                       return then(std::get<Reply>(*outcome));
+                   });
+}
+
+/// Makes the last call of an action, whose reply does not matter.
+Step finish_with(Call call, Json result = {});
+
+/// Makes calls that remove things, then takes `step`. What is gone already is no error.
+Step after_removing(std::vector<Call> calls, Step step);
+
+inline bool is_refused(const broker::Outcome& outcome, broker::Reason reason) {
+    return !outcome && outcome.error().reason == reason;
+}
+
+/// Goes on with the sorted names of all queues or topics in `space` that begin with `prefix`.
+Step ask_for_names(broker::Namespace space, std::string_view prefix,
+                   std::function<Next(std::vector<std::string>)> then);
+
+/// Takes from sorted `names` what comes before the page of `token`, and all but `size` of the rest.
+/// Returns the token for the next page; empty: this is the last. errors  invalid: the token.
+Checked<std::string> cut_page(std::vector<std::string>& names, std::string_view token,
+                              std::size_t size);
+
+/// What one message asks of the broker, alone or as an entry of a batch.
+struct Work {
+    broker::Action command;
+    std::function<Checked<Json>(const broker::Outcome&)> result;
+    std::string_view order{};  // entries with the same are done one after the other; empty: none
+    std::size_t bytes = 0;
+};
+Step finish_with(const Talk& talk, Work work);
+/// Does the work of up to ten entries in `list`, and returns which succeeded and which failed.
+Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
+                  const std::function<Checked<Work>(Input entry)>& work_of);
+
+// Tags, and attributes that the broker has no rule for, are kept as labels of the queue or topic.
+inline constexpr std::string_view tag_label = "tag:", attribute_label = "attribute:";
+/// Those with this prefix, by their names without it.
+Json labels_of(const broker::Attributes& attributes, std::string_view prefix);
+/// An empty value removes the attribute.
+void keep_attribute(Talk& talk, broker::AttributeChanges& changes, std::string_view name,
+                    std::string_view value);
+/// `present` are the tags that it has already. errors  invalid: one is too long, or they are too
+/// many.
+Checked<void> add_tags(Talk& talk, broker::AttributeChanges& changes, const Input::Pairs& tags,
+                       Json present);
+Checked<broker::AttributeChanges> without_tags(Talk& talk);  // those in TagKeys
+
+// Values of attributes. errors  attribute_value.
+Checked<bool> truth_in(std::string_view name, std::string_view value);
+Checked<Json> object_in(std::string_view name, std::string_view value);
+/// Nothing is encrypted, so only a broker in development accepts the attributes that ask for it.
+Checked<void> check_encryption(const Talk& talk, std::string_view name, std::string_view value);
+
+std::vector<std::string_view> split(std::string_view text, char separator);
+/// Whether it is not empty, and has only ASCII letters, digits and `others`.
+bool has_only(std::string_view text, std::string_view others);
+
+struct Action {
+    std::string_view name;
+    Next (*begin)(Talk&);
+    std::string_view like;  // an action of the CMQ API, for metrics and `cmq chaos`
+};
+std::span<const Action> queue_actions();
+std::span<const Action> message_actions();
+std::span<const Action> move_actions();
+std::span<const Action> topic_actions();
+
+}  // namespace cmq::amazon

@@ -1,0 +1,166 @@
+#include "amazon/content.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/text.h"
+
+namespace cmq::amazon {
+namespace {
+
+constexpr std::size_t type_bytes_max = 256, token_bytes_max = 128;
+
+bool is_attribute_name(std::string_view name) {
+    if (name.size() > broker::attribute_name_bytes_max || !has_only(name, "-_.")) return false;
+    const auto small = lower(name);
+    return !small.starts_with("aws.") && !small.starts_with("amazon.") && !name.starts_with('.') &&
+           !name.ends_with('.') && name.find("..") == name.npos;
+}
+
+/// One of three, perhaps followed by a label of the client's: "Number.float".
+bool is_type(std::string_view type) {
+    const auto base = type.substr(0, type.find('.'));
+    return (base == "String" || base == "Number" || base == "Binary") &&
+           type.size() <= type_bytes_max && !type.ends_with('.') && is_xml_text(type);
+}
+
+Checked<Attribute> attribute_in(std::string_view name, Input input) {
+    const auto wrong = [name](const char* why) {
+        return refuse(errors::invalid_attribute,
+                      "The message attribute " + quoted_text(name) + why);
+    };
+    if (!is_attribute_name(name))
+        return wrong(
+            " needs a name of 1 to 256 letters, digits, hyphens, underscores or single periods, "
+            "which does not begin with \"AWS.\" or \"Amazon.\".");
+    const auto type = CMQ_TRY(input.text("DataType")).value_or("");
+    if (!is_type(type)) return wrong(" needs the DataType String, Number or Binary.");
+    Attribute attribute{name, type, {}};
+    const auto given =
+        CMQ_TRY(input.text(attribute.is_binary() ? "BinaryValue" : "StringValue")).value_or("");
+    if (given.empty()) return wrong(" needs a value that is not empty.");
+    auto value = attribute.is_binary() ? base64_decode(given) : std::string(given);
+    if (!value) return wrong(" is not Base64.");
+    if (!is_xml_text(given)) return wrong(" has characters that a message may not have.");
+    if (type.starts_with("Number") && !parse_decimal(given)) return wrong(" is not a number.");
+    attribute.value = *std::move(value);
+    return attribute;
+}
+
+Checked<void> add_order(Talk& talk, Input input, bool is_fifo, Content& content) {
+    const auto group = CMQ_TRY(token_in(input, "MessageGroupId"));
+    const auto dedup_id = CMQ_TRY(token_in(input, "MessageDeduplicationId"));
+    content.properties.group = group.value_or("");
+    if (!is_fifo && dedup_id)
+        return refuse(errors::invalid,
+                      "MessageDeduplicationId is only for FIFO queues and topics.");
+    if (!is_fifo) return {};
+    if (!group)
+        return refuse(errors::missing, "The request must contain the parameter MessageGroupId.");
+    content.dedup_id = dedup_id ? *dedup_id : talk.keep(hex_sha256(content.body));
+    content.dedup_by = dedup_id ? broker::DedupBy::id : broker::DedupBy::content;
+    content.properties.attributes.emplace_back(dedup_note, content.dedup_id);
+    return {};
+}
+
+}  // namespace
+
+std::string envelope_head(std::string_view id) {
+    return std::string(R"({"Type":"Notification","MessageId":")").append(id).append("\",");
+}
+
+std::string Attribute::text() const { return is_binary() ? base64_encode(value) : value; }
+
+Checked<MessageAttributes> attributes_in(Input input, std::string_view name) {
+    const auto given = CMQ_TRY(input.map_of_objects(name));
+    if (given.size() > broker::message_attributes_max)
+        return refuse(errors::invalid_attribute, "A message may have 10 attributes, and this has " +
+                                                     std::to_string(given.size()) + '.');
+    MessageAttributes all;
+    for (const auto& [own, value] : given) all.push_back(CMQ_TRY(attribute_in(own, value)));
+    return all;
+}
+
+MessageAttributes attributes_in(const broker::Properties& properties) {
+    MessageAttributes all;
+    for (const auto& [name, value] : properties.attributes) {
+        if (name.starts_with(broker::note_prefix)) continue;
+        const auto type = properties.find(std::string(broker::type_note).append(name));
+        auto& attribute =
+            all.emplace_back(Attribute{name, is_type(type) ? type : "String", std::string(value)});
+        if (attribute.is_binary()) attribute.value = base64_decode(value).value_or(attribute.value);
+        if (!is_xml_text(value)) attribute.type = "Binary";
+    }
+    std::ranges::sort(all, {}, &Attribute::name);
+    return all;
+}
+
+std::string md5_of(const MessageAttributes& attributes) {
+    std::string bytes;
+    const auto put = [&bytes](std::string_view text) {
+        for (const int shift : {24, 16, 8, 0}) bytes += static_cast<char>(text.size() >> shift);
+        bytes += text;
+    };
+    for (const auto& attribute : attributes) {
+        put(attribute.name);
+        put(attribute.type);
+        bytes += attribute.is_binary() ? '\2' : '\1';
+        put(attribute.value);
+    }
+    return hex_md5(bytes);
+}
+
+Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool is_fifo) {
+    Content content;
+    content.body = CMQ_TRY(input.required(body));
+    if (!is_xml_text(content.body))
+        return refuse(errors::contents,
+                      "A message may have the characters #x9, #xA, #xD, #x20 to #xD7FF, #xE000 to "
+                      "#xFFFD, and #x10000 to #x10FFFF.");
+    content.attributes = CMQ_TRY(attributes_in(input, "MessageAttributes"));
+    content.bytes = content.body.size();
+    auto& stored = content.properties.attributes;
+    for (const auto& attribute : content.attributes) {
+        content.bytes += attribute.name.size() + attribute.type.size() + attribute.value.size();
+        stored.emplace_back(attribute.name, talk.keep(attribute.text()));
+        if (attribute.type != "String")
+            stored.emplace_back(talk.keep(std::string(broker::type_note).append(attribute.name)),
+                                attribute.type);
+    }
+    CMQ_TRY(add_order(talk, input, is_fifo, content));
+    return content;
+}
+
+Checked<std::optional<std::string_view>> token_in(Input input, std::string_view name) {
+    const auto token = CMQ_TRY(input.text(name));
+    const auto is_printable = [](char c) { return c > ' ' && c <= '~'; };
+    if (!token || (!token->empty() && token->size() <= token_bytes_max &&
+                   std::ranges::all_of(*token, is_printable)))
+        return token;
+    return refuse(errors::invalid,
+                  std::string(name) + " has 1 to 128 letters, digits or punctuation marks.");
+}
+
+std::string message_id_of(broker::MessageId id) {
+    const auto digits = sequence_number_of(id);  // the first is none of the id's
+    return "00000000-000" + digits.substr(1, 1) + "-4" + digits.substr(2, 3) + "-8" +
+           digits.substr(5, 3) + '-' + digits.substr(8);
+}
+
+std::optional<std::string> own_id_in(std::string_view message_id) {
+    const auto parts = split(message_id, '-');
+    if (parts.size() != 5 || parts[2].empty() || parts[3].empty()) return {};
+    const auto id = parse_digits(std::string(parts[1])
+                                     .append(parts[2].substr(1))
+                                     .append(parts[3].substr(1))
+                                     .append(parts[4]));
+    if (!id || message_id_of({*id}) != message_id) return {};
+    return std::to_string(*id);
+}
+
+std::string sequence_number_of(broker::MessageId id) {
+    const auto digits = std::to_string(id.value);  // of 63 bits: 19 at most
+    return '1' + std::string(19 - std::min<std::size_t>(digits.size(), 19), '0') + digits;
+}
+
+}  // namespace cmq::amazon

@@ -1,0 +1,95 @@
+// amazon/conversation.h: the APIs of Amazon SQS and SNS, translated into commands of the broker.
+// Pure.
+//
+// One request may take several commands, and the later ones depend on what the earlier ones
+// answered. So a request is a conversation, whose turns the server carries out:
+//
+//     request ──► begin ──► Turn{calls} ──► go_on(answers) ──► ... ──► Turn{response}
+//
+//     signature   who asks                    queues, messages, moves   the actions of SQS
+//     wire        JSON, forms and XML         topics                    those of SNS
+//     action      what all actions share      content                   what a message carries
+//
+// Source: the API references of SQS (2012-11-05) and SNS (2010-03-31); cmq-sqs(7) has the
+// differences.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "auth/verify.h"
+#include "broker/command.h"
+#include "broker/reply.h"
+#include "protocol/error_codes.h"
+
+namespace cmq::amazon {
+
+/// Only `begin` reads what this points to.
+struct Request {
+    std::string_view method, path, query, body;  // raw
+    const std::vector<std::pair<std::string, std::string>>& headers;
+    bool secure = false;
+
+    std::string_view header(std::string_view name) const;  // any case; "" when absent
+};
+
+/// Whether a client of Amazon's sent it, for whichever service.
+bool is_amazon(const Request& request);
+
+/// Returns our id for a MessageId that SQS clients were given; nothing: it is none.
+std::optional<std::string> own_id_in(std::string_view message_id);
+
+struct Response {
+    int status = 200;
+    std::string content_type, body;
+    std::string fields;  // more header fields, each with CR LF before it
+};
+
+using Call = std::variant<broker::Command, broker::Query>;
+
+/// What the server does next. There is one response in all; calls may go on after it.
+struct Turn {
+    std::optional<Response> response{};
+    std::vector<Call> calls{};  // all at once; they point into the conversation. None: it is over
+    std::optional<std::chrono::seconds> wait{};  // of a receive; nothing: as the queue says
+    std::chrono::milliseconds pause{0};          // before the calls
+};
+
+struct Options {
+    std::chrono::seconds timestamp_window{300};  // 0: any timestamp
+    /// Not empty in development: any signature is accepted, and an unknown key stands for this one.
+    std::string development_key{};
+};
+
+/// Used by one thread at a time.
+class Conversation {
+public:
+    /// `random`  16 bytes, from which the ids of the request and of its notifications are made.
+    explicit Conversation(std::string random);
+    ~Conversation();
+
+    /// Checks the signature first: a request without a valid one learns nothing else.
+    Turn begin(const Request& request, const auth::Credentials& credentials, const Options& options,
+               Stamp now);
+    /// `answers` are those to the calls of the last turn, in their order.
+    Turn go_on(const std::vector<broker::Answer>& answers, Stamp now);
+    /// The response that stands for an error of the CMQ API, in place of the next turn.
+    Response refusal(const protocol::WireError& error) const;
+
+    std::string_view key() const;  // id of the client's key; empty: it is not authenticated
+    /// The action of the CMQ API that is most like the one asked for; empty: there is none.
+    std::string_view action() const;
+    std::string_view failure()
+        const;  // why the request was refused, for the log; empty: it was not
+
+private:
+    struct Parts;
+    std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace cmq::amazon

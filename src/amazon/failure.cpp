@@ -1,0 +1,81 @@
+#include "amazon/failure.h"
+
+#include "protocol/error_codes.h"
+
+namespace cmq::amazon {
+namespace {
+
+tl::unexpected<Failure> refuse_value(const std::string& field) {
+    if (field == "dedupBy")
+        return refuse(
+            errors::invalid,
+            "MessageDeduplicationId is needed, because ContentBasedDeduplication is off.");
+    if (field == "msgAttributeValue")
+        return refuse(errors::invalid_attribute,
+                      "The attributes of a published message may have 4096 bytes in all, and no "
+                      "tabs or line breaks.");
+    if (field == "labels")
+        return refuse(errors::over_limit, "The tags and policies are too large.");
+    if (field == "filterPolicy")
+        return refuse(errors::invalid,
+                      "The message has too many values for the filter policies of this topic.");
+    if (field.starts_with("filterPolicy: "))
+        return refuse(errors::invalid, 'F' + field.substr(1) + '.');
+    return refuse(errors::invalid, "A value is out of range: " + field + '.');
+}
+
+}  // namespace
+
+tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
+    using enum broker::Reason;
+    const auto text = [&] { return protocol::wire_error(refusal).text; };
+    switch (refusal.reason) {
+        case queue_missing:
+        case queue_name_format:
+            return refuse(errors::no_queue, "The specified queue does not exist.");
+        case topic_missing:
+        case topic_name_format:
+            return refuse(errors::no_topic, "The topic does not exist.");
+        case subscription_missing:
+        case subscription_name_format:
+            return refuse(errors::no_topic, "The subscription does not exist.");
+        case out_of_range:
+            return refuse_value(refusal.field);
+        case body_too_large:
+        case batch_too_large:
+            return refuse(errors::invalid,
+                          "The message and its attributes must be shorter than the "
+                          "MaximumMessageSize of the queue or topic.");
+        case dead_letters:
+            return refuse(errors::invalid, "RedrivePolicy: " + refusal.field + '.');
+        case handle_invalid:
+            return refuse(errors::not_in_flight,
+                          "The message is not in flight under this receipt handle.");
+        case too_many_queues:
+        case too_many_topics:
+        case too_many_subscriptions:
+        case too_many_groups:
+        case too_many_held:
+        case queue_full:
+            return refuse(errors::over_limit, text());
+        case throttled:
+        case too_frequent:
+            return refuse(errors::throttled, text());
+        case key_refused:
+            return refuse(errors::unknown_key, text());
+        case unknown_outcome:
+            return refuse(errors::unknown_outcome, text());
+        case not_leader:
+        case copies_missing:
+        case stopping:
+        case disk_low:
+        case format_too_old:
+            return refuse(errors::unavailable, text());
+        default:
+            return refuse(errors::invalid, text());
+    }
+}
+
+std::string quoted_text(std::string_view text) { return '"' + protocol::echo(text) + '"'; }
+
+}  // namespace cmq::amazon

@@ -1,0 +1,72 @@
+// amazon/failure.h: the errors of SQS and SNS.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <tl/expected.hpp>
+
+#include "broker/reply.h"
+
+namespace cmq::amazon {
+
+/// One error, by its names on the wire. SDKs choose their exception, and whether to try again, by
+/// these.
+struct Kind {
+    std::string_view name;       // in SQS's JSON protocol
+    int status = 400;            // of HTTP
+    std::string_view query{};    // in SQS's Query protocol; empty: as `name`
+    std::string_view for_sns{};  // empty: as `name`
+
+    bool is_senders_fault() const { return status < 500; }
+};
+
+namespace errors {
+inline constexpr Kind no_signature{"MissingAuthenticationToken", 403},
+    incomplete_signature{"IncompleteSignature"}, unknown_key{"InvalidClientTokenId", 403},
+    wrong_signature{"SignatureDoesNotMatch", 403}, expired{"RequestExpired"},
+    malformed{"MalformedInput"}, unknown_action{"InvalidAction"},
+    unsupported{"UnsupportedOperation", 400, "AWS.SimpleQueueService.UnsupportedOperation"},
+    missing{"MissingParameter", 400, {}, "InvalidParameter"},
+    invalid{"InvalidParameterValue", 400, {}, "InvalidParameter"},
+    invalid_attribute{"InvalidParameterValue", 400, {}, "ParameterValueInvalid"},
+    attribute_name{"InvalidAttributeName", 400, {}, "InvalidParameter"},
+    attribute_value{"InvalidAttributeValue", 400, {}, "InvalidParameter"},
+    contents{"InvalidMessageContents", 400, {}, "InvalidParameter"},
+    no_queue{"QueueDoesNotExist", 400, "AWS.SimpleQueueService.NonExistentQueue",
+             "InvalidParameter"},
+    name_taken{"QueueNameExists", 400, "QueueAlreadyExists", "InvalidParameter"},
+    no_resource{"ResourceNotFoundException", 404, {}, "ResourceNotFound"},
+    no_topic{"NotFound", 404}, handle{"ReceiptHandleIsInvalid", 404},
+    not_in_flight{"MessageNotInflight", 400, "AWS.SimpleQueueService.MessageNotInflight"},
+    empty_batch{"EmptyBatchRequest", 400, "AWS.SimpleQueueService.EmptyBatchRequest"},
+    large_batch{"TooManyEntriesInBatchRequest", 400,
+                "AWS.SimpleQueueService.TooManyEntriesInBatchRequest"},
+    long_batch{"BatchRequestTooLong", 400, "AWS.SimpleQueueService.BatchRequestTooLong"},
+    entry_id{"InvalidBatchEntryId", 400, "AWS.SimpleQueueService.InvalidBatchEntryId"},
+    same_ids{"BatchEntryIdsNotDistinct", 400, "AWS.SimpleQueueService.BatchEntryIdsNotDistinct"},
+    over_limit{"OverLimit", 403}, throttled{"RequestThrottled", 403, {}, "Throttling"},
+    unknown_outcome{"InternalFailure", 500, {}, "InternalError"},
+    unavailable{"ServiceUnavailable", 503};
+}  // namespace errors
+
+struct Failure {
+    const Kind* kind = nullptr;
+    std::string message;
+
+    bool is(const Kind& other) const { return kind == &other; }
+    /// Whether the same request may succeed later.
+    bool may_pass() const { return !kind->is_senders_fault() || is(errors::throttled); }
+};
+
+template <class T>
+using Checked = tl::expected<T, Failure>;
+
+inline tl::unexpected<Failure> refuse(const Kind& kind, std::string message) {
+    return tl::unexpected(Failure{&kind, std::move(message)});
+}
+tl::unexpected<Failure> refuse(const broker::Refusal& refusal);
+
+/// What a client sent, in quotes, and short enough for an error message.
+std::string quoted_text(std::string_view text);
+
+}  // namespace cmq::amazon

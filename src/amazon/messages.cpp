@@ -1,0 +1,225 @@
+// The actions of SQS on messages: send, receive, delete, change visibility, and their batches.
+#include <algorithm>
+#include <array>
+
+#include "amazon/content.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/attributes.h"
+#include "broker/codec.h"
+#include "protocol/form.h"
+
+namespace cmq::amazon {
+namespace {
+
+constexpr std::size_t message_bytes_max = 1'048'576;  // and of a batch
+constexpr std::size_t trace_bytes_max = 1'024;
+constexpr std::int64_t receive_count_max = 10;
+
+/// Our handle and a checksum, by which one that was never valid is told from one that no longer is.
+std::string receipt_of(std::string_view queue, std::uint64_t handle) {
+    return std::to_string(handle) + '-' + std::to_string(xxh3(queue, handle));
+}
+
+Checked<std::uint64_t> handle_in(Input input, std::string_view queue) {
+    const auto receipt = CMQ_TRY(input.required("ReceiptHandle"));
+    const auto handle = parse_digits(receipt.substr(0, receipt.find('-')));
+    if (handle && receipt == receipt_of(queue, *handle)) return *handle;
+    return refuse(errors::handle, quoted_text(receipt) + " is not a receipt handle of this queue.");
+}
+
+Checked<Json> no_result(const broker::Outcome& outcome) {
+    if (!outcome) return refuse(outcome.error());
+    return Json();
+}
+
+Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
+    const bool is_fifo = broker::is_fifo_name(queue);
+    auto content = CMQ_TRY(content_in(talk, input, "MessageBody", is_fifo));
+    const auto delay = CMQ_TRY(input.number("DelaySeconds", 0, delay_seconds_max));
+    if (is_fifo && delay > 0)
+        return refuse(
+            errors::invalid,
+            "In a FIFO queue DelaySeconds is an attribute of the queue, not of a message.");
+    Json sums{{"MD5OfMessageBody", hex_md5(content.body)}};
+    if (!content.attributes.empty()) sums["MD5OfMessageAttributes"] = md5_of(content.attributes);
+    const auto system = CMQ_TRY(attributes_in(input, "MessageSystemAttributes"));
+    for (const auto& [name, type, value] : system) {
+        if (name != "AWSTraceHeader" || type != "String" || value.size() > trace_bytes_max)
+            return refuse(
+                errors::invalid,
+                "The only system attribute is AWSTraceHeader, a String of up to 1024 bytes.");
+        content.properties.attributes.emplace_back(trace_note, talk.keep(value));
+        sums["MD5OfMessageSystemAttributes"] = md5_of(system);
+    }
+    broker::Send send{queue, delay.value_or(0), content.dedup_id, {content.body}};
+    send.properties = content.properties;
+    send.dedup_by = content.dedup_by;
+    send.counted_bytes = static_cast<std::uint32_t>(content.bytes);
+    send.skips_delay = !is_fifo && delay == 0;
+    const auto result = [sums, is_fifo](const broker::Outcome& outcome) -> Checked<Json> {
+        if (!outcome) return refuse(outcome.error());
+        const auto id = std::get<broker::Sent>(*outcome).first;
+        auto all = sums;
+        all["MessageId"] = message_id_of(id);
+        if (is_fifo) all["SequenceNumber"] = sequence_number_of(id);
+        return all;
+    };
+    return Work{std::move(send), result, is_fifo ? content.properties.group : "", content.bytes};
+}
+
+/// As in SQS, a handle that no longer holds is no error.
+Checked<Work> deleting(Talk&, std::string_view queue, Input input) {
+    const auto handle = CMQ_TRY(handle_in(input, queue));
+    return Work{broker::DeleteMessages{queue, {handle}, true}, no_result};
+}
+
+Checked<Work> changing_visibility(Talk&, std::string_view queue, Input input) {
+    const auto handle = CMQ_TRY(handle_in(input, queue));
+    const auto timeout =
+        CMQ_TRY(input.number("VisibilityTimeout", 0, broker::visibility_timeout.most));
+    if (!timeout)
+        return refuse(errors::missing, "The request must contain the parameter VisibilityTimeout.");
+    broker::ChangeVisibility change{queue, handle, *timeout};
+    if (timeout == 0) change.delay = 0;  // not the queue's retry delay
+    return Work{change, no_result};
+}
+
+using WorkOf = Checked<Work> (*)(Talk&, std::string_view queue, Input);
+
+template <WorkOf work_of>
+Next for_one(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    auto work = CMQ_TRY(work_of(talk, queue, talk.input()));
+    if (work.bytes > message_bytes_max) return refuse({broker::Reason::body_too_large, {}});
+    return finish_with(talk, std::move(work));
+}
+
+template <WorkOf work_of>
+Next for_batch(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    return finish_batch(talk, "Entries", message_bytes_max,
+                        [&](Input entry) { return work_of(talk, queue, entry); });
+}
+
+/// What a receive wants to know of its messages.
+struct Wanted {
+    std::vector<std::string_view> system, own;  // names of attributes
+
+    bool has_system(std::string_view name) const {
+        return std::ranges::any_of(system,
+                                   [name](auto one) { return one == "All" || one == name; });
+    }
+    bool has_own(std::string_view name) const {
+        return std::ranges::any_of(own, [name](std::string_view one) {
+            if (one == "All" || one == "*" || one == name) return true;
+            return one.ends_with(".*") && name.starts_with(one.substr(0, one.size() - 2));
+        });
+    }
+};
+
+Json system_attributes_of(const Talk& talk, std::string_view queue,
+                          const broker::Delivery& delivery, const broker::Properties& properties) {
+    const auto milliseconds = [](Stamp time) { return std::to_string(milliseconds_of(time)); };
+    const auto& origin = delivery.origin;
+    const bool is_fifo = broker::is_fifo_name(queue);
+    Json all{{"SenderId", account},
+             {"SentTimestamp", milliseconds(origin && !is_fifo ? origin->born : delivery.enqueued)},
+             {"ApproximateFirstReceiveTimestamp", milliseconds(delivery.first_received)},
+             {"ApproximateReceiveCount",
+              std::to_string(delivery.receives + (origin ? origin->receives : 0))}};
+    const auto add = [&all](const char* name, std::string_view value) {
+        if (!value.empty()) all[name] = value;
+    };
+    add("MessageGroupId", properties.group);
+    add("AWSTraceHeader", properties.find(trace_note));
+    if (origin) add("DeadLetterQueueSourceArn", talk.arn_of("sqs", origin->queue));
+    if (is_fifo) add("MessageDeduplicationId", properties.find(dedup_note));
+    if (is_fifo) add("SequenceNumber", sequence_number_of(delivery.id));
+    return all;
+}
+
+/// A body that XML cannot carry, which came through another API, is in Base64.
+Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
+                const broker::Body& body, const Wanted& wanted) {
+    const auto properties =
+        broker::decode_properties(body.properties).value_or(broker::Properties{});
+    const auto notification = properties.find(notification_note);
+    const bool is_envelope =
+        !notification.empty() && body.text.starts_with(envelope_head(notification));
+    const bool is_text = is_xml_text(body.text);
+    const auto text = is_text ? std::string(body.text) : base64_encode(body.text);
+    Json message{{"MessageId", message_id_of(delivery.id)},
+                 {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
+                 {"MD5OfBody", hex_md5(text)},
+                 {"Body", text}};
+    const auto system = system_attributes_of(talk, queue, delivery, properties);
+    for (const auto& [name, value] : system.items())
+        if (wanted.has_system(name)) message["Attributes"][name] = value;
+    auto attributes = is_envelope ? MessageAttributes() : attributes_in(properties);
+    std::erase_if(attributes, [&](const Attribute& one) { return !wanted.has_own(one.name); });
+    if (!is_text) {
+        std::erase_if(attributes, [](const Attribute& one) { return one.name == "cmq.encoding"; });
+        attributes.push_back({"cmq.encoding", "String", "base64"});
+        std::ranges::sort(attributes, {}, &Attribute::name);
+    }
+    for (const auto& one : attributes)
+        message["MessageAttributes"][std::string(one.name)] = {
+            {"DataType", one.type}, {one.is_binary() ? "BinaryValue" : "StringValue", one.text()}};
+    if (!attributes.empty()) message["MD5OfMessageAttributes"] = md5_of(attributes);
+    return message;
+}
+
+Next receive_message(Talk& talk) {
+    const auto input = talk.input();
+    broker::Receive receive{CMQ_TRY(talk.queue())};
+    receive.sqs_rules = true;
+    receive.count = static_cast<std::uint32_t>(
+        CMQ_TRY(input.number("MaxNumberOfMessages", 1, receive_count_max)).value_or(1));
+    if (const auto timeout =
+            CMQ_TRY(input.number("VisibilityTimeout", 0, broker::visibility_timeout.most)))
+        receive.visibility_timeout = *timeout == 0 ? broker::unhidden : *timeout;
+    if (broker::is_fifo_name(receive.queue))
+        if (const auto id = CMQ_TRY(token_in(input, "ReceiveRequestAttemptId")))
+            receive.attempt = xxh3(*id) | 1;
+    Wanted wanted;
+    wanted.own = CMQ_TRY(input.texts("MessageAttributeNames"));
+    for (const auto* list : {"AttributeNames", "MessageSystemAttributeNames"})
+        for (const auto name : CMQ_TRY(input.texts(list))) wanted.system.push_back(name);
+    if (wanted.own.size() + wanted.system.size() > protocol::parameters_max)
+        return refuse(errors::invalid, "A receive may name 1000 attributes.");
+    Step step;
+    if (const auto wait = CMQ_TRY(input.number("WaitTimeSeconds", 0, wait_seconds_max)))
+        step.wait.emplace(*wait);
+    step.calls.emplace_back(broker::Command{talk.space, receive});
+    step.then = [&talk, queue = receive.queue, wanted](const Answers& answers) -> Next {
+        const auto& [outcome, bodies] = answers[0];
+        if (is_refused(outcome, broker::Reason::no_message)) return finish(Json::object());
+        if (!outcome) return refuse(outcome.error());
+        const auto& deliveries = std::get<broker::Received>(*outcome).deliveries;
+        Json result;
+        for (std::size_t at = 0; at < deliveries.size(); ++at)
+            result["Messages"].push_back(
+                message_of(talk, queue, deliveries[at], bodies[at], wanted));
+        return finish(std::move(result));
+    };
+    return step;
+}
+
+}  // namespace
+
+std::span<const Action> message_actions() {
+    static constexpr std::array all{
+        Action{"SendMessage", for_one<sending>, "SendMessage"},
+        Action{"SendMessageBatch", for_batch<sending>, "BatchSendMessage"},
+        Action{"ReceiveMessage", receive_message, "ReceiveMessage"},
+        Action{"DeleteMessage", for_one<deleting>, "DeleteMessage"},
+        Action{"DeleteMessageBatch", for_batch<deleting>, "BatchDeleteMessage"},
+        Action{"ChangeMessageVisibility", for_one<changing_visibility>, "ChangeMessageVisibility"},
+        Action{"ChangeMessageVisibilityBatch", for_batch<changing_visibility>,
+               "ChangeMessageVisibility"},
+    };
+    return all;
+}
+
+}  // namespace cmq::amazon

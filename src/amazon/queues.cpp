@@ -1,0 +1,400 @@
+// The actions of SQS on queues: create, find, list, attributes, tags, purge, delete.
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "amazon/content.h"
+#include "base/text.h"
+#include "broker/attributes.h"
+
+namespace cmq::amazon {
+namespace {
+
+using broker::AttributeChanges;
+using broker::Attributes;
+using broker::QueueView;
+
+/// An attribute that is one of ours under another name.
+struct NumberAttribute {
+    std::string_view name;
+    std::int64_t least, most;
+    std::optional<std::int64_t> AttributeChanges::*change;
+    std::int64_t Attributes::*value;
+};
+constexpr std::array number_attributes{
+    NumberAttribute{"DelaySeconds", 0, delay_seconds_max, &AttributeChanges::delay,
+                    &Attributes::delay},
+    NumberAttribute{"MaximumMessageSize", broker::max_message_bytes.least,
+                    broker::max_message_bytes.most, &AttributeChanges::max_message_bytes,
+                    &Attributes::max_message_bytes},
+    NumberAttribute{"MessageRetentionPeriod", 60, 1'209'600, &AttributeChanges::retention,
+                    &Attributes::retention},
+    NumberAttribute{"ReceiveMessageWaitTimeSeconds", 0, wait_seconds_max,
+                    &AttributeChanges::polling_wait, &Attributes::polling_wait},
+    NumberAttribute{"VisibilityTimeout", 0, broker::visibility_timeout.most,
+                    &AttributeChanges::visibility_timeout, &Attributes::visibility_timeout},
+};
+/// Those that a queue may be asked for although it does not have them.
+constexpr std::array<std::string_view, 9> optional_attributes{"FifoQueue",
+                                                              "ContentBasedDeduplication",
+                                                              "DeduplicationScope",
+                                                              "FifoThroughputLimit",
+                                                              "Policy",
+                                                              "RedrivePolicy",
+                                                              "RedriveAllowPolicy",
+                                                              "KmsMasterKeyId",
+                                                              "KmsDataKeyReusePeriodSeconds"};
+constexpr std::int64_t page_max = 1'000;
+constexpr std::size_t allowed_sources_max = 10;
+
+Checked<std::int64_t> number_in(std::string_view name, std::string_view value, std::int64_t least,
+                                std::int64_t most) {
+    const Json one{{name, value}};
+    const auto number = Input(one).number(name, least, most);
+    if (!number) return refuse(errors::attribute_value, number.error().message);
+    return **number;
+}
+
+/// Returns whether it is the second.
+Checked<bool> choice_in(std::string_view name, std::string_view value, const std::string& first,
+                        const std::string& second) {
+    if (value == first || value == second) return value == second;
+    return refuse(errors::attribute_value,
+                  std::string(name) + " must be " + first + " or " + second + '.');
+}
+
+tl::unexpected<Failure> unknown_attribute(std::string_view name) {
+    return refuse(errors::attribute_name, "A queue of this type has no attribute " +
+                                              quoted_text(name) + " that can be set.");
+}
+
+Checked<void> set_redrive_policy(Talk& talk, std::string_view queue, std::string_view value,
+                                 AttributeChanges& changes) {
+    changes.dead_letters = "";
+    if (value.empty()) return {};
+    const auto policy = object_in("RedrivePolicy", value);
+    if (!policy) return refuse(errors::invalid, policy.error().message);
+    if (policy->empty()) return {};
+    const auto arn = CMQ_TRY(Input(*policy).text("deadLetterTargetArn"));
+    const auto target = name_in(arn.value_or(""), "sqs");
+    changes.max_receives = CMQ_TRY(Input(*policy).number(
+        "maxReceiveCount", broker::max_receives.least, broker::max_receives.most));
+    if (!target || !broker::is_queue_name(*target) || !changes.max_receives)
+        return refuse(
+            errors::invalid,
+            "RedrivePolicy needs maxReceiveCount, and the ARN of a queue as deadLetterTargetArn.");
+    if (broker::is_fifo_name(*target) != broker::is_fifo_name(queue))
+        return refuse(errors::invalid,
+                      "RedrivePolicy: a queue and its dead-letter queue must both be FIFO queues, "
+                      "or neither.");
+    changes.dead_letters = talk.keep(std::string(*target));
+    return {};
+}
+
+/// Returns whether the RedriveAllowPolicy `value` lets `source` send its dead letters.
+Checked<bool> allows(std::string_view value, std::string_view source) {
+    if (value.empty()) return true;
+    const auto policy = CMQ_TRY(object_in("RedriveAllowPolicy", value));
+    const auto permission = CMQ_TRY(Input(policy).text("redrivePermission"));
+    const auto arns = CMQ_TRY(Input(policy).texts("sourceQueueArns"));
+    if (arns.empty() && (permission == "allowAll" || permission == "denyAll"))
+        return permission == "allowAll";
+    if (permission != "byQueue" || arns.empty() || arns.size() > allowed_sources_max)
+        return refuse(errors::invalid,
+                      "RedriveAllowPolicy needs the redrivePermission allowAll, denyAll, or "
+                      "byQueue with 1 to 10 sourceQueueArns.");
+    return std::ranges::any_of(arns, [source](auto arn) { return name_in(arn, "sqs") == source; });
+}
+
+/// Checks an attribute that is kept as a label.
+Checked<void> check_kept(const Talk& talk, std::string_view queue, std::string_view name,
+                         std::string_view value) {
+    if (name == "Policy") {
+        if (!value.empty()) CMQ_TRY(object_in(name, value));
+    } else if (name == "RedriveAllowPolicy") {
+        CMQ_TRY(allows(value, queue));
+    } else if (name == "KmsMasterKeyId") {
+        CMQ_TRY(check_encryption(talk, name, value));
+    } else if (name == "SqsManagedSseEnabled") {
+        CMQ_TRY(choice_in(name, value, "true", "false"));
+        CMQ_TRY(check_encryption(talk, name, value));
+    } else if (name == "KmsDataKeyReusePeriodSeconds") {
+        CMQ_TRY(number_in(name, value, 60, 86'400));
+    } else if (name == "FifoThroughputLimit" && broker::is_fifo_name(queue)) {
+        CMQ_TRY(choice_in(name, value, "perQueue", "perMessageGroupId"));
+    } else {
+        return unknown_attribute(name);
+    }
+    return {};
+}
+
+Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
+    const bool is_fifo = broker::is_fifo_name(queue);
+    AttributeChanges changes{.sqs_ranges = true};
+    for (const auto& [name, value] : CMQ_TRY(talk.input().map_of_texts("Attributes"))) {
+        const auto number = std::ranges::find(number_attributes, name, &NumberAttribute::name);
+        if (number != number_attributes.end()) {
+            changes.*number->change = CMQ_TRY(number_in(name, value, number->least, number->most));
+        } else if (name == "RedrivePolicy") {
+            CMQ_TRY(set_redrive_policy(talk, queue, value, changes));
+        } else if (name == "FifoQueue") {
+            changes.fifo = CMQ_TRY(truth_in(name, value));
+        } else if (name == "ContentBasedDeduplication" && is_fifo) {
+            changes.dedup_by_content = CMQ_TRY(truth_in(name, value));
+        } else if (name == "DeduplicationScope" && is_fifo) {
+            changes.dedup_by_group = CMQ_TRY(choice_in(name, value, "queue", "messageGroup"));
+        } else {
+            CMQ_TRY(check_kept(talk, queue, name, value));
+            keep_attribute(talk, changes, name, value);
+        }
+    }
+    return changes;
+}
+
+/// The attributes that can be set.
+Json settings_of(const Talk& talk, std::string_view queue, const Attributes& attributes) {
+    auto all = labels_of(attributes, attribute_label);
+    all.emplace("SqsManagedSseEnabled", "false");
+    for (const auto& number : number_attributes)
+        all[std::string(number.name)] = std::to_string(attributes.*number.value);
+    if (attributes.max_receives > 0)
+        all["RedrivePolicy"] =
+            to_text({{"deadLetterTargetArn", talk.arn_of("sqs", attributes.dead_letters)},
+                     {"maxReceiveCount", attributes.max_receives}});
+    if (!broker::is_fifo_name(queue)) return all;
+    all["FifoQueue"] = "true";
+    all["ContentBasedDeduplication"] = attributes.dedup_by_content ? "true" : "false";
+    all["DeduplicationScope"] = attributes.dedup_by_group ? "messageGroup" : "queue";
+    all.emplace("FifoThroughputLimit", "perQueue");
+    return all;
+}
+
+Step ask_for_queue(const Talk& talk, std::string_view queue,
+                   std::function<Next(const QueueView&)> then) {
+    return ask<QueueView>(broker::Query{talk.space, broker::GetQueue{queue}}, std::move(then));
+}
+
+/// Takes `step` if the dead-letter queue in `changes` allows it, or there is none.
+Step if_allowed(const Talk& talk, std::string_view queue, const AttributeChanges& changes,
+                Step step) {
+    const auto target = changes.dead_letters.value_or("");
+    if (target.empty()) return step;
+    return attempt(
+        broker::Query{talk.space, broker::GetQueue{target}},
+        [=](const broker::Outcome& outcome) -> Next {
+            if (is_refused(outcome, broker::Reason::queue_missing))
+                return refuse(errors::invalid, "RedrivePolicy: the dead-letter queue " +
+                                                   quoted_text(target) + " does not exist.");
+            if (!outcome) return refuse(outcome.error());
+            const auto kept = labels_of(std::get<QueueView>(*outcome).attributes, attribute_label);
+            if (CMQ_TRY(allows(kept.value("RedriveAllowPolicy", ""), queue))) return step;
+            return refuse(errors::invalid, "RedrivePolicy: the RedriveAllowPolicy of " +
+                                               quoted_text(target) + " does not allow this queue.");
+        });
+}
+
+/// To create a queue that exists is no error, unless an attribute that is given differs.
+Step compare_queue(const Talk& talk, std::string_view queue, const AttributeChanges& given) {
+    return attempt(broker::Query{talk.space, broker::GetQueue{queue}},
+                   [&talk, queue, given](const broker::Outcome& outcome) -> Next {
+                       if (is_refused(outcome, broker::Reason::queue_missing))
+                           return refuse(errors::name_taken,
+                                         "There is a queue whose name differs only in case.");
+                       if (!outcome) return refuse(outcome.error());
+                       const auto& present = std::get<QueueView>(*outcome).attributes;
+                       const auto wanted = broker::changed(present, given);
+                       if (!wanted)
+                           return refuse(errors::name_taken,
+                                         "The queue exists already, with other attributes.");
+                       const auto differences = Json::diff(settings_of(talk, queue, present),
+                                                           settings_of(talk, queue, *wanted));
+                       if (differences.empty()) return finish({{"QueueUrl", talk.url_of(queue)}});
+                       return refuse(errors::name_taken,
+                                     "The queue exists already, with another value for " +
+                                         differences[0].value("path", "/").substr(1) + '.');
+                   });
+}
+
+Next create_queue(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.input().text("QueueName")).value_or("");
+    if (!broker::is_queue_name(queue))
+        return refuse(
+            errors::invalid,
+            "QueueName has 1 to 80 letters, digits, hyphens or underscores, and may end in .fifo.");
+    auto given = CMQ_TRY(changes_in(talk, queue));
+    if (std::exchange(given.fifo, {}).value_or(false) != broker::is_fifo_name(queue))
+        return refuse(
+            errors::invalid,
+            "A FIFO queue needs both the attribute FifoQueue and a name that ends in .fifo.");
+    broker::CreateQueue create{queue, given};
+    create.attributes.max_message_bytes =
+        given.max_message_bytes.value_or(broker::max_message_bytes.most);
+    for (const auto* name : {"tags", "Tags"}) {
+        const auto tags = CMQ_TRY(talk.input().map_of_texts(name));
+        CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
+        if (!tags.empty()) break;
+    }
+    const auto created = [&talk, queue, given](const broker::Outcome& outcome) -> Next {
+        if (is_refused(outcome, broker::Reason::queue_exists))
+            return compare_queue(talk, queue, given);
+        if (!outcome) return refuse(outcome.error());
+        return finish({{"QueueUrl", talk.url_of(queue)}});
+    };
+    return if_allowed(talk, queue, given, attempt(broker::Command{talk.space, create}, created));
+}
+
+Next get_queue_url(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.input().required("QueueName"));
+    if (!broker::is_queue_name(queue)) return refuse({broker::Reason::queue_missing, {}});
+    return finish_with(broker::Query{talk.space, broker::GetQueue{queue}},
+                       {{"QueueUrl", talk.url_of(queue)}});
+}
+
+/// Returns a page of the URLs of `names`. SQS gives a token for the next only if MaxResults is
+/// given.
+Next list_urls(const Talk& talk, std::vector<std::string> names, const char* list) {
+    const auto size = CMQ_TRY(talk.input().number("MaxResults", 1, page_max));
+    const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
+    const auto next =
+        CMQ_TRY(cut_page(names, token, static_cast<std::size_t>(size.value_or(page_max))));
+    Json result{{list, Json::array()}};
+    for (const auto& name : names) result[list].push_back(talk.url_of(name));
+    if (size && !next.empty()) result["NextToken"] = next;
+    return finish(std::move(result));
+}
+
+Next list_queues(Talk& talk) {
+    const auto prefix = CMQ_TRY(talk.input().text("QueueNamePrefix")).value_or("");
+    return ask_for_names(talk.space, prefix, [&talk](std::vector<std::string> names) {
+        auto step = list_urls(talk, std::move(names), "QueueUrls");
+        if (step && step->result->at("QueueUrls").empty()) step->result->erase("QueueUrls");
+        return step;
+    });
+}
+
+Next list_dead_letter_source_queues(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    return ask_for_queue(talk, queue, [&talk](const QueueView& view) {
+        std::vector<std::string> names;
+        for (const auto& [id, name] : view.sources) names.push_back(name);
+        std::ranges::sort(names);
+        return list_urls(talk, std::move(names), "queueUrls");
+    });
+}
+
+Next get_queue_attributes(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    const auto names = CMQ_TRY(talk.input().texts("AttributeNames"));
+    return ask_for_queue(talk, queue, [&talk, names](const QueueView& view) -> Next {
+        auto all = settings_of(talk, view.name, view.attributes);
+        all["QueueArn"] = talk.arn_of("sqs", view.name);
+        all["ApproximateNumberOfMessages"] = std::to_string(view.ready);
+        all["ApproximateNumberOfMessagesNotVisible"] = std::to_string(view.in_flight);
+        all["ApproximateNumberOfMessagesDelayed"] = std::to_string(view.delayed);
+        all["CreatedTimestamp"] = std::to_string(milliseconds_of(view.created) / 1'000);
+        all["LastModifiedTimestamp"] = std::to_string(milliseconds_of(view.modified) / 1'000);
+        auto result = Json::object();
+        for (const auto name : std::set(names.begin(), names.end()))
+            if (name == "All") {
+                result["Attributes"] = all;
+            } else if (const auto* value = Input(all).find(name)) {
+                result["Attributes"][std::string(name)] = *value;
+            } else if (std::ranges::count(optional_attributes, name) == 0) {
+                return refuse(errors::attribute_name,
+                              "There is no attribute " + quoted_text(name) + '.');
+            }
+        return finish(std::move(result));
+    });
+}
+
+Next set_queue_attributes(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    if (!talk.input().find("Attributes"))
+        return refuse(errors::missing, "The request must contain the parameter Attributes.");
+    auto changes = CMQ_TRY(changes_in(talk, queue));
+    if (const auto fifo = std::exchange(changes.fifo, {});
+        fifo && *fifo != broker::is_fifo_name(queue))
+        return refuse(errors::attribute_value, "FifoQueue cannot be changed.");
+    return ask_for_queue(
+        talk, queue, [&talk, queue, changes](const QueueView& view) mutable -> Next {
+            // Queues that `cmq` creates can be rewound, for no longer than their retention.
+            if (changes.retention && view.attributes.rewind > *changes.retention)
+                changes.rewind = changes.retention;
+            return if_allowed(talk, queue, changes,
+                              finish_with(broker::Command{
+                                  talk.space, broker::SetQueueAttributes{queue, changes}}));
+        });
+}
+
+/// Ours refuses while other queues send their dead letters there. Those lose their redrive policy.
+Next delete_queue(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    return ask_for_queue(talk, queue, [&talk, queue](const QueueView& view) -> Next {
+        auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
+        std::vector<Call> calls;
+        for (const auto& [id, source] : view.sources)
+            calls.emplace_back(broker::Command{
+                talk.space, broker::SetQueueAttributes{talk.keep(source), {.dead_letters = ""}}});
+        return after_removing(std::move(calls), std::move(last));
+    });
+}
+
+Next purge_queue(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    return finish_with(broker::Command{talk.space, broker::ClearQueue{queue}});
+}
+
+Next tag_queue(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    const auto tags = CMQ_TRY(talk.input().map_of_texts("Tags"));
+    if (tags.empty())
+        return refuse(errors::missing, "The request must contain the parameter Tags.");
+    return ask_for_queue(talk, queue, [&talk, queue, tags](const QueueView& view) -> Next {
+        broker::SetQueueAttributes set{queue, {}};
+        CMQ_TRY(add_tags(talk, set.attributes, tags, labels_of(view.attributes, tag_label)));
+        return finish_with(broker::Command{talk.space, set});
+    });
+}
+
+Next untag_queue(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    const auto changes = CMQ_TRY(without_tags(talk));
+    return finish_with(broker::Command{talk.space, broker::SetQueueAttributes{queue, changes}});
+}
+
+Next list_queue_tags(Talk& talk) {
+    const auto queue = CMQ_TRY(talk.queue());
+    return ask_for_queue(talk, queue, [](const QueueView& view) -> Next {
+        const auto tags = labels_of(view.attributes, tag_label);
+        return finish(tags.empty() ? tags : Json{{"Tags", tags}});
+    });
+}
+
+Next change_permission(Talk&) {
+    return refuse(
+        errors::unsupported,
+        "A key has all rights in its namespace and none in others; there are no permissions.");
+}
+
+}  // namespace
+
+std::span<const Action> queue_actions() {
+    static constexpr std::array all{
+        Action{"CreateQueue", create_queue, "CreateQueue"},
+        Action{"GetQueueUrl", get_queue_url, "GetQueueAttributes"},
+        Action{"ListQueues", list_queues, "ListQueue"},
+        Action{"ListDeadLetterSourceQueues", list_dead_letter_source_queues, "ListQueue"},
+        Action{"GetQueueAttributes", get_queue_attributes, "GetQueueAttributes"},
+        Action{"SetQueueAttributes", set_queue_attributes, "SetQueueAttributes"},
+        Action{"DeleteQueue", delete_queue, "DeleteQueue"},
+        Action{"PurgeQueue", purge_queue, "ClearQueue"},
+        Action{"TagQueue", tag_queue, "SetQueueAttributes"},
+        Action{"UntagQueue", untag_queue, "SetQueueAttributes"},
+        Action{"ListQueueTags", list_queue_tags, "GetQueueAttributes"},
+        Action{"AddPermission", change_permission, "SetQueueAttributes"},
+        Action{"RemovePermission", change_permission, "SetQueueAttributes"},
+    };
+    return all;
+}
+
+}  // namespace cmq::amazon

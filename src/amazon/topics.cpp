@@ -1,0 +1,509 @@
+// The actions of SNS: topics, subscriptions of queues, and publishing.
+#include <algorithm>
+#include <array>
+
+#include "amazon/content.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/attributes.h"
+
+namespace cmq::amazon {
+namespace {
+
+constexpr std::size_t notification_bytes_max = 262'144;  // and of a batch
+constexpr std::size_t subject_bytes_max = 100, display_name_bytes_max = 100;
+constexpr std::size_t list_size = 100;
+
+broker::Namespace topics_of(const Talk& talk) { return space_of(talk.space, broker::Kind::topic); }
+
+Checked<std::string_view> topic_in(const Talk& talk, const std::string& parameter = "TopicArn") {
+    const auto name = name_in(CMQ_TRY(talk.input().required(parameter)), "sns");
+    if (name && broker::is_queue_name(*name)) return *name;
+    return refuse(errors::invalid, parameter + " must be the ARN of a topic.");
+}
+
+Step ask_for_topic(const Talk& talk, std::string_view topic,
+                   std::function<Next(const broker::TopicView&)> then) {
+    return ask<broker::TopicView>(broker::Query{talk.space, broker::GetTopic{topic}},
+                                  std::move(then));
+}
+
+/// The one attribute of a Set...Attributes.
+Checked<Input::Pairs> attribute_to_set(const Talk& talk) {
+    const auto name = CMQ_TRY(talk.input().required("AttributeName"));
+    const auto value = CMQ_TRY(talk.input().text("AttributeValue"));
+    return Input::Pairs{{name, value.value_or("")}};
+}
+
+// Topics.
+
+Checked<broker::AttributeChanges> topic_changes(Talk& talk, std::string_view topic,
+                                                const Input::Pairs& attributes) {
+    broker::AttributeChanges changes;
+    for (const auto& [name, value] : attributes)
+        if (name == "FifoTopic") {
+            if (CMQ_TRY(truth_in(name, value)) != broker::is_fifo_name(topic))
+                return refuse(errors::invalid,
+                              "The name of a FIFO topic, and of no other, ends in .fifo.");
+        } else if (name == "ContentBasedDeduplication" && broker::is_fifo_name(topic)) {
+            changes.dedup_by_content = CMQ_TRY(truth_in(name, value));
+        } else if (name == "DisplayName" || name == "Policy" || name == "KmsMasterKeyId") {
+            if (name == "DisplayName" && value.size() > display_name_bytes_max)
+                return refuse(errors::invalid, "DisplayName may have 100 bytes.");
+            if (name == "Policy" && !value.empty()) CMQ_TRY(object_in(name, value));
+            if (name == "KmsMasterKeyId") CMQ_TRY(check_encryption(talk, name, value));
+            keep_attribute(talk, changes, name, value);
+        } else {
+            return refuse(errors::invalid,
+                          "Here a topic of this type has no attribute " + quoted_text(name) + '.');
+        }
+    return changes;
+}
+
+Json topic_settings(std::string_view topic, const broker::Attributes& attributes) {
+    auto all = labels_of(attributes, attribute_label);
+    all.emplace("DisplayName", "");
+    if (!broker::is_fifo_name(topic)) return all;
+    all["FifoTopic"] = "true";
+    all["ContentBasedDeduplication"] = attributes.dedup_by_content ? "true" : "false";
+    return all;
+}
+
+Checked<Input::Pairs> listed_tags(const Talk& talk) {
+    Input::Pairs tags;
+    for (const auto& tag : CMQ_TRY(talk.input().objects("Tags"))) {
+        const auto key = CMQ_TRY(tag.required("Key"));
+        const auto value = CMQ_TRY(tag.text("Value"));
+        tags.emplace_back(key, value.value_or(""));
+    }
+    return tags;
+}
+
+Next create_topic(Talk& talk) {
+    const auto topic = CMQ_TRY(talk.input().required("Name"));
+    if (!broker::is_queue_name(topic))
+        return refuse(
+            errors::invalid,
+            "Name has 1 to 80 letters, digits, hyphens or underscores, and may end in .fifo.");
+    auto attributes = CMQ_TRY(talk.input().map_of_texts("Attributes"));
+    if (std::ranges::count(attributes, "FifoTopic", &Input::Pairs::value_type::first) == 0)
+        attributes.emplace_back("FifoTopic", "false");
+    const auto given = CMQ_TRY(topic_changes(talk, topic, attributes));
+    const auto tags = CMQ_TRY(listed_tags(talk));
+    broker::CreateTopic create{topic, given};
+    create.attributes.max_message_bytes = notification_bytes_max;
+    CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
+    const Json result{{"TopicArn", talk.arn_of("sns", topic)}};
+    const auto compare = [=](const broker::Outcome& outcome) -> Next {
+        if (is_refused(outcome, broker::Reason::topic_missing))
+            return refuse(errors::name_taken, "There is a topic whose name differs only in case.");
+        if (!outcome) return refuse(outcome.error());
+        const auto& present = std::get<broker::TopicView>(*outcome).queue.attributes;
+        const auto wanted = broker::changed(present, given);
+        if (wanted && topic_settings(topic, *wanted) == topic_settings(topic, present))
+            return finish(result);
+        return refuse(errors::name_taken, "The topic exists already, with other attributes.");
+    };
+    return attempt(
+        broker::Command{talk.space, create}, [=, &talk](const broker::Outcome& outcome) -> Next {
+            if (is_refused(outcome, broker::Reason::topic_exists))
+                return attempt(broker::Query{talk.space, broker::GetTopic{topic}}, compare);
+            if (!outcome) return refuse(outcome.error());
+            return finish(result);
+        });
+}
+
+/// Ends the subscriptions first, a page at a time. A topic that does not exist is no error.
+Next delete_topic(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    const broker::ListSubscriptions page{topic, {}, 0, list_size};
+    return attempt(
+        broker::Query{talk.space, page}, [&talk, topic](const broker::Outcome& outcome) -> Next {
+            if (is_refused(outcome, broker::Reason::topic_missing)) return finish();
+            if (!outcome) return refuse(outcome.error());
+            std::vector<Call> calls;
+            for (const auto& one : std::get<broker::SubscriptionList>(*outcome).subscriptions)
+                calls.emplace_back(
+                    broker::Command{talk.space, broker::Unsubscribe{topic, talk.keep(one.name)}});
+            if (calls.empty())
+                return after_removing(
+                    {broker::Command{topics_of(talk), broker::DeleteQueue{topic}}}, finish());
+            return after_removing(std::move(calls), *delete_topic(talk));
+        });
+}
+
+Next list_topics(Talk& talk) {
+    const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
+    return ask_for_names(
+        topics_of(talk), "", [&talk, token](std::vector<std::string> names) -> Next {
+            const auto next = CMQ_TRY(cut_page(names, token, list_size));
+            Json result{{"Topics", Json::array()}};
+            for (const auto& name : names)
+                result["Topics"].push_back({{"TopicArn", talk.arn_of("sns", name)}});
+            if (!next.empty()) result["NextToken"] = next;
+            return finish(std::move(result));
+        });
+}
+
+Next get_topic_attributes(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    return ask_for_topic(talk, topic, [&talk, topic](const broker::TopicView& view) -> Next {
+        auto all = topic_settings(topic, view.queue.attributes);
+        all.update(Json{{"TopicArn", talk.arn_of("sns", topic)},
+                        {"Owner", account},
+                        {"SubscriptionsConfirmed", std::to_string(view.subscriptions)},
+                        {"SubscriptionsPending", "0"},
+                        {"SubscriptionsDeleted", "0"}});
+        return finish({{"Attributes", all}});
+    });
+}
+
+Next set_topic_attributes(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    const auto attribute = CMQ_TRY(attribute_to_set(talk));
+    const auto changes = CMQ_TRY(topic_changes(talk, topic, attribute));
+    return finish_with(
+        broker::Command{topics_of(talk), broker::SetQueueAttributes{topic, changes}});
+}
+
+/// For the actions on tags, which have an error of their own.
+Next ask_for_tags(Talk& talk, std::function<Next(std::string_view topic, const Json& tags)> then) {
+    const auto topic = CMQ_TRY(topic_in(talk, "ResourceArn"));
+    return attempt(broker::Query{topics_of(talk), broker::GetQueue{topic}},
+                   [topic, then](const broker::Outcome& outcome) -> Next {
+                       if (is_refused(outcome, broker::Reason::topic_missing))
+                           return refuse(errors::no_resource, "The topic does not exist.");
+                       if (!outcome) return refuse(outcome.error());
+                       return then(
+                           topic,
+                           labels_of(std::get<broker::QueueView>(*outcome).attributes, tag_label));
+                   });
+}
+
+Next tag_resource(Talk& talk) {
+    return ask_for_tags(talk, [&talk](std::string_view topic, const Json& present) -> Next {
+        const auto tags = CMQ_TRY(listed_tags(talk));
+        broker::SetQueueAttributes set{topic, {}};
+        CMQ_TRY(add_tags(talk, set.attributes, tags, present));
+        return finish_with(broker::Command{topics_of(talk), set}, Json::object());
+    });
+}
+
+Next untag_resource(Talk& talk) {
+    return ask_for_tags(talk, [&talk](std::string_view topic, const Json&) -> Next {
+        const auto changes = CMQ_TRY(without_tags(talk));
+        return finish_with(
+            broker::Command{topics_of(talk), broker::SetQueueAttributes{topic, changes}},
+            Json::object());
+    });
+}
+
+Next list_tags_for_resource(Talk& talk) {
+    return ask_for_tags(talk, [](std::string_view, const Json& tags) -> Next {
+        auto list = Json::array();
+        for (const auto& [key, value] : tags.items())
+            list.push_back({{"Key", key}, {"Value", value}});
+        return finish({{"Tags", list}});
+    });
+}
+
+// Subscriptions.
+
+Checked<broker::SubscriptionName> subscription_in(const Talk& talk) {
+    const auto parts =
+        split(name_in(CMQ_TRY(talk.input().required("SubscriptionArn")), "sns").value_or(""), ':');
+    if (parts.size() == 2 && broker::is_queue_name(parts[0]) && has_only(parts[1], "-_"))
+        return broker::SubscriptionName{parts[0], parts[1]};
+    return refuse(errors::invalid, "SubscriptionArn must be the ARN of a subscription.");
+}
+
+/// It follows from the queue, so that subscribing again finds the same subscription.
+std::string subscription_name_for(std::string_view queue) {
+    return "sqs-" + std::string(queue.substr(0, std::min<std::size_t>(queue.find('.'), 40))) + '-' +
+           hex_sha256(queue).substr(0, 12);
+}
+
+/// Those that were made through another API have protocols that SNS does not have.
+Json subscription_of(const Talk& talk, std::string_view topic, const std::string& name,
+                     broker::Protocol protocol, const std::string& address) {
+    const bool is_queue = protocol == broker::Protocol::queue;
+    const bool is_web = protocol == broker::Protocol::http;
+    return {{"SubscriptionArn", talk.arn_of("sns", topic) + ':' + name},
+            {"TopicArn", talk.arn_of("sns", topic)},
+            {"Owner", account},
+            {"Protocol", is_queue ? "sqs"
+                         : is_web ? address.substr(0, address.find(':'))
+                                  : "cmq"},
+            {"Endpoint", is_queue ? talk.arn_of("sqs", address) : address}};
+}
+
+Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attributes) {
+    broker::SetSubscription set;
+    for (const auto& [name, value] : attributes)
+        if (name == "RawMessageDelivery") {
+            set.content = CMQ_TRY(truth_in(name, value)) ? broker::Content::simplified
+                                                         : broker::Content::envelope;
+        } else if (name == "FilterPolicy") {
+            if (value.size() > broker::policy_bytes_max)
+                return refuse(errors::invalid, "FilterPolicy may have 16384 bytes.");
+            set.policy = value == "{}" ? "" : value;
+        } else if (name == "FilterPolicyScope") {
+            if (value != "MessageAttributes" && value != "MessageBody")
+                return refuse(errors::invalid,
+                              "FilterPolicyScope must be MessageAttributes or MessageBody.");
+            set.policy_of_body = value == "MessageBody";
+        } else {
+            return refuse(errors::invalid,
+                          "Here a subscription has no attribute " + quoted_text(name) + '.');
+        }
+    return set;
+}
+
+Next subscribe(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    if (CMQ_TRY(talk.input().required("Protocol")) != "sqs")
+        return refuse(errors::invalid,
+                      "The only Protocol here is sqs. For a web server: cmq subscribe --to URL.");
+    const auto queue = name_in(CMQ_TRY(talk.input().required("Endpoint")), "sqs");
+    if (!queue || !broker::is_queue_name(*queue))
+        return refuse(errors::invalid, "Endpoint must be the ARN of a queue.");
+    if (broker::is_fifo_name(*queue) && !broker::is_fifo_name(topic))
+        return refuse(errors::invalid, "A FIFO queue can subscribe only to a FIFO topic.");
+    const auto attributes = CMQ_TRY(talk.input().map_of_texts("Attributes"));
+    const auto given = CMQ_TRY(subscription_changes(attributes));
+    const auto name = talk.keep(subscription_name_for(*queue));
+    broker::Subscribe command{topic, name, {broker::Protocol::queue, *queue, {}}};
+    command.content = given.content.value_or(broker::Content::envelope);
+    command.policy = given.policy.value_or("");
+    command.policy_of_body = given.policy_of_body.value_or(false);
+    const Json result{{"SubscriptionArn", (talk.arn_of("sns", topic) + ':').append(name)}};
+    const auto compare = [given, result, queue](const broker::SubscriptionView& present) -> Next {
+        if (present.protocol != broker::Protocol::queue || present.address != *queue)
+            return refuse(
+                errors::name_taken,
+                "The subscription " + present.name +
+                    " was made for this queue, but delivers elsewhere now. Delete it first.");
+        if (given.content.value_or(present.content) == present.content &&
+            given.policy.value_or(present.policy) == present.policy &&
+            given.policy_of_body.value_or(present.policy_of_body) == present.policy_of_body)
+            return finish(result);
+        return refuse(errors::name_taken,
+                      "The subscription exists already, with other attributes.");
+    };
+    return attempt(
+        broker::Command{talk.space, command}, [=, &talk](const broker::Outcome& outcome) -> Next {
+            if (is_refused(outcome, broker::Reason::subscription_exists))
+                return ask<broker::SubscriptionView>(
+                    broker::Query{talk.space, broker::GetSubscription{topic, name}}, compare);
+            if (!outcome) return refuse(outcome.error());
+            return finish(result);
+        });
+}
+
+Next unsubscribe(Talk& talk) {
+    const auto [topic, name] = CMQ_TRY(subscription_in(talk));
+    return after_removing({broker::Command{talk.space, broker::Unsubscribe{topic, name}}},
+                          finish());
+}
+
+Next get_subscription_attributes(Talk& talk) {
+    const auto named = CMQ_TRY(subscription_in(talk));
+    const broker::Query query{talk.space, broker::GetSubscription{named.topic, named.name}};
+    return ask<broker::SubscriptionView>(
+        query, [&talk, named](const broker::SubscriptionView& view) -> Next {
+            auto all = subscription_of(talk, named.topic, view.name, view.protocol, view.address);
+            all["RawMessageDelivery"] =
+                view.content == broker::Content::simplified ? "true" : "false";
+            all["PendingConfirmation"] = "false";
+            all["ConfirmationWasAuthenticated"] = "true";
+            if (!view.policy.empty()) all["FilterPolicy"] = view.policy;
+            if (!view.policy.empty() || view.policy_of_body)
+                all["FilterPolicyScope"] =
+                    view.policy_of_body ? "MessageBody" : "MessageAttributes";
+            return finish({{"Attributes", all}});
+        });
+}
+
+Next set_subscription_attributes(Talk& talk) {
+    const auto named = CMQ_TRY(subscription_in(talk));
+    const auto attribute = CMQ_TRY(attribute_to_set(talk));
+    auto set = CMQ_TRY(subscription_changes(attribute));
+    set.topic = named.topic;
+    set.name = named.name;
+    const broker::Query query{talk.space, broker::GetSubscription{named.topic, named.name}};
+    return ask<broker::SubscriptionView>(
+        query, [&talk, set](const broker::SubscriptionView& view) -> Next {
+            if (set.content && view.protocol != broker::Protocol::queue)
+                return refuse(errors::invalid,
+                              "Here only the subscription of a queue has RawMessageDelivery.");
+            return finish_with(broker::Command{talk.space, set});
+        });
+}
+
+/// A page of the subscriptions of `topics`, from the one at `offset` of the first topic on.
+struct Listing {
+    std::deque<std::string> topics;
+    std::uint64_t offset = 0;
+    Json found = Json::array();
+};
+
+Step list_on(Talk& talk, std::shared_ptr<Listing> listing) {
+    auto& [topics, offset, found] = *listing;
+    if (topics.empty()) return finish({{"Subscriptions", found}});
+    if (found.size() == list_size)
+        return finish({{"Subscriptions", found},
+                       {"NextToken", topics.front() + ':' + std::to_string(offset)}});
+    const broker::ListSubscriptions page{topics.front(), {}, offset, list_size - found.size()};
+    return attempt(
+        broker::Query{talk.space, page}, [&talk, listing](const broker::Outcome& outcome) -> Next {
+            const bool is_gone = is_refused(outcome, broker::Reason::topic_missing) &&
+                                 !talk.input().find("TopicArn");
+            if (!outcome && !is_gone) return refuse(outcome.error());
+            const auto list =
+                is_gone ? broker::SubscriptionList{} : std::get<broker::SubscriptionList>(*outcome);
+            for (const auto& one : list.subscriptions)
+                listing->found.push_back(subscription_of(talk, listing->topics.front(), one.name,
+                                                         one.protocol, one.address));
+            listing->offset += list.subscriptions.size();
+            if (listing->offset >= list.total) {
+                listing->topics.pop_front();
+                listing->offset = 0;
+            }
+            return list_on(talk, listing);
+        });
+}
+
+/// `topics` are sorted. A token is "topic:offset".
+Next list_subscriptions_of(Talk& talk, const std::vector<std::string>& topics) {
+    const auto token = CMQ_TRY(talk.input().text("NextToken")).value_or("");
+    const auto first = token.substr(0, token.find(':'));
+    const auto offset =
+        token.empty() ? 0 : parse_digits(token.substr(std::min(first.size() + 1, token.size())));
+    if (!offset) return refuse(errors::invalid, "NextToken is not one that was given out.");
+    const auto listing = std::make_shared<Listing>();
+    listing->topics.assign(std::ranges::lower_bound(topics, first), topics.end());
+    if (!listing->topics.empty() && listing->topics.front() == first) listing->offset = *offset;
+    return list_on(talk, listing);
+}
+
+Next list_subscriptions_by_topic(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    return list_subscriptions_of(talk, {std::string(topic)});
+}
+
+Next list_subscriptions(Talk& talk) {
+    return ask_for_names(topics_of(talk), "", [&talk](const auto& topics) {
+        return list_subscriptions_of(talk, topics);
+    });
+}
+
+// Publishing.
+
+/// With the MessageStructure json a message has a text for each protocol.
+Checked<std::string_view> text_for_queues(Talk& talk, Input input, std::string_view message) {
+    const auto structure = CMQ_TRY(input.text("MessageStructure"));
+    if (!structure) return message;
+    const auto texts =
+        message.size() <= notification_bytes_max ? Json::parse(message, nullptr, false) : Json();
+    const auto has = [&](const char* key) {
+        return texts.contains(key) && texts.at(key).is_string();
+    };
+    if (structure != "json" || !has("default"))
+        return refuse(errors::invalid,
+                      "MessageStructure must be json, and Message a JSON object with a string as "
+                      "\"default\".");
+    const auto text = talk.keep(texts.at(has("sqs") ? "sqs" : "default").get<std::string>());
+    if (text.empty() || !is_xml_text(text))
+        return refuse(
+            errors::invalid,
+            "The text for queues is empty, or has characters that a message may not have.");
+    return text;
+}
+
+Checked<std::string> envelope_of(const Talk& talk, std::string_view topic, Input input,
+                                 const Content& content, std::string_view id) {
+    Json rest{{"TopicArn", talk.arn_of("sns", topic)},
+              {"Message", content.body},
+              {"Timestamp", to_rfc3339(talk.now)}};
+    if (const auto subject = CMQ_TRY(input.text("Subject"))) {
+        if (subject->empty() || subject->size() > subject_bytes_max ||
+            has_control_characters(*subject) || !is_xml_text(*subject))
+            return refuse(errors::invalid,
+                          "Subject has 1 to 100 bytes, and no control characters.");
+        rest["Subject"] = *subject;
+    }
+    for (const auto& one : content.attributes)
+        rest["MessageAttributes"][std::string(one.name)] = {{"Type", one.type},
+                                                            {"Value", one.text()}};
+    return envelope_head(id) + to_text(rest).substr(1);
+}
+
+/// A message that no subscription wants is no error.
+Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
+    const bool is_fifo = broker::is_fifo_name(topic);
+    auto content = CMQ_TRY(content_in(talk, input, "Message", is_fifo));
+    content.body = CMQ_TRY(text_for_queues(talk, input, content.body));
+    const auto id = talk.keep(talk.new_uuid());
+    auto envelope = CMQ_TRY(envelope_of(talk, topic, input, content, id));
+    content.properties.attributes.emplace_back(notification_note, id);
+    broker::Publish command{topic,
+                            content.dedup_id,
+                            content.properties,
+                            {content.body, talk.keep(std::move(envelope))}};
+    command.dedup_by = content.dedup_by;
+    command.has_envelope = true;
+    const auto result = [id, is_fifo](const broker::Outcome& outcome) -> Checked<Json> {
+        const bool is_unwanted = is_refused(outcome, broker::Reason::nobody_subscribes) ||
+                                 is_refused(outcome, broker::Reason::nothing_matches);
+        if (!outcome && !is_unwanted) return refuse(outcome.error());
+        Json all{{"MessageId", id}};
+        if (is_fifo)
+            all["SequenceNumber"] = sequence_number_of(
+                outcome ? std::get<broker::Sent>(*outcome).first : broker::MessageId{});
+        return all;
+    };
+    return Work{std::move(command), result, is_fifo ? content.properties.group : "", content.bytes};
+}
+
+Next publish(Talk& talk) {
+    const auto topic =
+        CMQ_TRY(topic_in(talk, talk.input().find("TargetArn") ? "TargetArn" : "TopicArn"));
+    auto work = CMQ_TRY(publishing(talk, topic, talk.input()));
+    if (work.bytes > notification_bytes_max)
+        return refuse(errors::invalid, "A message and its attributes may have 262144 bytes.");
+    return finish_with(talk, std::move(work));
+}
+
+Next publish_batch(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    return finish_batch(talk, "PublishBatchRequestEntries", notification_bytes_max,
+                        [&](Input entry) { return publishing(talk, topic, entry); });
+}
+
+}  // namespace
+
+std::span<const Action> topic_actions() {
+    static constexpr std::array all{
+        Action{"Publish", publish, "PublishMessage"},
+        Action{"PublishBatch", publish_batch, "BatchPublishMessage"},
+        Action{"CreateTopic", create_topic, "CreateTopic"},
+        Action{"DeleteTopic", delete_topic, "DeleteTopic"},
+        Action{"ListTopics", list_topics, "ListTopic"},
+        Action{"GetTopicAttributes", get_topic_attributes, "GetTopicAttributes"},
+        Action{"SetTopicAttributes", set_topic_attributes, "SetTopicAttributes"},
+        Action{"TagResource", tag_resource, "SetTopicAttributes"},
+        Action{"UntagResource", untag_resource, "SetTopicAttributes"},
+        Action{"ListTagsForResource", list_tags_for_resource, "GetTopicAttributes"},
+        Action{"Subscribe", subscribe, "Subscribe"},
+        Action{"Unsubscribe", unsubscribe, "Unsubscribe"},
+        Action{"GetSubscriptionAttributes", get_subscription_attributes,
+               "GetSubscriptionAttributes"},
+        Action{"SetSubscriptionAttributes", set_subscription_attributes,
+               "SetSubscriptionAttributes"},
+        Action{"ListSubscriptionsByTopic", list_subscriptions_by_topic, "ListSubscriptionByTopic"},
+        Action{"ListSubscriptions", list_subscriptions, "ListSubscriptionByTopic"},
+    };
+    return all;
+}
+
+}  // namespace cmq::amazon

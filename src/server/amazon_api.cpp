@@ -1,0 +1,138 @@
+#include "server/amazon_api.h"
+
+#include <atomic>
+#include <utility>
+
+#include "base/log.h"
+
+namespace cmq::server {
+namespace {
+
+amazon::Request amazon_request_of(const net::Request& request) {
+    return {request.method, request.path,    request.query,
+            request.body,   request.headers, request.secure};
+}
+
+}  // namespace
+
+/// One request, until its last turn. Only one turn is under way at a time.
+class AmazonApi::Visit : public std::enable_shared_from_this<Visit> {
+public:
+    Visit(AmazonApi& api, net::Responder answer)
+        : api_(api), service_(api.service_), answer_(std::move(answer)) {}
+
+    void begin(net::Request request);
+    /// Takes the answer to one call of the turn. Any thread; the conversation goes on on a loop.
+    void take(std::size_t place, const broker::Answer& answer,
+              std::optional<engine::GiveBack> leases);
+
+private:
+    void carry_out(amazon::Turn turn);
+    void ask(const amazon::Turn& turn);
+    void respond(amazon::Response response);
+
+    AmazonApi& api_;
+    Service& service_;
+    const Steady asked_at_ = service_.clock.steady();
+    amazon::Conversation conversation_{random_bytes(16)};
+    std::optional<net::Responder> answer_;  // until it is used
+    std::string remote_;
+    std::shared_ptr<const void> memory_;  // the request's share of the budget
+    std::vector<broker::Answer> answers_;
+    std::atomic<std::size_t> unanswered_ = 0;
+    std::optional<engine::GiveBack> leases_;  // of the messages in the response
+    bool loses_answer_ = false;
+};
+
+/// One call of a turn.
+class AmazonApi::Part final : public cluster::Errand {
+public:
+    Part(std::shared_ptr<Visit> visit, std::size_t place, Steady now)
+        : Errand(now), visit_(std::move(visit)), place_(place) {}
+
+    void answered(const broker::Answer& answer) override {
+        visit_->take(place_, answer, leases_in(answer));
+    }
+
+private:
+    const std::shared_ptr<Visit> visit_;
+    const std::size_t place_;
+};
+
+/// Faults are errors that a client asked for, to test itself (server/faults.h).
+void AmazonApi::Visit::begin(net::Request request) {
+    using enum protocol::Fault::Kind;
+    auto turn = conversation_.begin(amazon_request_of(request), api_.credentials_, api_.options_,
+                                    service_.clock.wall());
+    remote_ = std::move(request.remote);
+    memory_ = std::move(request.memory);
+    if (!conversation_.failure().empty())
+        log::warn("refused", {{"remote", remote_}, {"detail", conversation_.failure()}});
+    const auto fault =
+        turn.response ? std::nullopt
+                      : service_.faults.next({refusal, delay, lost_answer}, conversation_.action());
+    if (fault && fault->kind == refusal) return respond(conversation_.refusal(fault->error));
+    loses_answer_ = fault && fault->kind == lost_answer;
+    if (fault && fault->kind == delay) turn.pause = fault->delay;
+    carry_out(std::move(turn));
+}
+
+void AmazonApi::Visit::carry_out(amazon::Turn turn) {
+    if (turn.response) respond(*std::exchange(turn.response, {}));
+    if (turn.pause.count() == 0) return ask(turn);
+    api_.loops_.post_after(turn.pause, [self = shared_from_this(), turn] { self->ask(turn); });
+}
+
+void AmazonApi::Visit::ask(const amazon::Turn& turn) {
+    answers_.assign(turn.calls.size(), {});
+    unanswered_ = turn.calls.size();
+    for (std::size_t place = 0; place < turn.calls.size(); ++place) {
+        const auto part =
+            std::make_shared<Part>(shared_from_this(), place, service_.clock.steady());
+        std::visit(
+            [&](const auto& what) {
+                part->set_call({what, turn.wait, remote_, conversation_.key()});
+            },
+            turn.calls[place]);
+        if (part->is_receive())
+            answer_->on_gone([&router = service_.router, weak = part->weak_from_this()] {
+                if (const auto present = weak.lock()) router.drop(present);
+            });
+        service_.router.ask(part);
+    }
+}
+
+void AmazonApi::Visit::take(std::size_t place, const broker::Answer& answer,
+                            std::optional<engine::GiveBack> leases) {
+    answers_[place] = answer;
+    if (leases) leases_ = std::move(leases);  // a receive is alone in its turn
+    if (--unanswered_ > 0) return;
+    api_.loops_.post([self = shared_from_this()] {
+        self->carry_out(self->conversation_.go_on(self->answers_, self->service_.clock.wall()));
+    });
+}
+
+void AmazonApi::Visit::respond(amazon::Response response) {
+    const auto answer = *std::exchange(answer_, {});
+    memory_.reset();
+    const auto action = conversation_.action();
+    action.empty() ? service_.figures.count_refused()
+                   : service_.figures.count(action, response.status == 200,
+                                            service_.clock.steady() - asked_at_);
+    if (loses_answer_) return answer.cut();
+    net::Response made{response.status, std::move(response.content_type), std::move(response.body)};
+    made.known = !conversation_.key().empty();
+    made.fields = std::move(response.fields);
+    answer.send(std::move(made),
+                leases_ ? service_.giving_back(*std::move(leases_), action) : nullptr);
+}
+
+bool AmazonApi::is_for(const net::Request& request) {
+    return amazon::is_amazon(amazon_request_of(request));
+}
+
+void AmazonApi::on_request(net::Request request, net::Responder answer) {
+    std::make_shared<Visit>(*this, std::move(answer))->begin(std::move(request));
+}
+
+}  // namespace cmq::server

@@ -1,0 +1,34 @@
+// server/amazon_api.h: serves clients of SQS and SNS, by carrying out the turns of an
+// amazon::Conversation for each request.
+#pragma once
+
+#include "amazon/conversation.h"
+#include "net/server.h"
+#include "server/service.h"
+
+namespace cmq::server {
+
+/// Any thread. Outlives the servers that call it; the loops must have stopped before it ends.
+class AmazonApi {
+public:
+    AmazonApi(amazon::Options options, const auth::Credentials& credentials, Service& service,
+              net::Loops& loops)
+        : options_(std::move(options)),
+          credentials_(credentials),
+          service_(service),
+          loops_(loops) {}
+
+    static bool is_for(const net::Request& request);
+    void on_request(net::Request request, net::Responder answer);
+
+private:
+    class Visit;
+    class Part;
+
+    const amazon::Options options_;
+    const auth::Credentials& credentials_;
+    Service& service_;
+    net::Loops& loops_;
+};
+
+}  // namespace cmq::server
