@@ -57,7 +57,7 @@ help:
 	  'make demo-cluster   three nodes on this machine, the leader killed under way' \
 	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
 	  'make chaos      real nodes killed, paused, cut off, for an hour; CHAOS=10: a tenth, SEED=n: again' \
-	  'make deps       install the Debian packages of third_party/debian.txt; build-deps: without those for tests' \
+	  'make deps       install the packages of third_party/debian.txt and third_party/npm; build-deps: without those for tests' \
 	  'make bench      throughput and latency on this machine; NODES=3 of a cluster' \
 	  'make bench-catch-up   what a node costs the others that was away for 10 million messages' \
 	  'make bench-peers   three nodes beside three of RabbitMQ and three of NATS; ROUNDS=5, a quarter of an hour' \
@@ -114,10 +114,15 @@ run-demo: $(BUILD)/cmq
 	@tests/demo/one_node.sh $<
 deps:
 	@third_party/install.sh
-	@$(MAKE) --no-print-directory $(fetched)
+	@$(MAKE) --no-print-directory $(fetched) build/npm/installed
 build-deps:
 	@third_party/install.sh build
 	@$(MAKE) --no-print-directory $(fetched)
+# Compared by content: a checkout that only touches the lock file needs no network.
+build/npm/installed: third_party/npm/package-lock.json
+	@cmp -s $< $@ || { rm -f $@ && mkdir -p $(@D) && cp $(<D)/package*.json $(@D) && \
+	    (cd $(@D) && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error); }
+	@cp $< $@
 # Clusters under every trouble until HOURS virtual hours are done on all cores, 15 seeds an hour;
 # then each planted bug. RAFT seeds of consensus alone beside it.
 HOURS ?= 300
@@ -171,7 +176,7 @@ analyse:
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/raft src/schedule) build/sources/tz.cpp src/net/http_parser.cpp src/engine/entry.cpp src/engine/bulk.cpp src/cluster/join_json.cpp src/cluster/call_codec.cpp
+fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) build/sources/tz.cpp src/net/http_parser.cpp src/engine/entry.cpp src/engine/bulk.cpp src/cluster/join_json.cpp src/cluster/call_codec.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp

@@ -51,9 +51,20 @@ void check_printed(const std::string& block, std::istringstream& printed) {
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO("the first page's lines for SQS do what they say") {
+        const TemporaryDirectory home;
+        const auto path = std::filesystem::absolute(cmq_binary()).parent_path().string();
+        const auto outcome = run(
+            {"/bin/bash", "-ec", "trap 'cmq stop' EXIT\n" + blocks_in("sh").at(5)},
+            {.environment = {
+                 {"HOME", home.path()}, {"TMPDIR", home.path()}, {"PATH", path + ":/usr/bin"}}});
+        CHECK_MESSAGE(outcome.status == 0, outcome.err);
+        CHECK_MESSAGE(outcome.out.find("}\nhello from aws\n") != std::string::npos, outcome.out);
+    }
+
     SCENARIO("the first page does what it says when it is pasted") {
         const auto shell = blocks_in("sh");
-        REQUIRE(shell.size() == 5);  // build, quick start, recipes, topics, failures
+        REQUIRE(shell.size() == 6);  // build, quick start, recipes, topics, failures, SQS
         const TemporaryDirectory home;
         home.write("program.py", blocks_in("python").at(0));
         home.write("program.js", blocks_in("js").at(0));

@@ -1,0 +1,77 @@
+// The APIs of SQS and SNS, through the real binary and Amazon's own clients.
+#include <doctest/doctest.h>
+
+#include "tests/support/process.h"
+#include "tests/support/temporary.h"
+
+using namespace cmq::support;
+
+namespace {
+
+/// Runs a program that must end well, and returns what it printed.
+std::string passes(const std::vector<std::string>& words) {
+    const TemporaryDirectory home;
+    const auto outcome =
+        run(words, {.environment = {{"HOME", home.path()},
+                                    {"CMQ_BINARY", std::filesystem::absolute(cmq_binary())}}});
+    CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    return outcome.out;
+}
+
+void check_cases(const std::string& driver) {
+    const auto said =
+        passes({cmq_binary(), "with", "--", "/usr/bin/python3", "tests/amazon/run.py", driver});
+    CHECK(said.find(" passed, 0 failed") != std::string::npos);
+}
+
+}  // namespace
+
+TEST_SUITE("amazon") {
+    SCENARIO("boto3 passes all cases") { check_cases("boto3"); }
+    SCENARIO("the AWS command line passes all cases") { check_cases("cli"); }
+    SCENARIO("the SDK for Node.js passes all cases") { check_cases("node"); }
+
+    SCENARIO("a public worker library runs unchanged") {
+        passes({cmq_binary(), "with", "--", "node", "tests/amazon/worker.mjs"});
+    }
+
+    SCENARIO("a broker in production takes only what is signed with one of its keys") {
+        passes({"/usr/bin/python3", "tests/amazon/signatures.py"});
+    }
+
+    SCENARIO("any node of three serves clients of SQS, also after the leader was killed") {
+        passes({cmq_binary(), "with", "--nodes", "3", "--", "/usr/bin/python3",
+                "tests/amazon/cluster.py"});
+    }
+
+    SCENARIO("malformed requests, faults on purpose, and clients that go away") {
+        passes({cmq_binary(), "with", "--", "/usr/bin/python3", "tests/amazon/hostile.py"});
+    }
+
+    SCENARIO("a file for cmq apply has what changes the messages of SQS and SNS") {
+        const TemporaryDirectory home;
+        home.write("seed.yaml",
+                   "queues:\n  a.fifo: {delay: 5s, dedup_by_content: on, dedup_by_group: on}\n"
+                   "topics:\n  t.fifo:\n    dedup_by_content: on\n    subscriptions:\n"
+                   "      s: {to: 'queue:a.fifo', content: envelope, filter_policy: '{\"k\":[1]}', "
+                   "filter_scope: body}\n");
+        const auto exported = [&](const char* seed) {
+            return passes({cmq_binary(), "with", "--seed", home.path() / seed, "--", cmq_binary(),
+                           "apply", "--export"});
+        };
+        const auto text = exported("seed.yaml");
+        for (const auto* line : {" delay: 5s", "dedup_by_content: on", "dedup_by_group: on",
+                                 "content: envelope", "filter_policy: ", "filter_scope: body"})
+            CHECK_MESSAGE(text.find(line) != std::string::npos, line << " in " << text);
+        home.write("again.yaml", text);
+        CHECK(exported("again.yaml") == text);
+    }
+
+    SCENARIO("the key and the region of the environment stay, as other services may need them") {
+        const auto outcome =
+            run({cmq_binary(), "with", "--", "sh", "-c",
+                 "echo $AWS_ACCESS_KEY_ID/$AWS_SECRET_ACCESS_KEY/$AWS_DEFAULT_REGION"},
+                {.environment = {{"AWS_ACCESS_KEY_ID", "own"}, {"AWS_REGION", "eu-west-1"}}});
+        CHECK(outcome.out == "own//eu-west-1\n");
+    }
+}

@@ -1,0 +1,157 @@
+"""SNS topics and subscriptions."""
+
+import json
+
+from client import ACCOUNT, arn_of, bodies, fresh_name
+from errors import refused
+
+
+def _topic_arns(aws):
+    return [topic["TopicArn"] for topic in aws.listed("sns", "ListTopics", "Topics")]
+
+
+def _tags(aws, arn):
+    return {tag["Key"]: tag["Value"] for tag in aws.sns("ListTagsForResource", ResourceArn=arn).get("Tags", [])}
+
+
+def creating_a_topic_again_returns_its_arn_unless_the_attributes_differ(aws):
+    name = fresh_name()
+    for _ in range(2):
+        assert aws.topic(name, DisplayName="a").arn == arn_of("sns", name)
+    with refused("InvalidParameter"):
+        aws.topic(name, DisplayName="b")
+
+
+def a_topic_name_has_letters_digits_hyphens_and_underscores(aws):
+    name = f"7-_{fresh_name()}".ljust(80, "X")
+    assert aws.topic(name).name == name
+    for name in ("a b", "a.b", "a:b", "x" * 257):
+        with refused("InvalidParameter"):
+            aws.topic(name)
+
+
+def topics_are_listed_in_pages_of_100(aws):
+    created = {aws.topic().arn for _ in range(101)}
+    pages = aws.pages("sns", "ListTopics", "Topics")
+    arns = [topic["TopicArn"] for topic in sum(pages, [])]
+    assert len(pages[0]) == 100
+    assert created <= set(arns) and len(arns) == len(set(arns))
+
+
+def a_topic_with_subscriptions_can_be_deleted_even_twice(aws):
+    topic = aws.topic()
+    queue = topic.raw_queue()
+    for _ in range(2):
+        topic.call("DeleteTopic")
+    assert topic.arn not in _topic_arns(aws)
+    assert aws.topic(topic.name).subscriptions() == []
+    assert queue.counts() == (0, 0, 0)
+
+
+def every_action_on_a_deleted_topic_says_that_it_is_not_found(aws):
+    topic = aws.topic()
+    topic.call("DeleteTopic")
+    for action, parameters in {
+        "GetTopicAttributes": {},
+        "ListSubscriptionsByTopic": {},
+        "Publish": {"Message": "a"},
+        "PublishBatch": {"PublishBatchRequestEntries": [{"Id": "a", "Message": "a"}]},
+        "SetTopicAttributes": {"AttributeName": "DisplayName", "AttributeValue": "a"},
+        "Subscribe": {"Protocol": "sqs", "Endpoint": aws.queue().arn},
+    }.items():
+        with refused("NotFound"):
+            topic.call(action, **parameters)
+    with refused("ResourceNotFound"):
+        _tags(aws, topic.arn)
+
+
+def a_malformed_arn_is_an_invalid_parameter(aws):
+    with refused("InvalidParameter"):
+        aws.sns("Publish", TopicArn="no arn", Message="a")
+    with refused("InvalidParameter"):
+        aws.sns("Unsubscribe", SubscriptionArn="no arn")
+
+
+def a_topic_reports_its_owner_and_counts_its_subscriptions(aws):
+    topic = aws.topic()
+    topic.subscribe()
+    assert topic.attributes().items() >= {"TopicArn": topic.arn, "Owner": ACCOUNT, "DisplayName": "",
+                                          "SubscriptionsConfirmed": "1", "SubscriptionsPending": "0"}.items()
+
+
+def known_attributes_of_a_topic_can_be_set(aws):
+    topic = aws.topic()
+    statement = {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "SNS:Publish", "Resource": topic.arn}
+    policy = {"Version": "2012-10-17", "Statement": [statement]}
+    topic.call("SetTopicAttributes", AttributeName="DisplayName", AttributeValue="Orders & more")
+    topic.call("SetTopicAttributes", AttributeName="Policy", AttributeValue=json.dumps(policy))
+    attributes = topic.attributes()
+    assert (attributes["DisplayName"], json.loads(attributes["Policy"])) == ("Orders & more", policy)
+    with refused("InvalidParameter"):
+        topic.call("SetTopicAttributes", AttributeName="Colour", AttributeValue="red")
+
+
+def tags_of_a_topic_are_given_replaced_and_removed(aws):
+    arn = aws.sns("CreateTopic", Name=fresh_name(), Tags=[{"Key": "a", "Value": "1"}])["TopicArn"]
+    assert _tags(aws, arn) == {"a": "1"}
+    aws.sns("TagResource", ResourceArn=arn, Tags=[{"Key": "a", "Value": "2"}, {"Key": "b", "Value": "3"}])
+    assert _tags(aws, arn) == {"a": "2", "b": "3"}
+    aws.sns("UntagResource", ResourceArn=arn, TagKeys=["a", "absent"])
+    assert _tags(aws, arn) == {"b": "3"}
+
+
+def a_subscription_is_confirmed_at_once_and_listed(aws):
+    topic = aws.topic()
+    subscription = topic.subscribe()
+    aws.topic().subscribe()
+    assert subscription.arn.startswith(f"{topic.arn}:")
+    expected = {"SubscriptionArn": subscription.arn, "TopicArn": topic.arn, "Owner": ACCOUNT, "Protocol": "sqs",
+                "Endpoint": subscription.queue.arn}
+    assert topic.subscriptions() == [expected]
+    assert expected in aws.listed("sns", "ListSubscriptions", "Subscriptions")
+    assert subscription.attributes().items() >= {**expected, "PendingConfirmation": "false",
+                                                 "RawMessageDelivery": "false"}.items()
+
+
+def subscribing_again_returns_the_same_arn_unless_the_attributes_differ(aws):
+    topic = aws.topic()
+    first = topic.subscribe(RawMessageDelivery=True)
+    assert topic.subscribe(first.queue, RawMessageDelivery=True).arn == first.arn
+    with refused("InvalidParameter"):
+        topic.subscribe(first.queue, RawMessageDelivery=False)
+    topic.publish("once")
+    assert bodies(first.queue.drain(1)) == ["once"]
+
+
+def a_subscription_needs_the_protocol_sqs_and_the_arn_of_a_queue(aws):
+    topic, queue = aws.topic(), aws.queue()
+    for protocol, endpoint in (("pigeon", queue.arn), ("sqs", queue.url)):
+        with refused("InvalidParameter"):
+            topic.call("Subscribe", Protocol=protocol, Endpoint=endpoint)
+    for protocol, endpoint in (("email", "a@example.com"), ("sqs", arn_of("sqs", fresh_name()))):
+        with refused():
+            topic.call("Subscribe", Protocol=protocol, Endpoint=endpoint)
+
+
+def raw_delivery_can_be_turned_on_later(aws):
+    topic = aws.topic()
+    subscription = topic.subscribe()
+    for invalid in ({"RawMessageDelivery": "perhaps"}, {"Colour": "red"}):
+        with refused("InvalidParameter"):
+            subscription.set(**invalid)
+    subscription.set(RawMessageDelivery=True)
+    assert subscription.attributes()["RawMessageDelivery"] == "true"
+    topic.publish("raw")
+    assert bodies(subscription.queue.drain(1)) == ["raw"]
+
+
+def nothing_is_delivered_after_unsubscribing(aws):
+    topic = aws.topic()
+    ended, staying = topic.subscribe(), topic.subscribe()
+    ended.call("Unsubscribe")
+    topic.publish()
+    assert len(staying.queue.drain(1)) == 1
+    assert ended.queue.receive() == []
+    assert [each["SubscriptionArn"] for each in topic.subscriptions()] == [staying.arn]
+    with refused("NotFound"):
+        ended.attributes()

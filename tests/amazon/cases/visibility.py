@@ -1,0 +1,136 @@
+"""Visibility timeouts and receipt handles."""
+
+from client import advance, bodies
+from errors import refused
+
+
+def _check_hidden_for(queue, seconds):
+    advance(seconds - 20)
+    assert queue.receive() == []
+    advance(21)
+    assert len(queue.receive()) == 1
+
+
+def a_received_message_is_hidden_for_the_timeout_of_the_queue(aws):
+    queue = aws.queue(VisibilityTimeout=100)
+    queue.in_flight()
+    _check_hidden_for(queue, 100)
+
+
+def the_timeout_of_a_receive_applies_to_that_receive_only(aws):
+    queue = aws.queue(VisibilityTimeout=100)
+    queue.send()
+    queue.receive_one(VisibilityTimeout=500)
+    _check_hidden_for(queue, 500)
+    _check_hidden_for(queue, 100)
+
+
+def a_timeout_of_0_leaves_the_message_visible_but_one_receive_returns_it_once(aws):
+    for queue, parameters in ((aws.queue(VisibilityTimeout=0), {}), (aws.queue(), {"VisibilityTimeout": 0})):
+        queue.send("again")
+        assert bodies(queue.receive(**parameters)) == bodies(queue.receive(**parameters)) == ["again"]
+
+
+def a_new_timeout_of_the_queue_does_not_affect_messages_in_flight(aws):
+    queue = aws.queue(VisibilityTimeout=500)
+    queue.in_flight()
+    queue.set(VisibilityTimeout=100)
+    _check_hidden_for(queue, 500)
+    _check_hidden_for(queue, 100)
+
+
+def each_receive_has_a_new_receipt_handle(aws):
+    queue = aws.queue()
+    first = queue.in_flight()
+    advance(31)
+    second = queue.receive_one()
+    assert second["MessageId"] == first["MessageId"]
+    assert second["ReceiptHandle"] != first["ReceiptHandle"]
+
+
+def a_changed_timeout_counts_from_the_change_and_is_not_remembered(aws):
+    queue = aws.queue(VisibilityTimeout=100)
+    message = queue.in_flight()
+    advance(60)
+    queue.hide(message, 200)
+    _check_hidden_for(queue, 200)
+    _check_hidden_for(queue, 100)
+
+
+def a_timeout_can_be_shortened(aws):
+    queue = aws.queue(VisibilityTimeout=1000)
+    queue.hide(queue.in_flight(), 100)
+    _check_hidden_for(queue, 100)
+
+
+def a_change_to_0_releases_the_message_and_is_not_a_receive(aws):
+    queue = aws.queue()
+    queue.hide(queue.in_flight(), 0)
+    assert queue.receive_one()["Attributes"]["ApproximateReceiveCount"] == "2"
+
+
+def a_handle_stays_valid_through_many_extensions(aws):
+    queue = aws.queue()
+    message = queue.in_flight()
+    for _ in range(3):
+        queue.hide(message, 100)
+        advance(60)
+    queue.delete(message)
+    assert queue.counts() == (0, 0, 0)
+
+
+def a_changed_timeout_is_0_to_12_hours(aws):
+    queue = aws.queue()
+    message = queue.in_flight()
+    for seconds in (-1, 43201):
+        with refused("InvalidParameterValue"):
+            queue.hide(message, seconds)
+    queue.hide(message, 43200)
+    _check_hidden_for(queue, 43200)
+
+
+def the_timeout_of_a_message_that_is_not_in_flight_cannot_be_changed(aws):
+    queue = aws.queue()
+    expired, deleted = queue.in_flight(), queue.in_flight()
+    queue.delete(deleted)
+    advance(31)
+    for message in (expired, deleted):
+        with refused("MessageNotInflight"):
+            queue.hide(message, 100)
+    assert queue.counts() == (1, 0, 0)
+
+
+def a_malformed_handle_is_refused(aws):
+    queue, message = aws.queue(), {"ReceiptHandle": "not a handle"}
+    with refused("ReceiptHandleIsInvalid"):
+        queue.delete(message)
+    with refused("ReceiptHandleIsInvalid"):
+        queue.hide(message, 10)
+
+
+def deleting_twice_succeeds_and_deletes_once(aws):
+    queue = aws.queue()
+    message = queue.in_flight()
+    queue.in_flight()
+    queue.delete(message)
+    queue.delete(message)
+    assert queue.counts() == (0, 1, 0)
+
+
+def the_latest_handle_deletes_even_after_the_timeout(aws):
+    for queue in (aws.queue(), aws.fifo_queue()):
+        message = queue.in_flight(MessageGroupId="a")
+        advance(31)
+        queue.delete(message)
+        assert queue.receive() == []
+
+
+def a_superseded_handle_deletes_nothing(aws):
+    queue = aws.queue()
+    first = queue.in_flight()
+    advance(31)
+    second = queue.receive_one()
+    queue.delete(first)
+    assert queue.counts() == (0, 1, 0)
+    queue.delete(second)
+    assert queue.counts() == (0, 0, 0)

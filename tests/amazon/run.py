@@ -1,0 +1,62 @@
+"""The SQS and SNS APIs as AWS's own clients see them.
+
+    cmq with -- /usr/bin/python3 tests/amazon/run.py boto3|cli|node [PATTERN]
+
+Every public function in cases/ is a case, and each driver (drivers.py) runs the same ones. PATTERN is a regular
+expression for "file: name of the case", with spaces for underscores. CMQ_BINARY is the path of `cmq`.
+"""
+
+import importlib
+import inspect
+import re
+import sys
+import textwrap
+import traceback
+from pathlib import Path
+
+from client import Client
+from drivers import DRIVERS
+
+HERE = Path(__file__).resolve().parent
+
+
+def cases():
+    for path in sorted((HERE / "cases").glob("*.py")):
+        module = importlib.import_module(f"cases.{path.stem}")
+        for name, case in vars(module).items():
+            if inspect.isfunction(case) and case.__module__ == module.__name__ and not name.startswith("_"):
+                yield f"{path.stem}: {name}".replace("_", " "), case
+
+
+def explain(error, client):
+    """Returns the lines of the case that failed, the error, and the last calls with their results."""
+    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if Path(frame.filename).name != "run.py"]
+    lines = [f"{Path(frame.filename).name}:{frame.lineno}: {frame.line}" for frame in frames[:4]]
+    return "\n".join([*lines, f"{type(error).__name__}: {error}"[:1000], "last calls:", *client.last_calls()])
+
+
+def main(driver_name, pattern=""):
+    driver = DRIVERS[driver_name]()
+    passed = failed = skipped = 0
+    for title, case in cases():
+        if not re.search(pattern, title):
+            continue
+        if driver_name not in getattr(case, "drivers", DRIVERS):
+            print(f"skip  {title}")
+            skipped += 1
+            continue
+        client = Client(driver)
+        try:
+            case(client)
+            passed += 1
+        except Exception as error:
+            print(f"FAIL  {title}\n{textwrap.indent(explain(error, client), ' ' * 6)}", flush=True)
+            failed += 1
+    print(f"{driver_name}: {passed} passed, {failed} failed, {skipped} skipped")
+    return 1 if failed or not passed else 0
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (2, 3) or sys.argv[1] not in DRIVERS:
+        sys.exit(__doc__)
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,91 @@
+"""Signatures and namespaces on a broker that is not in development. CMQ_BINARY is the path of `cmq`."""
+
+import datetime
+import os
+import re
+import subprocess
+from pathlib import Path
+from unittest import mock
+
+from botocore.auth import SigV4QueryAuth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+
+from raw import ask, call, check_refused, signed
+
+KEYS = """keys:
+  - {id: AKIDown, secret_key: secret}
+  - {id: AKIDtenant, secret_key: other, namespace: 2}
+  - {id: AKIDdisabled, secret_key: secret, enabled: false}
+"""
+OWN, TENANT = Credentials("AKIDown", "secret"), Credentials("AKIDtenant", "other")
+
+
+def minutes_ago(minutes, make):
+    then = datetime.datetime.utcnow() - datetime.timedelta(minutes=minutes)
+    with mock.patch("botocore.auth.datetime") as clock:
+        clock.datetime.utcnow.return_value = then
+        return make()
+
+
+def presigned(at, seconds):
+    request = AWSRequest("GET", at + "/", params={"Action": "ListQueues", "QueueNamePrefix": "a b~*"})
+    SigV4QueryAuth(OWN, "sqs", "eu-west-1", seconds).add_auth(request)
+    return request
+
+
+def check_signatures(at):
+    def listing(key=OWN):
+        return signed(at, "ListQueues", {}, key)
+
+    assert ask(listing())[0] == 200
+    assert ask(signed(at, None, "Action=ListTopics", OWN, "sns"))[0] == 200
+    check_refused(listing(Credentials("AKIDown", "wrong")), 403, "SignatureDoesNotMatch")
+    check_refused(listing(Credentials("test", "test")), 403, "InvalidClientTokenId")
+    check_refused(listing(Credentials("AKIDdisabled", "secret")), 403, "InvalidClientTokenId")
+    check_refused(signed(at, None, "Action=GetCallerIdentity", OWN, "sts"), 400, "InvalidAction")
+    assert ask(minutes_ago(4, listing))[0] == 200
+    for minutes in (6, -6):
+        check_refused(minutes_ago(minutes, listing), 400, "RequestExpired")
+
+    other_body, other_action, added_action = listing(), listing(), signed(at, None, "{}", OWN)
+    other_body.data = "{ }"
+    other_action.headers.replace_header("X-Amz-Target", "AmazonSQS.PurgeQueue")
+    added_action.headers["X-Amz-Target"] = "AmazonSQS.ListQueues"
+    check_refused(other_body, 403, "SignatureDoesNotMatch")
+    check_refused(other_action, 403, "SignatureDoesNotMatch")
+    check_refused(added_action, 400, "IncompleteSignature")
+
+    # With an empty target before the signed one, this body would be read as a form.
+    smuggled = signed(at, "ListQueues", {"QueueNamePrefix": "&Action=ListQueues&"}, OWN)
+    smuggled.headers = {"x-amz-target": "", **smuggled.headers}
+    check_refused(smuggled, 403, "SignatureDoesNotMatch")
+
+    assert ask(minutes_ago(30, lambda: presigned(at, 3600)))[0] == 200
+    check_refused(minutes_ago(2, lambda: presigned(at, 60)), 400, "RequestExpired")
+    longer = presigned(at, 60)
+    longer.url = longer.url.replace("Expires=60", "Expires=600")
+    check_refused(longer, 403, "SignatureDoesNotMatch")
+
+
+def check_namespaces(at):
+    url = call(at, "CreateQueue", OWN, QueueName="private")["QueueUrl"]
+    assert call(at, "ListQueues", TENANT) == {}
+    check_refused(signed(at, "ReceiveMessage", {"QueueUrl": url}, TENANT), 400, "QueueDoesNotExist")
+    encrypted = {"QueueName": "secret", "Attributes": {"KmsMasterKeyId": "alias/aws/sqs"}}
+    check_refused(signed(at, "CreateQueue", encrypted, OWN), 400, "does not encrypt")
+
+
+os.chdir(os.environ["HOME"])
+cmq = os.environ["CMQ_BINARY"]
+subprocess.run([cmq, "init", "broker"], check=True, capture_output=True)
+Path("broker/keys.yaml").write_text(KEYS)
+Path("broker/cmq.yaml").write_text("http_port: 0\nkeys: keys.yaml\n")
+with subprocess.Popen([cmq, "serve", "--config", "broker/cmq.yaml", "--print-env"], stdout=subprocess.PIPE) as broker:
+    try:
+        endpoint = re.search(r"http://[\d.:]+", broker.stdout.readline().decode())[0]
+        check_signatures(endpoint)
+        check_namespaces(endpoint)
+    finally:
+        broker.terminate()
+assert broker.returncode == 0
