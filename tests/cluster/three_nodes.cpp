@@ -72,7 +72,9 @@ TEST_SUITE("cluster") {
     SCENARIO("a leader is not removed while nobody may take over, and is told why") {
         cmq::chaos::Nodes nodes(std::vector<cmq::chaos::Place>(2));
         const auto leader = nodes.await_leader(), other = nodes.other(leader);
-        auto client = cmq::client::Client::open(nodes.broker());
+        auto patient = nodes.broker();
+        patient.answer_time = std::chrono::minutes{1};  // a removal includes an election
+        auto client = cmq::client::Client::open(patient);
         REQUIRE(client);
         const auto remove = [&] {
             return client->admin().remove_node(nodes.id(leader),
