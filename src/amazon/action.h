@@ -132,7 +132,7 @@ Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
 
 // Tags, and attributes that the broker has no rule for, are kept as labels of the queue or topic.
 inline constexpr std::string_view tag_label = "tag:", attribute_label = "attribute:";
-/// Those with this prefix, by their names without it.
+/// Returns the labels that have this prefix, with the prefix removed.
 Json labels_of(const broker::Attributes& attributes, std::string_view prefix);
 /// An empty value removes the attribute.
 void keep_attribute(Talk& talk, broker::AttributeChanges& changes, std::string_view name,

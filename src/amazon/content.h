@@ -29,9 +29,9 @@ struct Attribute {
 };
 using MessageAttributes = std::vector<Attribute>;  // sorted by name
 
-/// Those in the map `name`. errors  invalid_attribute.
+/// Returns the attributes in the parameter `name`. errors  invalid_attribute.
 Checked<MessageAttributes> attributes_in(Input input, std::string_view name);
-/// Those of a stored message, whoever sent it. A value that XML cannot carry is binary.
+/// Returns the attributes of a stored message. A value that is not valid in XML is made binary.
 MessageAttributes attributes_in(const broker::Properties& properties);
 /// The checksum that clients compare. Source: SQS Developer Guide, "Message metadata".
 std::string md5_of(const MessageAttributes& attributes);

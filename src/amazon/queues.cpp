@@ -34,7 +34,7 @@ constexpr std::array number_attributes{
     NumberAttribute{"VisibilityTimeout", 0, broker::visibility_timeout.most,
                     &AttributeChanges::visibility_timeout, &Attributes::visibility_timeout},
 };
-/// Those that a queue may be asked for although it does not have them.
+/// Attributes that a client may ask for even if the queue does not have them.
 constexpr std::array<std::string_view, 9> optional_attributes{"FifoQueue",
                                                               "ContentBasedDeduplication",
                                                               "DeduplicationScope",

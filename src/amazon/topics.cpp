@@ -223,7 +223,7 @@ std::string subscription_name_for(std::string_view queue) {
            hex_sha256(queue).substr(0, 12);
 }
 
-/// Those that were made through another API have protocols that SNS does not have.
+/// Subscriptions made through another API may have protocols that SNS does not have.
 Json subscription_of(const Talk& talk, std::string_view topic, const std::string& name,
                      broker::Protocol protocol, const std::string& address) {
     const bool is_queue = protocol == broker::Protocol::queue;
