@@ -25,6 +25,7 @@ public:
     /// This node leads, and the state knows what time it is: clients may be served.
     bool is_open() const { return consensus_.leads() && group_.time.is_sure(); }
 
+    std::optional<broker::Reason> refuses(const Proposal& proposal) const;
     void submit(Proposal proposal, Continuation done);
     /// Reads the state, once a majority agrees that this node leads.
     void submit(Look look, Continuation done);
@@ -34,6 +35,7 @@ public:
     /// turn. This node leads.
     void enqueue(std::string command, Origin origin);
     void enqueue(const broker::Command& command, Origin origin);
+    void abandon(Ticket receive) { proposals_.abandon(receive); }
 
     // Requests that wait until a leader is known (engine/held_requests.h).
     void hold(Submit event);
@@ -45,6 +47,9 @@ public:
 
     /// Queues commands that tell the state what time it is, and that something is due by then.
     void tell_time();
+    /// The next commit has a message that a receiver waits for (engine/group_commit.h).
+    void hurry() { proposals_.hurry(); }
+    bool may_propose() const;  // whether a commit may begin now
     void propose();
     std::optional<Steady> next_wake() const;
     bool has_pending() const { return proposals_.has_pending(); }
@@ -65,10 +70,8 @@ public:
     void lose_lead();
 
 private:
-    std::optional<broker::Reason> refuses(const Proposal& proposal) const;
     raft::NodeId known_leader() const;
     void hold(Proposals::Pending pending);
-    bool may_propose() const;
     void propose_one_commit();
     void found();
 

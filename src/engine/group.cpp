@@ -133,6 +133,7 @@ void Group::advance() {
     commands_.give_up_hopeless();
     receives_.expire();
     bodies_.fetch();
+    receives_.join_commit();
     commands_.propose();
     flush();
 }
@@ -195,7 +196,10 @@ void Group::serve(Submit event) {
     auto& done = event.done;
     std::visit(
         Overloaded{
-            [&](Proposal& one) { commands_.submit(std::move(one), std::move(done)); },
+            [&](Proposal& one) {
+                receives_.expect(one);
+                commands_.submit(std::move(one), std::move(done));
+            },
             [&](Look& one) {
                 const bool counts = std::holds_alternative<broker::CountQueues>(one.query.question);
                 if (counts) done = receives_.counting(std::move(done));

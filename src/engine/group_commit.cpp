@@ -20,7 +20,9 @@ void GroupCommit::Rate::add(std::size_t count, Steady::duration time) {
 }
 
 void GroupCommit::begun(Steady now, bool alone) {
-    if (begun_ && !alone) return;  // a second one, behind a large one
+    last_begun_ = now;
+    hurries_ = false;
+    if (begun_ && !alone) return;  // a second one, behind a large or a slow one
     if (expected_ > 0) after_answers_.add(came_, std::min(now, patience_ends()) - answered_at_);
     commits_at_once_ = pays() || commits_at_once_ == trial_interval ? 0 : commits_at_once_ + 1;
     begun_ = now;
@@ -42,10 +44,15 @@ void GroupCommit::answered(Steady now) {
     ++expected_;
 }
 
+std::optional<Steady> GroupCommit::stays_behind_until(Steady now) const {
+    if (now >= last_begun_ + wait_max) return std::nullopt;
+    return last_begun_ + wait_max;
+}
+
 std::optional<Steady> GroupCommit::waits_until(Steady now) const {
     const bool all_are_back = came_ >= expected_;
     const bool is_trial = commits_at_once_ == trial_interval;
-    if (begun_ || all_are_back || now >= patience_ends() || !(pays() || is_trial))
+    if (begun_ || hurries_ || all_are_back || now >= patience_ends() || !(pays() || is_trial))
         return std::nullopt;
     return patience_ends();
 }

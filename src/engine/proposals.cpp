@@ -30,6 +30,14 @@ void Proposals::add_first(std::string command) {
     pending_.push_front({std::move(command), {}, weight});
 }
 
+void Proposals::abandon(Ticket receive) {
+    const auto forget = [receive](Origin& origin) {
+        if (origin.waiter && origin.waiter->ticket == receive) origin.waiter->done = {};
+    };
+    for (auto& batch : batches_) std::ranges::for_each(batch.origins, forget);
+    for (auto& each : pending_) forget(each.origin);
+}
+
 Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter writer,
                            std::size_t most) {
     std::size_t count = 0, weight = 0, bytes = 0;

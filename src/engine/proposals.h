@@ -38,15 +38,20 @@ public:
     /// `fan_out`: how many messages the command puts into queues of subscriptions.
     void add(std::string command, Origin origin, std::uint64_t fan_out, Steady now);
     void add_first(std::string command);
+    /// A receive that is not applied yet loses its Waiter::done: nobody waits for the answer.
+    void abandon(Ticket receive);
     bool has_pending() const { return !pending_.empty(); }
     std::size_t next_weight() const { return pending_.front().weight; }
     std::uint64_t pending_bytes() const { return pending_bytes_; }
     std::uint64_t bytes_in_flight() const { return bytes_in_flight_; }  // of clients
     std::size_t in_log() const { return batches_.size(); }  // entries that are not applied
 
-    /// When the next commit may begin, if clients are likely to add to it until then.
-    std::optional<Steady> gathers_until(Steady now) const { return commits_.waits_until(now); }
-    void begin_commit(Steady now) { commits_.begun(now, batches_.empty() && applied_.empty()); }
+    /// When the next commit may begin, if it had better wait (engine/group_commit.h).
+    std::optional<Steady> gathers_until(Steady now) const {
+        return is_idle() ? commits_.waits_until(now) : commits_.stays_behind_until(now);
+    }
+    void hurry() { commits_.hurry(); }
+    void begin_commit(Steady now) { commits_.begun(now, is_idle()); }
     /// Returns an entry with the next commands: up to `most` bytes, but at least one command.
     Blob next_entry(raft::Index index, raft::Term term, EntryWriter writer, std::size_t most);
 
@@ -73,6 +78,8 @@ private:
         raft::Term term;
         std::vector<Origin> origins;
     };
+
+    bool is_idle() const { return batches_.empty() && applied_.empty(); }
 
     GroupCommit commits_;
     std::deque<Pending> pending_;

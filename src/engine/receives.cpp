@@ -1,5 +1,7 @@
 #include "engine/receives.h"
 
+#include <utility>
+
 #include "base/log.h"
 #include "broker/codec.h"
 #include "broker/limits.h"
@@ -48,6 +50,10 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     waiting_.park(std::move(waiter));
 }
 
+void Receives::cancel(Ticket ticket) {
+    if (!waiting_.take(ticket)) commands_.abandon(ticket);
+}
+
 Continuation Receives::counting(Continuation done) const {
     return [this, done = std::move(done)](broker::Answer answer) {
         auto* counted =
@@ -72,20 +78,50 @@ void Receives::give_back(const GiveBack& receives) {
     commands_.enqueue({receives.space, broker::Unreceive{receives.queue, receives.handles}}, {});
 }
 
-/// A receive that found its message taken goes back to the head of its line.
+/// If leadership is lost during the commit, the receive may take a message that nobody gets before
+/// its lease ends. So it stays out where that would make the message a dead letter.
+void Receives::expect(const Proposal& proposal) {
+    if (waiting_.size() == 0 || !proposal.stores || commands_.refuses(proposal)) return;
+    const auto decoded = broker::decode(proposal.command);
+    const auto* send = decoded ? std::get_if<broker::Send>(&decoded->action) : nullptr;
+    if (!send || broker::kind_of(decoded->space) == broker::Kind::transaction) return;
+    const auto queue = group_.state.find(decoded->space, send->queue);
+    if (!queue || !waiting_.has(*queue)) return;
+    const auto attributes = *group_.state.attributes(*queue);
+    const bool is_delayed = send->delay > 0 || (attributes.delay > 0 && !send->skips_delay);
+    if (is_delayed || attributes.max_receives == 1) return;
+    expected_[*queue] += send->bodies.size();
+    commands_.hurry();
+}
+
+/// A send may still be refused, be a duplicate, or wait for its group: then the receive finds
+/// nothing, and is parked again.
+void Receives::join_commit() {
+    if (!commands_.has_pending()) expected_.clear();
+    if (expected_.empty() || !consensus_.leads() || !commands_.may_propose()) return;
+    for (const auto& [queue, messages] : std::exchange(expected_, {}))
+        for (std::uint64_t wanted = 0; wanted < messages && waiting_.has(queue);) {
+            auto waiter = waiting_.take_first(queue);
+            wanted += waiter.poll.count;
+            enqueue(std::move(waiter));
+        }
+}
+
+/// A receive that found nothing goes back to its place in the line.
 void Receives::settle(raft::Index index, Waiter waiter, broker::Outcome outcome) {
     waiting_.end_promise(waiter.queue, waiter.poll.count);
     if (!waiter.done) return give_back(waiter, outcome);
     const bool is_empty = !outcome && outcome.error().reason == broker::Reason::no_message;
     if (is_empty && waiter.deadline > group_.now())
-        return group_.stops ? stop(waiter) : waiting_.park_first(std::move(waiter));
+        return group_.stops ? stop(waiter) : waiting_.park_again(std::move(waiter));
     commands_.answer_once_secured(index, std::move(outcome), give_what_fits(std::move(waiter)));
 }
 
-/// The client was already told that the disk is full, so the messages go back.
+/// The client has gone, or was told that the disk is full, so the messages go back. With an attempt
+/// they stay leased: a repetition may have got the same ones.
 void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {
     const auto* received = outcome ? std::get_if<broker::Received>(&*outcome) : nullptr;
-    if (!received) return;
+    if (!received || waiter.poll.attempt != 0) return;
     GiveBack given{waiter.poll.space, waiter.poll.queue, {}};
     for (const auto& delivery : received->deliveries)
         given.handles.push_back(delivery.handle.value);
@@ -145,7 +181,7 @@ void Receives::receive_again(Waiter waiter) {
     if (!consensus_.leads()) return commands_.refuse(waiter.done, broker::Reason::not_leader);
     if (group_.stops) return commands_.refuse(waiter.done, broker::Reason::no_message);
     const auto queue = waiter.queue;
-    waiting_.park_first(std::move(waiter));
+    waiting_.park_again(std::move(waiter));
     wake(queue);
 }
 

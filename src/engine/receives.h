@@ -1,11 +1,12 @@
 // engine/receives.h: receives: answered at once, parked, woken, ended.
 //
 // A receive with nothing to give waits outside the log; the message that arrives wakes it, in order
-// of arrival (D6). It is proposed only when there may be something for it. Until it is applied, the
-// messages that it may take are promised to it. Nobody is told "no message" before a majority
-// agrees that this node still leads.
+// of arrival (D6). It is proposed only when there may be something for it: behind a send, in the
+// same commit, or once a message is ready. Until it is applied, the messages that it may take are
+// promised to it. Nobody is told "no message" before a majority agrees that this node still leads.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -20,8 +21,13 @@ public:
         : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
 
     void submit(Poll poll, Ticket ticket, Continuation done);
-    void cancel(Ticket ticket) { (void)waiting_.take(ticket); }
+    void cancel(Ticket ticket);
     void give_back(const GiveBack& receives);
+
+    /// Notes for which parked receives the next commit has messages.
+    void expect(const Proposal& proposal);
+    /// Adds these receives to that commit, if it begins now.
+    void join_commit();
 
     /// The receive of `waiter` was applied, with this outcome.
     void settle(raft::Index index, Waiter waiter, broker::Outcome outcome);
@@ -53,6 +59,7 @@ private:
     Commands& commands_;
     Bodies& bodies_;
     Waiting waiting_;
+    std::map<broker::QueueId, std::uint64_t> expected_;  // messages in the next commit
 };
 
 }  // namespace cmq::engine

@@ -1,5 +1,7 @@
 #include "engine/waiting.h"
 
+#include <algorithm>
+
 #include "base/result.h"
 
 namespace cmq::engine {
@@ -15,9 +17,11 @@ void Waiting::park(Waiter waiter) {
     insert(line.end(), line, std::move(waiter));
 }
 
-void Waiting::park_first(Waiter waiter) {
+void Waiting::park_again(Waiter waiter) {
     auto& line = queues_[waiter.queue];
-    insert(line.begin(), line, std::move(waiter));
+    const auto came_later = [&waiter](const Waiter& other) { return other.ticket > waiter.ticket; };
+    const auto place = std::ranges::find_if(line, came_later);
+    insert(place, line, std::move(waiter));
 }
 
 Waiter Waiting::remove(Line::iterator place) {

@@ -23,7 +23,7 @@ struct Waiter {
 class Waiting {
 public:
     void park(Waiter waiter);        // behind the others of its queue
-    void park_first(Waiter waiter);  // back at the head of the line: it got nothing
+    void park_again(Waiter waiter);  // it got nothing: before all that came after it
 
     bool has(broker::QueueId queue) const { return queues_.contains(queue); }
     Waiter take_first(broker::QueueId queue);  // only if has(queue)

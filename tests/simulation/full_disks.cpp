@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr unsigned operations = 150;
-constexpr unsigned operations_while_full = 60;
+constexpr unsigned operations_while_full = 90;
 using Problem = std::optional<std::string>;
 
 struct Seen {

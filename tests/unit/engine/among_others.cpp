@@ -83,6 +83,20 @@ TEST_SUITE("unit/engine") {
         CHECK(leader.refused(send) == broker::Reason::unknown_outcome);
     }
 
+    SCENARIO("the next commit waits for the other nodes, but not for long") {
+        Leader leader;
+        leader.put(broker::CreateQueue{"orders", {}});
+        leader.live(1s);
+        leader.put(one("first"));
+        leader.write_one();
+        leader.put(one("second"));
+        CHECK(leader.writes.empty());
+        CHECK(leader.group.wake_at() == leader.clock.steady() + GroupCommit::wait_max);
+        leader.clock.pass(GroupCommit::wait_max);
+        leader.group.advance();
+        CHECK(leader.writes.size() == 1);
+    }
+
     SCENARIO("a damaged entry that is found twice is asked for once, of one node after the other") {
         Leader leader;
         leader.put(broker::CreateQueue{"orders", {}});

@@ -74,6 +74,76 @@ TEST_SUITE("unit/engine") {
         CHECK(world.body(second) == "b");
     }
 
+    SCENARIO("a parked poll gets its message with the commit of the send") {
+        World world;
+        world.put(broker::CreateQueue{"orders", {}});
+        world.settle();
+        const auto poll = world.put(broker::Receive{"orders", 2}, 20s);
+        const auto other = world.put(broker::Receive{"orders", 1}, 20s);
+        world.put(broker::CreateQueue{"others", {}});  // the sends wait for its commit
+        const auto send = world.put(one("a"));
+        world.put(one("b"));
+        world.write_one();
+        CHECK_FALSE(world.answered(poll));
+        world.write_one();
+        CHECK(world.answer(send).outcome);
+        CHECK(world.body(poll, 0) + world.body(poll, 1) == "ab");
+        CHECK_FALSE(world.answered(other));
+        CHECK(world.writes.empty());
+    }
+
+    SCENARIO("polls go on waiting, in their order, if a send makes nothing ready") {
+        World world;
+        world.put(broker::CreateQueue{"orders", {}});
+        world.settle();
+        std::vector<Ticket> polls;
+        for (int count = 0; count < 3; ++count)
+            polls.push_back(world.put(broker::Receive{"orders", 1}, 20s));
+        const std::string too_large(100'000, 'x');
+        const auto send = world.put(broker::Send{"orders", 0, {}, {"a", too_large}});
+        world.settle();
+        CHECK_FALSE(world.answer(send).outcome);
+        CHECK(world.group.figures().parked == 3);
+        world.put(broker::Send{"orders", 0, {}, {"1", "2", "3"}});
+        world.settle();
+        CHECK(world.body(polls[0]) + world.body(polls[1]) + world.body(polls[2]) == "123");
+    }
+
+    SCENARIO("a poll has a commit of its own if one lost receive would make a dead letter") {
+        World world;
+        broker::AttributeChanges strict;
+        strict.dead_letters = "failed";
+        strict.max_receives = 1;
+        world.put(broker::CreateQueue{"failed", {}});
+        world.put(broker::CreateQueue{"orders", strict});
+        world.settle();
+        const auto poll = world.put(broker::Receive{"orders", 1}, 20s);
+        const auto send = world.put(one("a"));
+        world.write_one();
+        CHECK(world.answer(send).outcome);
+        CHECK_FALSE(world.answered(poll));
+        world.settle();
+        CHECK(world.body(poll) == "a");
+    }
+
+    SCENARIO(
+        "a poll whose client goes away during its commit keeps nothing, and does not wait on") {
+        for (const auto& body : {std::string("a"), std::string(100'000, 'x')}) {
+            World world;
+            world.put(broker::CreateQueue{"orders", {}});
+            world.settle();
+            const auto poll = world.put(broker::Receive{"orders", 1}, 20s);
+            const auto send = world.put(one(body));
+            REQUIRE(world.group.figures().parked == 0);
+            world.group.handle(Cancel{poll});
+            world.settle();
+            CHECK_FALSE(world.answered(poll));
+            CHECK(world.group.figures().parked == 0);
+            const auto queue = *world.state.find(broker::Namespace{1}, "orders");
+            CHECK(world.state.ready(queue) == (world.answer(send).outcome ? 1 : 0));
+        }
+    }
+
     SCENARIO("a queue is not called empty while its message is only promised to another") {
         World world;
         world.put(broker::CreateQueue{"orders", {}});
@@ -235,8 +305,8 @@ TEST_SUITE("unit/engine") {
         World world;
         world.put(broker::CreateQueue{"orders", {}});
         world.settle();
-        const auto parked = world.put(broker::Receive{"orders", 1}, 1s);
         const auto send = world.put(one("a"));
+        const auto parked = world.put(broker::Receive{"orders", 1}, 1s);
         world.group.handle(LogWaits{"log/1.seg-wal: write: No space left on device"});
         world.clock.pass(1s);
         world.group.advance();
@@ -267,6 +337,23 @@ TEST_SUITE("unit/engine") {
             CHECK(world.group.stopped());
             CHECK_FALSE(world.answered(send));
         }
+    }
+
+    SCENARIO("a poll that shares a commit for which there is no room gives its message back") {
+        World world;
+        world.put(broker::CreateQueue{"orders", {}});
+        world.settle();
+        const auto poll = world.put(broker::Receive{"orders", 1}, 20s);
+        world.put(one("a"));
+        world.group.handle(LogWaits{"log/1.seg-wal: write: No space left on device"});
+        world.group.advance();
+        world.clock.pass(1s);
+        world.group.advance();
+        CHECK(world.refused(poll) == broker::Reason::unknown_outcome);
+        world.settle();
+        const auto next = world.put(broker::Receive{"orders", 1}, 0s);
+        world.settle();
+        CHECK(world.body(next) == "a");
     }
 
     SCENARIO("while room is scarce the state is written soon, because that frees some") {

@@ -26,11 +26,13 @@ TEST_SUITE("unit/engine") {
         CHECK(waiting.has(broker::QueueId{6}));
     }
 
-    SCENARIO("one that was beaten to its message stays first") {
+    SCENARIO("polls that got nothing keep their places") {
         Waiting waiting;
-        waiting.park(waiter(1, 5, start + 9s));
-        waiting.park_first(waiter(2, 5, start + 9s));
-        CHECK(waiting.take_first(broker::QueueId{5}).ticket == Ticket{2});
+        waiting.park(waiter(3, 5, start + 9s));
+        waiting.park_again(waiter(1, 5, start + 9s));
+        waiting.park_again(waiter(2, 5, start + 9s));
+        for (const auto ticket : {Ticket{1}, Ticket{2}, Ticket{3}})
+            CHECK(waiting.take_first(broker::QueueId{5}).ticket == ticket);
     }
 
     SCENARIO("polls end at their deadline, the earliest first") {
