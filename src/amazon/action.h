@@ -99,6 +99,18 @@ Step ask(Call call, std::function<Next(const Reply&)> then) {
                    });
 }
 
+/// The same, with an error of the action's own for a queue or topic that does not exist.
+template <class Reply>
+Step ask(Call call, Failure if_missing, std::function<Next(const Reply&)> then) {
+    return attempt(std::move(call), [=](const broker::Outcome& outcome) -> Next {
+        if (outcome) return then(std::get<Reply>(*outcome));
+        const auto reason = outcome.error().reason;
+        if (reason == broker::Reason::queue_missing || reason == broker::Reason::topic_missing)
+            return tl::unexpected(if_missing);
+        return refuse(outcome.error());
+    });
+}
+
 /// Makes the last call of an action, whose reply does not matter.
 Step finish_with(Call call, Json result = {});
 

@@ -54,7 +54,11 @@ class MoveTask : public std::enable_shared_from_this<MoveTask> {
 public:
     MoveTask(Talk& talk, const broker::QueueView& source, std::string_view to,
              std::optional<std::int64_t> rate)
-        : talk_(talk), move_{talk.keep(source.name), to}, rate_(rate), total_(source.ready) {
+        : talk_(talk),
+          move_{talk.keep(source.name), to},
+          rate_(rate),
+          total_(source.ready),
+          in_flight_(source.in_flight) {
         shown_ = {{"Status", "RUNNING"},
                   {"StartedTimestamp", milliseconds_of(talk.now)},
                   {"ApproximateNumberOfMessagesToMove", total_}};
@@ -118,10 +122,9 @@ private:
     }
 
     Step on_moved(const broker::Outcome& outcome) {
-        if (!outcome)
-            return may_try_again(outcome.error())
-                       ? report(1s)
-                       : end("FAILED", refuse(outcome.error()).value().message);
+        if (is_refused(outcome, broker::Reason::unknown_outcome) && may_try_again(outcome.error()))
+            return count_again();
+        if (!outcome) return may_try_again(outcome.error()) ? report(1s) : give_up(outcome.error());
         const auto& moved = std::get<broker::Moved>(*outcome);
         failures_ = 0;
         moved_ += moved.count;
@@ -134,6 +137,30 @@ private:
             return end("FAILED",
                        "Some messages are in flight, or wait for one of their group that is.");
         return end("COMPLETED");
+    }
+
+    /// Nobody knows whether the last step was carried out, but the queue tells how many are left.
+    Step count_again() {
+        auto step = attempt(broker::Query{talk_.space, broker::GetQueue{move_.queue}},
+                            [self = shared_from_this()](const broker::Outcome& outcome) {
+                                return self->on_counted(outcome);
+                            });
+        step.pause = 1s;
+        return step;
+    }
+
+    Step on_counted(const broker::Outcome& outcome) {
+        if (!outcome)
+            return may_try_again(outcome.error()) ? count_again() : give_up(outcome.error());
+        const auto& queue = std::get<broker::QueueView>(*outcome);
+        const auto before = total_ + in_flight_ - moved_;
+        const auto gone = before - std::min(before, queue.ready + queue.in_flight);
+        moved_ += std::min<std::uint64_t>(gone, move_.count);
+        return moved_ < total_ ? report(0s) : end("COMPLETED");
+    }
+
+    Step give_up(const broker::Refusal& refusal) {
+        return end("FAILED", refuse(refusal).value().message);
     }
 
     bool may_try_again(const broker::Refusal& refusal) {
@@ -149,7 +176,7 @@ private:
     Talk& talk_;
     broker::MoveMessages move_;
     const std::optional<std::int64_t> rate_;  // messages a second
-    const std::uint64_t total_;
+    const std::uint64_t total_, in_flight_;   // at the start
     std::uint64_t moved_ = 0;
     bool has_strays_ = false;  // messages that did not come from a queue that still exists
     int failures_ = 0;
@@ -166,14 +193,10 @@ Checked<std::string_view> queue_named_by(const Talk& talk, const std::string& pa
 
 Step ask_for_resource(const Talk& talk, std::string_view queue,
                       std::function<Next(const broker::QueueView&)> then) {
-    return attempt(broker::Query{talk.space, broker::GetQueue{queue}},
-                   [queue, then](const broker::Outcome& outcome) -> Next {
-                       if (is_refused(outcome, broker::Reason::queue_missing))
-                           return refuse(errors::no_resource,
-                                         "The queue " + quoted_text(queue) + " does not exist.");
-                       if (!outcome) return refuse(outcome.error());
-                       return then(std::get<broker::QueueView>(*outcome));
-                   });
+    return ask<broker::QueueView>(
+        broker::Query{talk.space, broker::GetQueue{queue}},
+        {&errors::no_resource, "The queue " + quoted_text(queue) + " does not exist."},
+        std::move(then));
 }
 
 Next start_message_move_task(Talk& talk) {

@@ -179,14 +179,12 @@ Step if_allowed(const Talk& talk, std::string_view queue, const AttributeChanges
                 Step step) {
     const auto target = changes.dead_letters.value_or("");
     if (target.empty()) return step;
-    return attempt(
+    return ask<QueueView>(
         broker::Query{talk.space, broker::GetQueue{target}},
-        [=](const broker::Outcome& outcome) -> Next {
-            if (is_refused(outcome, broker::Reason::queue_missing))
-                return refuse(errors::invalid, "RedrivePolicy: the dead-letter queue " +
-                                                   quoted_text(target) + " does not exist.");
-            if (!outcome) return refuse(outcome.error());
-            const auto kept = labels_of(std::get<QueueView>(*outcome).attributes, attribute_label);
+        {&errors::invalid,
+         "RedrivePolicy: the dead-letter queue " + quoted_text(target) + " does not exist."},
+        [=](const QueueView& view) -> Next {
+            const auto kept = labels_of(view.attributes, attribute_label);
             if (CMQ_TRY(allows(kept.value("RedriveAllowPolicy", ""), queue))) return step;
             return refuse(errors::invalid, "RedrivePolicy: the RedriveAllowPolicy of " +
                                                quoted_text(target) + " does not allow this queue.");
@@ -195,24 +193,22 @@ Step if_allowed(const Talk& talk, std::string_view queue, const AttributeChanges
 
 /// To create a queue that exists is no error, unless an attribute that is given differs.
 Step compare_queue(const Talk& talk, std::string_view queue, const AttributeChanges& given) {
-    return attempt(broker::Query{talk.space, broker::GetQueue{queue}},
-                   [&talk, queue, given](const broker::Outcome& outcome) -> Next {
-                       if (is_refused(outcome, broker::Reason::queue_missing))
-                           return refuse(errors::name_taken,
-                                         "There is a queue whose name differs only in case.");
-                       if (!outcome) return refuse(outcome.error());
-                       const auto& present = std::get<QueueView>(*outcome).attributes;
-                       const auto wanted = broker::changed(present, given);
-                       if (!wanted)
-                           return refuse(errors::name_taken,
-                                         "The queue exists already, with other attributes.");
-                       const auto differences = Json::diff(settings_of(talk, queue, present),
-                                                           settings_of(talk, queue, *wanted));
-                       if (differences.empty()) return finish({{"QueueUrl", talk.url_of(queue)}});
-                       return refuse(errors::name_taken,
-                                     "The queue exists already, with another value for " +
-                                         differences[0].value("path", "/").substr(1) + '.');
-                   });
+    return ask<QueueView>(
+        broker::Query{talk.space, broker::GetQueue{queue}},
+        {&errors::name_taken, "There is a queue whose name differs only in case."},
+        [&talk, queue, given](const QueueView& view) -> Next {
+            const auto& present = view.attributes;
+            const auto wanted = broker::changed(present, given);
+            if (!wanted)
+                return refuse(errors::name_taken,
+                              "The queue exists already, with other attributes.");
+            const auto differences =
+                Json::diff(settings_of(talk, queue, present), settings_of(talk, queue, *wanted));
+            if (differences.empty()) return finish({{"QueueUrl", talk.url_of(queue)}});
+            return refuse(errors::name_taken, "The queue exists already, with another value for " +
+                                                  differences[0].value("path", "/").substr(1) +
+                                                  '.');
+        });
 }
 
 Next create_queue(Talk& talk) {

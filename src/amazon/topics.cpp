@@ -94,11 +94,8 @@ Next create_topic(Talk& talk) {
     create.attributes.max_message_bytes = notification_bytes_max;
     CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
     const Json result{{"TopicArn", talk.arn_of("sns", topic)}};
-    const auto compare = [=](const broker::Outcome& outcome) -> Next {
-        if (is_refused(outcome, broker::Reason::topic_missing))
-            return refuse(errors::name_taken, "There is a topic whose name differs only in case.");
-        if (!outcome) return refuse(outcome.error());
-        const auto& present = std::get<broker::TopicView>(*outcome).queue.attributes;
+    const auto compare = [=](const broker::TopicView& view) -> Next {
+        const auto& present = view.queue.attributes;
         const auto wanted = broker::changed(present, given);
         if (wanted && topic_settings(topic, *wanted) == topic_settings(topic, present))
             return finish(result);
@@ -107,7 +104,10 @@ Next create_topic(Talk& talk) {
     return attempt(
         broker::Command{talk.space, create}, [=, &talk](const broker::Outcome& outcome) -> Next {
             if (is_refused(outcome, broker::Reason::topic_exists))
-                return attempt(broker::Query{talk.space, broker::GetTopic{topic}}, compare);
+                return ask<broker::TopicView>(
+                    broker::Query{talk.space, broker::GetTopic{topic}},
+                    {&errors::name_taken, "There is a topic whose name differs only in case."},
+                    compare);
             if (!outcome) return refuse(outcome.error());
             return finish(result);
         });
@@ -169,15 +169,11 @@ Next set_topic_attributes(Talk& talk) {
 /// For the actions on tags, which have an error of their own.
 Next ask_for_tags(Talk& talk, std::function<Next(std::string_view topic, const Json& tags)> then) {
     const auto topic = CMQ_TRY(topic_in(talk, "ResourceArn"));
-    return attempt(broker::Query{topics_of(talk), broker::GetQueue{topic}},
-                   [topic, then](const broker::Outcome& outcome) -> Next {
-                       if (is_refused(outcome, broker::Reason::topic_missing))
-                           return refuse(errors::no_resource, "The topic does not exist.");
-                       if (!outcome) return refuse(outcome.error());
-                       return then(
-                           topic,
-                           labels_of(std::get<broker::QueueView>(*outcome).attributes, tag_label));
-                   });
+    return ask<broker::QueueView>(broker::Query{topics_of(talk), broker::GetQueue{topic}},
+                                  {&errors::no_resource, "The topic does not exist."},
+                                  [topic, then](const broker::QueueView& view) {
+                                      return then(topic, labels_of(view.attributes, tag_label));
+                                  });
 }
 
 Next tag_resource(Talk& talk) {

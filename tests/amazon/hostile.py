@@ -48,6 +48,17 @@ def a_poll_whose_client_has_gone_takes_nothing():
     assert cmq("receive", "jobs", "--wait", "60s") == "kept\n"
 
 
+def a_receive_whose_answer_is_lost_can_be_repeated():
+    url = call(at, "CreateQueue", QueueName="lost.fifo", Attributes={"FifoQueue": "true"})["QueueUrl"]
+    receive = {"QueueUrl": url, "WaitTimeSeconds": 20, "VisibilityTimeout": 600, "ReceiveRequestAttemptId": "x"}
+    call(at, "SendMessage", QueueUrl=url, MessageBody="m", MessageGroupId="g", MessageDeduplicationId="1")
+    first = call(at, "ReceiveMessage", **receive)
+    for _ in range(20):
+        begin(signed(at, "ReceiveMessage", receive)).close()
+    assert not call(at, "ReceiveMessage", QueueUrl=url, WaitTimeSeconds=1).get("Messages")
+    assert call(at, "ReceiveMessage", **receive) == first
+
+
 def faults_on_purpose_reach_these_clients_too():
     send = signed(at, "SendMessage", {"QueueUrl": queue, "MessageBody": "once"})
     cmq("chaos", "--fail-next", "1")
@@ -91,6 +102,7 @@ wrong_types_are_refused()
 errors_are_xml_whatever_they_quote()
 a_web_page_cannot_use_a_made_up_key()
 a_poll_whose_client_has_gone_takes_nothing()
+a_receive_whose_answer_is_lost_can_be_repeated()
 faults_on_purpose_reach_these_clients_too()
 a_large_attribute_does_not_stop_a_program()
 what_does_not_fit_into_an_answer_is_not_lost()

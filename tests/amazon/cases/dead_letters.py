@@ -216,6 +216,17 @@ def a_task_keeps_the_order_of_a_group(aws):
 
 
 @only("node")
+def a_task_fails_if_a_group_waits_for_a_message_in_flight(aws):
+    source, dead = _pair(aws.fifo_queue)
+    dead.in_flight("first", MessageGroupId="g")
+    dead.send("second", MessageGroupId="g")
+    _start(aws, dead, DestinationArn=source.arn)
+    task = _ended_task(aws, dead)
+    assert (task["Status"], task["ApproximateNumberOfMessagesMoved"]) == ("FAILED", 0)
+    assert source.receive() == []
+
+
+@only("node")
 def a_running_task_excludes_another_and_is_cancelled_without_loss(aws):
     source, dead = _pair(aws.queue)
     dead.send_all([str(n) for n in range(100)])

@@ -87,6 +87,14 @@ def a_published_message_has_1_byte_to_256_KiB(aws):
     assert [envelope["Message"] for envelope in _envelopes(queue, 1)] == [largest]
 
 
+def an_envelope_does_not_count_against_the_size_limit_of_a_queue(aws):
+    topic = aws.topic()
+    queue = topic.subscribe(aws.queue(MaximumMessageSize=KiB)).queue
+    for message in ("x" * (KiB + 1), "y" * KiB):
+        topic.publish(message)
+    assert [envelope["Message"] for envelope in _envelopes(queue, 1)] == ["y" * KiB]
+
+
 def an_invalid_subject_or_attribute_is_refused(aws):
     topic = aws.topic()
     topic.publish(Subject="s" * 99)
@@ -108,7 +116,7 @@ def a_structured_message_delivers_its_text_for_sqs_or_else_the_default(aws):
 
 def a_structured_message_must_be_an_object_with_a_default(aws):
     topic = aws.topic()
-    for message in ("no json", '{"sqs": "a"}', '{"default": {"a": 1}}'):
+    for message in ("no json", '{"sqs": "a"}', '{"default": {"a": 1}}', r'{"default": "\u0001"}', '{"default": ""}'):
         with refused("InvalidParameter"):
             topic.publish(message, MessageStructure="json")
 

@@ -2,7 +2,7 @@
 
 import json
 
-from client import ACCOUNT, arn_of, bodies, fresh_name
+from client import ACCOUNT, arn_of, bodies, cmq, fresh_name
 from errors import refused
 
 
@@ -121,6 +121,14 @@ def subscribing_again_returns_the_same_arn_unless_the_attributes_differ(aws):
         topic.subscribe(first.queue, RawMessageDelivery=False)
     topic.publish("once")
     assert bodies(first.queue.drain(1)) == ["once"]
+
+
+def subscribing_again_is_refused_if_the_subscription_was_sent_elsewhere(aws):
+    topic = aws.topic()
+    first = topic.subscribe()
+    cmq("subscription", "set", topic.name, first.arn.rsplit(":", 1)[1], "--to", f"queue:{aws.queue().name}")
+    with refused("InvalidParameter"):
+        topic.subscribe(first.queue)
 
 
 def a_subscription_needs_the_protocol_sqs_and_the_arn_of_a_queue(aws):

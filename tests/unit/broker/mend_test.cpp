@@ -61,19 +61,9 @@ struct Damaged {
     std::vector<LoggedSend> sends;
 };
 
-/// A topic with a subscription of each kind; every message is published to all three.
-struct DamagedTopic {
-    DamagedTopic() {
-        REQUIRE(news.create());
-        REQUIRE(news.subscribe("pulled"));
-        REQUIRE(news.subscribe("queued", {}, "q"));
-        REQUIRE(news.apply(Subscribe{
-            .topic = "news", .name = "pushed", .to = {Protocol::http, "http://web/", {}}}));
-        for (std::size_t done = 0; done < sent; ++done) {
-            sends.push_back({space_of(news.space, Kind::topic), "news", LogIndex{news.index + 1}, 0,
-                             1, news.now, done > 0});
-            REQUIRE(news.publish("x"));
-        }
+/// The rows of a broker with a topic, and what its log has.
+struct DamagedRows {
+    void keep_rows() {
         news.flush();
         for (const auto table : tables) rows.write(news.rows.scan(table));
     }
@@ -98,6 +88,23 @@ struct DamagedTopic {
     std::vector<LoggedSend> sends;
 };
 
+/// A topic with a subscription of each kind; every message is published to all three.
+struct DamagedTopic : DamagedRows {
+    DamagedTopic() {
+        REQUIRE(news.create());
+        REQUIRE(news.subscribe("pulled"));
+        REQUIRE(news.subscribe("queued", {}, "q"));
+        REQUIRE(news.apply(Subscribe{
+            .topic = "news", .name = "pushed", .to = {Protocol::http, "http://web/", {}}}));
+        for (std::size_t done = 0; done < sent; ++done) {
+            sends.push_back({space_of(news.space, Kind::topic), "news", LogIndex{news.index + 1}, 0,
+                             1, news.now, done > 0});
+            REQUIRE(news.publish("x"));
+        }
+        keep_rows();
+    }
+};
+
 std::size_t count_received(State& state, Namespace space, std::string_view queue, Stamp now) {
     std::size_t all = 0;
     for (std::uint32_t slot = 0;;) {
@@ -106,6 +113,43 @@ std::size_t count_received(State& state, Namespace space, std::string_view queue
         all += std::get<Received>(*taken).deliveries.size();
     }
 }
+
+/// As SNS publishes: queue q gets the envelopes, through a filter policy that lets all pass.
+struct DamagedEnvelopes : DamagedRows {
+    DamagedEnvelopes() {
+        REQUIRE(news.create());
+        REQUIRE(news.apply(Subscribe{.topic = "news",
+                                     .name = "queued",
+                                     .to = {Protocol::queue, "q", {}},
+                                     .content = Content::envelope,
+                                     .policy = R"({"k": [{"exists": false}]})"}));
+        for (std::size_t done = 0; done < sent; ++done) {
+            sends.push_back({space_of(news.space, Kind::topic), "news", LogIndex{news.index + 1}, 0,
+                             2, news.now, done > 0});
+            sends.back().has_envelope = true;
+            REQUIRE(news.apply(Publish{.topic = "news",
+                                       .dedup_id = {},
+                                       .properties = {},
+                                       .bodies = {"x", "envelope"},
+                                       .has_envelope = true}));
+        }
+        keep_rows();
+    }
+
+    /// The id of each message of q, and where its body is.
+    std::vector<std::array<std::uint64_t, 3>> received() {
+        State state(7, rows);
+        REQUIRE(state.load());
+        std::vector<std::array<std::uint64_t, 3>> all;
+        for (std::uint32_t slot = 0;;) {
+            const auto taken =
+                state.apply({news.space, Receive{"q", 16}}, news.now, LogIndex{999'999}, slot);
+            if (!taken) return all;
+            for (const auto& one : std::get<Received>(*taken).deliveries)
+                all.push_back({one.id.value, one.body.index.value, one.body.slot});
+        }
+    }
+};
 
 std::vector<std::uint64_t> all_of_them() {
     std::vector<std::uint64_t> all;
@@ -193,6 +237,18 @@ TEST_SUITE("unit/broker") {
                     CHECK(count == (is_pulled_now ? 0 : sent) + 1);
                 }
             }
+    }
+
+    SCENARIO("envelopes of a lost block come back under their ids, and the policy is mentioned") {
+        const auto whole = DamagedEnvelopes().received();
+        REQUIRE(whole.size() == sent);
+        DamagedEnvelopes damaged;
+        damaged.rows.put({Table::block, {damaged.news.id().value, 2}, {}});
+        const auto done = damaged.mended();
+        CHECK(done.again == 64);
+        CHECK(done.forgotten ==
+              std::vector<std::string>{"which messages a filter policy kept out of queue q"});
+        CHECK(damaged.received() == whole);
     }
 
     SCENARIO(
