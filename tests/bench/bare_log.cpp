@@ -1,11 +1,12 @@
 // How fast a broker could be on this disk: messages are appended to three files, each by a thread
 // of its own, and answered when so many of the files are synced. No network, no queues.
 //
-//     bare_log DIRECTORY OUTSTANDING COPIES SECONDS BYTES
+//     bare_log DIRECTORY OUTSTANDING COPIES SECONDS BYTES [RATE]
 //
-// OUTSTANDING messages wait for their answer at any time. The files are written before the run, as
-// a log with a pool of segments has them: a sync then changes no file sizes. Prints the keys of
-// `cmq bench -o json` that the table of `make bench-peers` needs.
+// OUTSTANDING messages wait for their answer at any time; with a RATE, that many come each second.
+// The files are written before the run, as a log with a pool of segments has them: a sync then
+// changes no file sizes. Prints the keys of `cmq bench -o json` that the table of
+// `make bench-peers` needs.
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -35,19 +36,20 @@ constexpr std::size_t file_bytes = 64 << 20;
 
 class Log {
 public:
-    Log(std::size_t outstanding, std::size_t copies, std::size_t body_bytes)
+    Log(std::size_t outstanding, std::size_t copies, std::size_t body_bytes, double rate)
         : outstanding_(outstanding),
           copies_(copies),
           body_bytes_(body_bytes),
+          rate_(rate),
           begun_(outstanding) {}
 
     void run(const std::string& directory, std::chrono::duration<double> time) {
         std::array<int, files> opened;
         for (std::size_t at = 0; at < files; ++at)
             opened[at] = prewritten(directory + "/" + std::to_string(at));
-        const auto begin = Steady::now();
-        std::fill(begun_.begin(), begun_.end(), begin);
-        end_ = begin + std::chrono::duration_cast<Steady::duration>(time);
+        begin_ = Steady::now();
+        std::fill(begun_.begin(), begun_.end(), begin_);
+        end_ = begin_ + std::chrono::duration_cast<Steady::duration>(time);
         std::vector<std::thread> writers;
         for (std::size_t at = 0; at < files; ++at)
             writers.emplace_back([this, at, file = opened[at]] { append(at, file); });
@@ -73,15 +75,29 @@ private:
         return file;
     }
 
+    Steady::time_point due(std::size_t message) const {
+        const std::chrono::duration<double> after(static_cast<double>(message) / rate_);
+        return begin_ + std::chrono::duration_cast<Steady::duration>(after);
+    }
+
+    std::size_t arrived() const {
+        if (rate_ == 0) return answered_ + outstanding_;
+        const std::chrono::duration<double> passed = Steady::now() - begin_;
+        return static_cast<std::size_t>(passed.count() * rate_) + 1;
+    }
+
     /// What waits is written at once, from the beginning again where the file ends.
     void append(std::size_t self, int file) {
         const std::string bodies(outstanding_ * body_bytes_, 'x');
         std::size_t offset = 0;
         std::unique_lock lock(mutex_);
         while (!over_) {
-            const auto waiting = answered_ + outstanding_ - synced_[self];
+            const auto waiting = arrived() - synced_[self];
             if (waiting == 0) {
-                more_.wait(lock);
+                if (rate_ == 0)
+                    more_.wait(lock);
+                else
+                    more_.wait_until(lock, due(synced_[self]));
                 continue;
             }
             const auto messages = std::min(waiting, outstanding_);  // more where it lags
@@ -105,6 +121,7 @@ private:
         const auto now = Steady::now();
         for (; answered_ < upto; ++answered_) {
             auto& begun = begun_[answered_ % outstanding_];
+            if (rate_ > 0) begun = due(answered_);
             ms_.push_back(std::chrono::duration<float, std::milli>(now - begun).count());
             begun = now;
         }
@@ -113,7 +130,8 @@ private:
     }
 
     const std::size_t outstanding_, copies_, body_bytes_;
-    Steady::time_point end_;
+    const double rate_;  // messages a second; 0: each answer brings the next one
+    Steady::time_point begin_, end_;
     std::mutex mutex_;
     std::condition_variable more_;
     std::array<std::size_t, files> synced_{};  // messages
@@ -126,12 +144,12 @@ private:
 }  // namespace
 
 int main(int count, char** words) {
-    if (count != 6) {
-        std::fprintf(stderr, "bare_log DIRECTORY OUTSTANDING COPIES SECONDS BYTES\n");
+    if (count != 6 && count != 7) {
+        std::fprintf(stderr, "bare_log DIRECTORY OUTSTANDING COPIES SECONDS BYTES [RATE]\n");
         return 2;
     }
     const auto whole = [&](int at) { return std::stoul(words[at]); };
-    Log log(whole(2), whole(3), whole(5));
+    Log log(whole(2), whole(3), whole(5), count == 7 ? std::stod(words[6]) : 0);
     log.run(words[1], std::chrono::duration<double>(std::stod(words[4])));
     return 0;
 }
