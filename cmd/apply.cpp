@@ -444,11 +444,35 @@ Status carry_out(Context& context, client::Client& client, const Steps& steps) {
 }
 
 /// All settings, defaults too: so `--diff` finds what was changed since.
-std::vector<Difference> in_full(Pairs settings) {
-    for (const auto& [key, nothing] : {std::pair("retry_delay", "0s"), {"dead_letter", "''"}})
+std::vector<Difference> in_full(Pairs settings, const Pairs& if_absent) {
+    for (const auto& [key, nothing] : if_absent)
         if (std::ranges::find(settings, key, &Pairs::value_type::first) == settings.end())
             settings.emplace_back(key, nothing);
     return differences({}, settings);
+}
+
+std::vector<Difference> in_full(const broker::Attributes& queue) {
+    Pairs if_absent{{"retry_delay", "0s"}, {"dead_letter", "''"}};
+    if (queue.fifo)
+        if_absent.insert(if_absent.end(), {{"dedup_by_content", "off"}, {"dedup_by_group", "off"}});
+    return in_full(settings_of(queue), if_absent);
+}
+
+std::vector<Difference> in_full(const std::string& name, const client::TopicDetails& topic) {
+    if (!broker::is_fifo_name(name)) return in_full(settings_of(topic), {});
+    return in_full(settings_of(topic), {{"dedup_by_content", "off"}});
+}
+
+std::vector<Difference> in_full(const client::SubscriptionDetails& subscription) {
+    auto settings = settings_of(subscription);
+    if (subscription.to.empty() || subscription.to.starts_with("queue:"))
+        std::erase_if(settings, [](const auto& one) {  // these are for what is pushed
+            return one.first == "retry" || one.first == "parallel" ||
+                   (one.first == "content" && one.second == "json");
+        });
+    Pairs if_absent{{"content", "body"}, {"filter_policy", "'{}'"}, {"filter_scope", "attributes"}};
+    if (subscription.bindings.empty()) if_absent.emplace_back("tag", "['']");
+    return in_full(std::move(settings), if_absent);
 }
 
 void write(std::ostream& out, std::size_t depth, const std::string& name,
@@ -467,7 +491,7 @@ Status write_all(Context& context, client::Client& client) {
     out << (queues.empty() ? "queues: {}\n" : "queues:\n");
     for (const auto& queue : queues) {
         const auto its = CMQ_TRY(client.queue(queue.name)).attributes;
-        write(out, 2, queue.name, in_full(settings_of(its)));
+        write(out, 2, queue.name, in_full(its));
     }
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");
     for (const auto& topic : topics) {
@@ -475,15 +499,12 @@ Status write_all(Context& context, client::Client& client) {
         std::erase_if(subscriptions,
                       [](const auto& one) { return LiveSubscription::is_name(one.name); });
         std::ranges::sort(subscriptions, {}, &client::SubscriptionName::name);
-        write(out, 2, topic.name,
-              differences({}, settings_of(CMQ_TRY(client.topics().find(topic.name)))),
-              !subscriptions.empty());
+        const auto its = CMQ_TRY(client.topics().find(topic.name));
+        write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";
         for (const auto& one : subscriptions)
             write(out, 6, one.name,
-                  differences(
-                      settings_of(new_subscription()),
-                      settings_of(CMQ_TRY(client.topics().subscription(topic.name, one.name)))));
+                  in_full(CMQ_TRY(client.topics().subscription(topic.name, one.name))));
     }
     return {};
 }

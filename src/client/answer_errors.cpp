@@ -73,8 +73,9 @@ constexpr std::array modules{
            "this broker does not push to private or local addresses; push.private_networks in its "
            "cmq.yaml allows them after a restart"},
     Module{10650, Code::not_found, "nobody subscribes to the topic, so nothing was stored"},
-    Module{10730, Code::not_found,
-           "no subscription asks for these tags or this routing key, so nothing was stored"},
+    Module{
+        10730, Code::not_found,
+        "it passes no subscription's tags, binding keys or filter policy, so nothing was stored"},
     Module{10710, Code::invalid,
            "the topic filters by routing key, and a binding key is missing; # matches every key"},
     Module{10570, Code::invalid, "a URL has no blanks"},

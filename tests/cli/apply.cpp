@@ -276,6 +276,32 @@ TEST_SUITE("cli") {
         CHECK(other.broker.cmq({"apply", "--export"}).out == exported.out);
     }
 
+    SCENARIO("an exported file also undoes what was added to a default since") {
+        const Own own;
+        REQUIRE(own.apply("queues: {q.fifo: {}}\ntopics:\n  t.fifo:\n    subscriptions:\n"
+                          "      pulled: {}\n      queued: {to: 'queue:q.fifo'}\n"
+                          "      web: {to: 'https://example.com/hook'}\n")
+                    .status == 0);
+        const auto exported = own.broker.cmq({"apply", "--export"}).out;
+        for (const auto& change : std::vector<std::vector<std::string>>{
+                 {"queue", "set", "q.fifo", "--dedup-by-content", "on"},
+                 {"queue", "set", "q.fifo", "--dedup-by-group", "on"},
+                 {"topic", "set", "t.fifo", "--dedup-by-content", "on"},
+                 {"subscription", "set", "t.fifo", "pulled", "--tag", "a"},
+                 {"subscription", "set", "t.fifo", "pulled", "--max-messages", "5000"},
+                 {"subscription", "set", "t.fifo", "pulled", "--filter-policy", R"({"a":["b"]})"},
+                 {"subscription", "set", "t.fifo", "queued", "--filter-scope", "body"},
+                 {"subscription", "set", "t.fifo", "queued", "--content", "envelope"},
+                 {"subscription", "set", "t.fifo", "web", "--retry", "backoff"},
+                 {"subscription", "set", "t.fifo", "web", "--parallel", "3"}}) {
+            CAPTURE(change[change.size() - 2]);
+            REQUIRE(own.broker.cmq(change).status == 0);
+            CHECK(own.apply(exported, {"--diff"}).status == 11);
+            CHECK(own.apply(exported).status == 0);
+            CHECK(own.broker.cmq({"apply", "--export"}).out == exported);
+        }
+    }
+
     SCENARIO("names that differ in case only are found before anything changes") {
         const Own own;
         const auto wrong = own.apply("queues:\n  a: {}\n  A: {}\n");

@@ -55,7 +55,7 @@ TEST_SUITE("cli") {
         const TemporaryDirectory home;
         const auto path = std::filesystem::absolute(cmq_binary()).parent_path().string();
         const auto outcome = run(
-            {"/bin/bash", "-ec", "trap 'cmq stop' EXIT\n" + blocks_in("sh").at(5)},
+            {"/bin/bash", "-ec", "trap 'cmq stop' ERR\n" + blocks_in("sh").at(5)},
             {.environment = {
                  {"HOME", home.path()}, {"TMPDIR", home.path()}, {"PATH", path + ":/usr/bin"}}});
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
