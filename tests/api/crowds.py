@@ -81,7 +81,7 @@ async def crowd(name, parties):
     await send_large()
     for _, writer in members:
         writer.transport.abort()
-    print(f"{name}: at most {peak / MiB:.0f} MiB, {served} sends answered beside them")
+    print(f"{name}: at most {peak / MiB:.0f} MiB, {served} sends answered beside them", flush=True)
     assert peak < 400 * MiB, "the memory of a crowd is bounded"
 
 

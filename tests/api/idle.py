@@ -9,10 +9,11 @@ import resource
 import socket
 import sys
 
-from calls import Caller, host, memory, parked, port, request
+from calls import Caller, host, memory, parked, pid, port, request
 from tcp import introduction, message, packet
 
-protocol, count = sys.argv[5], int(sys.argv[6])
+# Under a sanitizer nothing is measured, and the first of so many polls would end before the last begins.
+protocol, count = sys.argv[5], 200 if pid == "0" else int(sys.argv[6])
 uncounted = 200
 
 
