@@ -3,11 +3,14 @@
 // All applied entries of the active segment are here, because its file is still being written. Of
 // those in sealed files, the cache keeps the ones read last, up to a number of bytes. This counts
 // the memory that an entry takes, which for a small one is many times its payload.
+//
+// A segment has thousands of entries, and to free them takes milliseconds. So sealing may leave the
+// cache above its limit; it then shrinks with each entry that is added.
 #pragma once
 
 #include <list>
+#include <map>
 #include <optional>
-#include <unordered_map>
 
 #include "base/result.h"
 #include "broker/reply.h"
@@ -31,7 +34,7 @@ public:
     /// errors  corrupt: the entry is not what a leader wrote.
     Status add_cold(const raft::Entry& entry);
 
-    bool is_active(raft::Index index) const { return active_.contains(index.value); }
+    bool is_active(raft::Index index) const;
     const raft::Entry* find_entry(raft::Index index) const;  // null: it is not here
     /// The same, but null for a remainder (engine/entry.h), which cannot be sent to followers.
     const raft::Entry* find_whole(raft::Index index) const;
@@ -39,33 +42,35 @@ public:
     /// The body, when its entry is here. errors  corrupt: the entry has no such slot.
     Result<std::optional<broker::Body>> find(broker::BodyAt at);
 
-    std::size_t bytes() const { return active_bytes_ + cold_bytes_; }
+    std::size_t bytes() const { return active_.bytes + cold_.bytes; }
 
 private:
     struct Line {
         raft::Entry entry;
-        std::vector<Carried> bodies;  // empty until first asked for
-        bool indexed = false;
         std::size_t bytes = 0;
-        std::list<std::uint64_t>::iterator use;  // cold lines only
+        std::uint64_t segment = 0;  // the line is active while this is `segment_`
+        std::list<raft::Index>::iterator place{};
+        bool is_fetched = false;
+        bool indexed = false;
+        std::vector<Carried> bodies{};  // empty until first asked for
     };
-    using Lines = std::unordered_map<std::uint64_t, Line>;
+    /// The active lines, or the cold ones.
+    struct Part {
+        std::list<raft::Index> order;  // the latest first
+        std::size_t bytes = 0;
+    };
 
-    /// `bytes`: the total that this line is part of. It grows when the line's bodies are indexed.
-    Result<broker::Body> body_of(Line& line, std::uint32_t slot, std::size_t& bytes) const;
-    void cool(std::uint64_t index);
-    void insert_cold(raft::Entry entry);
-    void erase_cold(std::uint64_t index);
-    void shrink();
+    Part& part_of(const Line& line) { return line.segment == segment_ ? active_ : cold_; }
+    Line& insert(const raft::Entry& entry, std::uint64_t segment);
+    void erase(raft::Index index);
+    void shrink(std::size_t added_bytes);
+    Result<broker::Body> body_of(Line& line, std::uint32_t slot);
 
     std::size_t cold_bytes_max_;
     broker::FormatVersion newest_;
-    std::size_t active_bytes_ = 0;
-    std::size_t cold_bytes_ = 0;
-    Lines active_;
-    std::vector<std::uint64_t> active_bodies_;  // indexes
-    Lines cold_;
-    std::list<std::uint64_t> used_;  // cold indexes, the latest first
+    std::map<raft::Index, Line> lines_;
+    Part active_, cold_;
+    std::uint64_t segment_ = 1;  // rises each time that one is sealed
 };
 
 }  // namespace cmq::engine

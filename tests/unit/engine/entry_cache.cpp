@@ -88,6 +88,46 @@ TEST_SUITE("unit/engine") {
         CHECK(text(cache, 2, 0) == "(not here)");
     }
 
+    SCENARIO(
+        "the entries of a sealed segment go a few at a time, at least as fast as new ones come") {
+        constexpr std::size_t limit = 10'000;
+        EntryCache cache(limit);
+        std::uint64_t last = 0;
+        while (last < 2'000) cache.add_active(entry(++last, {"small"}));
+        const auto full = cache.bytes();
+        cache.sealed(raft::Index{last});
+        CHECK(cache.bytes() > full * 9 / 10);
+        CHECK_FALSE(cache.is_active({last}));
+
+        const auto before = cache.bytes();
+        cache.add_active(entry(++last, {std::string(100'000, 'x')}));
+        CHECK(cache.bytes() <= before);
+        for (int more = 0; more < 30; ++more) cache.add_active(entry(++last, {"small"}));
+        CHECK(cache.bytes() < 100'000 + 3 * limit);
+        CHECK(text(cache, 1'900, 0) == "(not here)");
+        CHECK(text(cache, 2'000, 0) == "small");
+    }
+
+    SCENARIO("what lies in the next segment stays until that one is sealed, too") {
+        EntryCache cache(0);
+        const auto make_room = [&] { REQUIRE(cache.add_cold(entry(1'000, {"other"}))); };
+        for (std::uint64_t index = 1; index <= 200; ++index) cache.add_active(entry(index, {"a"}));
+        cache.sealed(raft::Index{199});
+        REQUIRE(cache.find_entry({198}));  // not freed yet
+        cache.add_body(entry(198, {"a"}));
+        cache.add_active(entry(201, {"a"}));
+        make_room();
+        CHECK_FALSE(cache.find_entry({199}));
+        for (const std::uint64_t index : {198, 200, 201}) CHECK(cache.is_active({index}));
+
+        cache.sealed(raft::Index{201});
+        make_room();
+        for (const std::uint64_t index : {198, 200, 201}) CHECK_FALSE(cache.find_entry({index}));
+        EntryCache with_one(0);
+        REQUIRE(with_one.add_cold(entry(1'000, {"other"})));
+        CHECK(cache.bytes() == with_one.bytes());
+    }
+
     SCENARIO("what is not an entry is refused, not cached") {
         EntryCache cache(1'000);
         auto damaged = entry(1, {"a"});
