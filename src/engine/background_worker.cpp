@@ -14,6 +14,9 @@ constexpr std::uint64_t scrub_bytes = 4u << 20;
 constexpr std::chrono::hours scrub_interval{24};
 /// Not while a node starts.
 constexpr std::chrono::minutes first_scrub{5};
+/// Between the pieces of a file that the log does not need next. Written in one go, a file takes
+/// the disk from commits for a tenth of a second or more.
+constexpr std::chrono::milliseconds fill_pause{5};
 
 Status unless_full(const Error& error) {
     if (error.code == Code::disk_full) return {};
@@ -131,7 +134,7 @@ Status BackgroundWorker::run(BackgroundWork work) {
 
 Status BackgroundWorker::on(raft::Group, Adopt& job) {
     archive_.adopt(std::move(job.sealed));
-    fills_pool_ = true;  // the segment after it took what was there
+    fill_from_ = {};  // the segment after it took what was there
     return {};
 }
 
@@ -199,16 +202,15 @@ Status BackgroundWorker::on(raft::Group group, const ReadBodies& job) {
 }
 
 Steady BackgroundWorker::next_work() const {
-    if (fills_pool_) return Steady{};
     const bool tidies =
         std::ranges::any_of(groups_, [](const auto& one) { return one.second.tidy.has_value(); });
-    return tidies ? tidy_from_ : Steady::max();
+    return std::min(fill_from_, tidies ? tidy_from_ : Steady::max());
 }
 
 /// One bounded piece of each, so that reads need not wait long. The pool comes first: the log goes
 /// slower without it. Groups take turns.
 Status BackgroundWorker::work() {
-    if (fills_pool_) CMQ_TRY(fill_pool());
+    if (fill_from_ <= clock_.steady()) CMQ_TRY(fill_pool());
     if (clock_.steady() < tidy_from_) return {};
     auto next = groups_.lower_bound(tidied_last_);
     for (std::size_t looked_at = 0; looked_at < groups_.size(); ++looked_at, ++next) {
@@ -221,9 +223,14 @@ Status BackgroundWorker::work() {
 }
 
 Status BackgroundWorker::fill_pool() {
+    fill_from_ = Steady::max();
     const auto filled = archive_.fill_pool();
-    fills_pool_ = filled.value_or(false);
-    return filled ? Status{} : unless_full(filled.error());
+    if (!filled) return unless_full(filled.error());
+    if (!*filled) return {};
+    const auto has_time = archive_.has_spare_file();
+    if (!has_time) return unless_full(has_time.error());
+    fill_from_ = *has_time ? clock_.steady() + fill_pause : Steady{};
+    return {};
 }
 
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
@@ -275,7 +282,7 @@ Status BackgroundWorker::scrub_daily() {
 
 Status BackgroundWorker::look_around(std::uint64_t commits) {
     for (auto& work : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(work)));
-    fills_pool_ = true;
+    fill_from_ = {};
     CMQ_TRY(scrub_daily());
     if (marked_commits_ != commits) {  // the mark is for power cuts; an idle log needs none
         const auto marked = archive_.sync_mark();

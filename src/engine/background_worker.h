@@ -73,8 +73,8 @@ private:
     std::vector<BackgroundWork> put_off_;  // for lack of disk space
     std::map<raft::Group, Tidying> groups_;
     raft::Group tidied_last_;
-    Steady tidy_from_;        // after a lack of disk space
-    bool fills_pool_ = true;  // the pool may lack files
+    Steady tidy_from_;  // after a lack of disk space
+    Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
     Steady next_scrub_;
     std::uint64_t marked_commits_ = 0;  // when the mark was synced last
 };

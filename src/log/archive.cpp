@@ -292,6 +292,8 @@ Status Archive::sync_mark() {
 
 Result<bool> Archive::fill_pool() { return parts_->pool.fill_piece(); }
 
+Result<bool> Archive::has_spare_file() const { return CMQ_TRY(parts_->pool.count()) > 0; }
+
 Result<Archive::Usage> Archive::usage() {
     Usage usage;
     for (const auto& [number, file] : parts_->all) {

@@ -85,6 +85,8 @@ public:
 
     /// Fills the pool, one piece per call. Returns whether something was missing.
     Result<bool> fill_pool();
+    /// Whether the pool has a file for the next segment.
+    Result<bool> has_spare_file() const;
 
     struct Usage {
         std::uint64_t sealed_segments = 0, body_files = 0, pool_files = 0, bytes = 0;

@@ -269,6 +269,28 @@ TEST_SUITE("unit/engine") {
         }
     }
 
+    SCENARIO("the file that the log needs next is written at once, a further one with pauses") {
+        support::Disk disk;
+        support::VirtualClock clock;
+        log::Options options;
+        options.directory = "log";
+        options.segment_bytes = 2 << 20;
+        log::Archive archive(disk, options);
+        REQUIRE(log::Log::open(disk, options, archive));
+        BackgroundWorker worker(archive, clock, options.segment_bytes, {});
+        while (worker.next_work() <= clock.steady()) REQUIRE(worker.work());
+        CHECK(archive.usage()->pool_files == 1);
+
+        int pauses = 0;
+        for (; worker.next_work() != Steady::max(); ++pauses) {
+            REQUIRE(worker.next_work() > clock.steady());
+            clock.ticks = worker.next_work();
+            REQUIRE(worker.work());
+        }
+        CHECK(pauses >= 8);  // one before each piece
+        CHECK(archive.usage()->pool_files == 2);
+    }
+
     SCENARIO("thinning files for one group leaves what another has in them") {
         support::Disk disk;
         support::VirtualClock clock;
