@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Brokers for a benchmark, in a directory that goes away with them. To be sourced, with `cmq` set;
 # COPIES (in-sync) says on which disks a message is before its send is answered.
+# They are set up as in production: with --dev, sends would wait each time that the log's file grows.
 folder=$(mktemp -d "${TMPDIR:-/tmp}/cmq-bench.XXXXXX")
 brokers=()
 with_counter=()  # how a broker is started, in front of its command line
@@ -11,13 +12,12 @@ finish() {
 }
 trap finish EXIT
 
-# start NUMBER OPTION...: ready when it returns
+# start NUMBER: ready when it returns
 start() {
     local number=$1
-    shift
     rm -f "$folder/$number.json"
-    ALLOCATIONS="$folder/$number.allocations" "${with_counter[@]}" "$cmq" serve --dev --data "$folder/$number" --port 0 --port-file "$folder/$number.json" \
-        --copies "${COPIES:-in-sync}" "$@" 2>"$folder/$number.log" &
+    ALLOCATIONS="$folder/$number.allocations" "${with_counter[@]}" "$cmq" serve --config "$folder/$number/cmq.yaml" \
+        --port-file "$folder/$number.json" --copies "${COPIES:-in-sync}" 2>"$folder/$number.log" &
     local broker=$!
     brokers[number]=$broker
     until [ -s "$folder/$number.json" ]; do
@@ -37,11 +37,26 @@ await_copies() {
     until [ "$(copies_in_sync)" = "$1" ]; do read -rt 0.1 <> <(:) || true; done
 }
 
+# set_up NUMBER PORTS COMMAND...: runs the command that writes cmq.yaml, and lets these listeners take free ports.
+set_up() {
+    "$cmq" "${@:3}" >"$folder/$1.log" 2>&1 || { cat "$folder/$1.log" >&2; exit 1; }
+    sed -i -E "s/^( *)#?(($2)_port):.*/\1\2: 0/" "$folder/$1/cmq.yaml"
+}
+
 # join NUMBER: a new node
-join() { start "$1" --join "$CMQ_ENDPOINT" --token "$("$cmq" cluster token)"; }
+join() {
+    set_up "$1" 'http|tcp' cluster join "$CMQ_ENDPOINT" --token "$("$cmq" cluster token)" --data "$folder/$1" --port 0
+    start "$1"
+}
+
+# await_pool NUMBER: until that node has written its two spare log files
+await_pool() {
+    until [ "$(find "$folder/$1" -regex '.*/pool/[0-9]+' | wc -l)" -ge 2 ]; do read -rt 0.1 <> <(:) || true; done
+}
 
 # start_all NUMBER: the others join the first, which leads.
 start_all() {
+    set_up 1 'https|http|tcp|peer' init "$folder/1"
     start 1
     export CMQ_ENDPOINT CMQ_CA_FILE CMQ_SECRET_ID CMQ_SECRET_KEY_FILE
     CMQ_ENDPOINT=$(port_file endpoint)
@@ -50,4 +65,5 @@ start_all() {
     CMQ_SECRET_KEY_FILE=$(port_file secret_key_file)
     for number in $(seq 2 "$1"); do join "$number"; done
     await_copies "$1"
+    for number in $(seq "$1"); do await_pool "$number"; done
 }
