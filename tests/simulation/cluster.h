@@ -163,7 +163,8 @@ private:
         Steady power_goes;  // max: it went, or need not
         Steady calm_until;
         bool checked = false;
-        std::uint64_t term = 0;  // of who led, and so knows how far an old copy's log had been
+        std::uint64_t term = 0;     // of who led, and so knows how far an old copy's log had been
+        bool has_old_copy = false;  // it may stop at any time, also after other damage has healed
     };
     /// One disk hangs, and nothing else is wrong: so the others must serve.
     struct Hang {

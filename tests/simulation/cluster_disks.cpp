@@ -189,8 +189,8 @@ void Cluster::put_copy(Node& node) {
     const auto part = node.part;
     const auto* leads = leader();
     for (auto& each : nodes_) each->disk->clear_faults();
-    harm_ = {node.id, Trouble::old_copy,     Steady::max(), clock_.ticks + 2 * showing,
-             false,   leads ? leads->led : 0};
+    harm_ = {node.id, Trouble::old_copy,      Steady::max(), clock_.ticks + 2 * showing,
+             false,   leads ? leads->led : 0, true};
     crash(node, Trouble::kill);
     node.disk = std::exchange(copy_, {}).disk;
     node.disk->set_capacity(UINT64_MAX);
@@ -212,7 +212,7 @@ void Cluster::watch_harm() {
     }
     if (calm() || !node->up() || harm_.power_goes != Steady::max()) return;
     if (!std::exchange(harm_.checked, true)) check_harm(*node);
-    if (node->up() && node->disk->scars().empty() && harm_.how != Trouble::old_copy) harm_ = {};
+    if (node->up() && node->disk->scars().empty() && !harm_.has_old_copy) harm_ = {};
 }
 
 /// It had its time, and all others were there.

@@ -79,15 +79,19 @@ void Story::judge_end() {
 }
 
 /// With the power goes the mark that tells a damaged last commit from an unfinished one (D3b): the
-/// segment that was being written, and the mark, are then left alone.
+/// segment that was being written, and the mark, are then left alone. The files of the next one may
+/// be in place already; it has begun only when its WAL has a header.
 bool Story::can_be_told(const std::vector<support::Disk::Path>& paths,
-                        const support::Disk::Path& path) const {
+                        const support::Disk::Path& path) {
     if (!lost_power_) return true;
     const auto is_segment = [](const auto& each) { return each.extension() == ".seg-wal"; };
     const auto number = [](const auto& each) { return std::stoull(each.filename().string()); };
     if (!is_segment(path)) return path.filename() != "mark";
-    return std::ranges::any_of(
-        paths, [&](const auto& each) { return is_segment(each) && number(each) > number(path); });
+    return std::ranges::any_of(paths, [&](const auto& each) {
+        if (!is_segment(each) || number(each) <= number(path)) return false;
+        const auto content = disk_.content_of(each);
+        return !content.empty() && content.front() != '\0';
+    });
 }
 
 /// One bit, or a sector, of any file that matters.

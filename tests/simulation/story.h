@@ -42,7 +42,7 @@ private:
     void judge_end();
     void damage();
     bool can_be_told(const std::vector<support::Disk::Path>& paths,
-                     const support::Disk::Path& path) const;
+                     const support::Disk::Path& path);
     bool restart();
     std::uint64_t draw(std::uint64_t below) { return chance_() % below; }
 
