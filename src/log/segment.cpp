@@ -140,7 +140,7 @@ Result<Contents> read_segment(Rows& rows, std::uint64_t number) {
     return std::move(reader).contents();
 }
 
-Result<Contents> read_body(Rows& rows, std::uint64_t number, const TakeEntry& take) {
+Result<Contents> read_body(Rows& rows, std::uint64_t number) {
     Contents contents;
     std::optional<Error> first;
     const auto take_row = [&](const Row& row) -> Status {
@@ -160,7 +160,6 @@ Result<Contents> read_body(Rows& rows, std::uint64_t number, const TakeEntry& ta
             }
             ++contents.entries;
             contents.bytes += payload->size();
-            CMQ_TRY(take(group, located, *payload));
         }
         return {};
     };
@@ -169,6 +168,8 @@ Result<Contents> read_body(Rows& rows, std::uint64_t number, const TakeEntry& ta
     if (!read) return tl::unexpected(as_damage(rows, read.error()));
     if (!contents.sealing)
         return fail(Code::corrupt, rows.name() + ": its last row, the index, is missing");
+    for (const auto& [group, entries] : contents.index)
+        for (const auto& located : entries) (void)CMQ_TRY(rows.entry(number, group, located));
     return contents;
 }
 

@@ -64,9 +64,9 @@ struct Contents {
 /// chain value continues that of the entry before it, if known. errors  corrupt: with file and row.
 Result<Contents> read_segment(Rows& rows, std::uint64_t number);
 
-/// The same for a body file. Passes each readable entry to `take`.
-using TakeEntry = std::function<Status(raft::Group, const Located&, std::string_view payload)>;
-Result<Contents> read_body(Rows& rows, std::uint64_t number, const TakeEntry& take);
+/// The same for a body file, whose pages have no checksums. So each entry is also read by itself,
+/// as a broker reads it: that depends on bytes which the reading of whole rows ignores.
+Result<Contents> read_body(Rows& rows, std::uint64_t number);
 
 /// The payload of `entry` in the body of its row. errors  corrupt.
 Result<std::string_view> payload_in(std::string_view body, std::uint64_t segment, raft::Group group,

@@ -103,10 +103,7 @@ private:
         auto& found = survey_.bodies[number];
         const auto path = survey_.directory.body(number);
         auto rows = Rows::open_body(files_, path);
-        auto contents =
-            rows ? read_body(*rows, number,
-                             [](raft::Group, const Located&, std::string_view) { return Status{}; })
-                 : tl::unexpected(rows.error());
+        auto contents = rows ? read_body(*rows, number) : tl::unexpected(rows.error());
         if (contents) {
             found.contents = std::move(*contents);
             return {};

@@ -119,6 +119,28 @@ TEST_SUITE("unit/log") {
         }
     }
 
+    SCENARIO("a body file whose header misleads only the reading of single entries is repaired") {
+        Written written;
+        auto& node = written.node;
+        node.options.segment_bytes = 1 << 20;
+        REQUIRE(node.open());
+        std::string payload;  // no two of its pages are alike
+        for (int line = 0; line < 4'000; ++line) payload += std::to_string(line) + '\n';
+        for (int count = 0; count < 40; ++count)
+            REQUIRE(node.append(next(node.model, one, payload)));
+        REQUIRE(node.tidy(one, node.model.groups[one].last));
+        node.close();
+        const auto path = written.newest(".body");
+        const auto whole = readable_entries(written, *written.disk.copy());
+
+        // With auto-vacuum, SQLite skips pages of a row by a map that this file does not have.
+        constexpr std::uint64_t auto_vacuum_byte = 55;
+        const auto done =
+            repair(written, [&](Disk& disk) { disk.flip_bit(path, auto_vacuum_byte, 2); });
+        CHECK_FALSE(says(done.plan, "gives up"));
+        CHECK(done.readable == whole);
+    }
+
     SCENARIO("one flipped bit costs nothing, wherever it is") {
         Written written;
         const auto whole = readable_entries(written, *written.disk.copy());
