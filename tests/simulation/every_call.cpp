@@ -179,15 +179,18 @@ TEST_SUITE("simulation") {
 
     SCENARIO("nothing acknowledged is lost when a read of a restart fails, whichever") {
         Script script;
-        script.run();
-        script.end();
+        for (int life = 0; life < 2; ++life) {  // so that a restart has many files to read
+            script.run();
+            script.disk.kill();
+            script.end();
+        }
         for (const bool cut : {false, true}) {
             const auto left = script.disk.copy();
             cut ? left->power_cut(Survive::random, 3) : left->kill();
             std::uint64_t read = 0;
             for (; const auto problem = restart_past_read(*left, read, script); ++read)
                 if (*problem) FAIL_CHECK("read " << read << ": " << **problem);
-            CHECK(read > 30);  // how many depends on where the script ends
+            CHECK(read > 50);
             MESSAGE(read << " reads");
         }
     }
