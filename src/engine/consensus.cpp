@@ -39,8 +39,8 @@ void Consensus::tick() {
 
 void Consensus::hand_out(raft::Output output) {
     if (output.install) return outcomes_.install(std::move(output));
-    write(output);
     for (const auto& message : output.send) group_.ports.send(message);
+    write(output);  // after that: the others have the longer way
     for (const auto& entry : output.apply) outcomes_.apply(entry);
     outcomes_.stepped();
     for (const auto& ready : output.reads) confirms_.answer(ready.id, ready.ok);
