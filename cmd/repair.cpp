@@ -30,9 +30,11 @@ struct Verify final : Command {
         arguments.about(
             "Reads every checksum, chain and invariant of the log and of the state, whether the "
             "log has each body that the state points at, and the private CA. Exit status 0: "
-            "sound, a broker starts on it; 1: damaged, with file and position of each finding; 7: "
-            "written by a newer "
-            "release, which must check it.");
+            "sound, a broker starts on it; 1: damaged, with file and position of each finding; 3: "
+            "not a data directory; 7: written by a newer release, which must check it; 9: in use.");
+        arguments.about(
+            "The count of messages is that of the state as it was last written, and includes "
+            "deleted messages that a rewind can bring back.");
         arguments
             .required("dir", data, "data directory of a broker that is not running, or a backup")
             .offers(Offer::directory);
@@ -117,7 +119,7 @@ struct Repair final : Command {
             "only those that cannot be read. Changes nothing without --apply. Damaged files are "
             "copied to log/damaged first. Afterwards the broker starts. Exit status 0: nothing is "
             "damaged, or it was repaired. A damaged node of a cluster may have to be replaced: "
-            "then it says so, with exit status 1.");
+            "then it says so, with exit status 1. 3: not a data directory; 9: in use.");
         arguments.about(
             "A cluster that has lost most of its voters for good serves nobody. With --alone one "
             "node that is left goes on without the others, and gives up what it had not received. "

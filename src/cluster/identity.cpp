@@ -202,7 +202,8 @@ Result<DirectoryLock> DirectoryLock::try_take(store::Files& files, const fs::pat
     if (locked.error().code != Code::busy) return tl::unexpected(locked.error());
     const auto holder = CMQ_TRY(read_holder(*file, data));
     return fail(Code::busy, data.string() + ": in use by " + holder.text() +
-                                "; stop it (cmq stop), or choose another directory");
+                                "; stop it (cmq stop --data " + data.string() +
+                                "), or choose another directory");
 }
 
 Result<std::optional<DirectoryLock::Holder>> DirectoryLock::holder(store::Files& files,

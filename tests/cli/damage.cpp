@@ -292,5 +292,7 @@ TEST_SUITE("cli") {
                 broker.options());
         CHECK(second.status == 9);
         CHECK_MESSAGE(second.err.find("in use by process") != std::string::npos, second.err);
+        const auto advice = "cmq stop --data " + broker.data().string() + ")";
+        CHECK_MESSAGE(second.err.find(advice) != std::string::npos, second.err);
     }
 }
