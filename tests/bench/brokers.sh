@@ -51,7 +51,10 @@ join() {
 
 # await_pool NUMBER: until that node has written its two spare log files
 await_pool() {
-    until [ "$(find "$folder/$1" -regex '.*/pool/[0-9]+' | wc -l)" -ge 2 ]; do read -rt 0.1 <> <(:) || true; done
+    until [ "$(find "$folder/$1" -regex '.*/pool/[0-9]+' | wc -l)" -ge 2 ]; do
+        if grep -m 1 disk_low "$folder/$1.log" >&2; then exit 1; fi
+        read -rt 0.1 <> <(:) || true
+    done
 }
 
 # start_all NUMBER: the others join the first, which leads.
