@@ -17,6 +17,12 @@ constexpr std::chrono::minutes first_scrub{5};
 /// Between the pieces of a file that the log does not need next. Written in one go, a file takes
 /// the disk from commits for a tenth of a second or more.
 constexpr std::chrono::milliseconds fill_pause{5};
+/// After a change of segment, until the commits that waited for it are written.
+constexpr std::chrono::milliseconds change_pause{20};
+/// Segments die in bunches, at each flush of the state. The pool keeps as many of their files as
+/// the log has used in this time, which is longer than that between two flushes. So a busy log goes
+/// round in the same files, instead of deleting some and writing others.
+constexpr std::chrono::minutes pool_memory{1};
 
 Status unless_full(const Error& error) {
     if (error.code == Code::disk_full) return {};
@@ -109,18 +115,19 @@ std::uint64_t LiveStripes::most(raft::Index at) const {
     return (std::uint64_t{1} << magnitudes[stripe - base]) - 1;
 }
 
-BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock,
-                                   std::uint64_t segment_bytes, Ports ports)
+BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock, Options options,
+                                   Ports ports)
     : archive_(archive),
       clock_(clock),
-      segment_bytes_(segment_bytes),
+      options_(options),
       ports_(std::move(ports)),
       next_scrub_(clock.steady() + first_scrub) {}
 
 BackgroundWorker::Tidying& BackgroundWorker::tidying_of(raft::Group group) {
     const auto found = groups_.find(group);
     if (found != groups_.end()) return found->second;
-    return groups_.emplace(group, Tidying{{}, Stragglers(group, segment_bytes_)}).first->second;
+    return groups_.emplace(group, Tidying{{}, Stragglers(group, options_.segment_bytes)})
+        .first->second;
 }
 
 /// A job that lacked disk space has done nothing, and is put off.
@@ -134,7 +141,8 @@ Status BackgroundWorker::run(BackgroundWork work) {
 
 Status BackgroundWorker::on(raft::Group, Adopt& job) {
     archive_.adopt(std::move(job.sealed));
-    fill_from_ = {};  // the segment after it took what was there
+    sealed_at_.push_back(clock_.steady());
+    fill_from_ = clock_.steady() + change_pause;  // the segment after it took what was there
     return {};
 }
 
@@ -233,6 +241,15 @@ Status BackgroundWorker::fill_pool() {
     return {};
 }
 
+/// Further files are given up well before sends would be refused for their sake.
+Status BackgroundWorker::limit_pool() {
+    while (!sealed_at_.empty() && sealed_at_.front() + pool_memory <= clock_.steady())
+        sealed_at_.pop_front();
+    const auto room = CMQ_TRY(archive_.usage()).room;
+    const bool has_plenty = room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    return archive_.limit_pool_to(has_plenty ? sealed_at_.size() : 0);
+}
+
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     auto& tidy = *tidying.tidy;
     auto last = tidy.durable_applied;
@@ -289,6 +306,7 @@ Status BackgroundWorker::look_around(std::uint64_t commits) {
         if (!marked) CMQ_TRY(unless_full(marked.error()));
         if (marked) marked_commits_ = commits;
     }
+    if (const auto limited = limit_pool(); !limited) CMQ_TRY(unless_full(limited.error()));
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
     ports_.tell_all(usage->room);

@@ -2,10 +2,11 @@
 //
 //     reads entries for answers, for followers, and for nodes that lack bodies
 //     tidies: deletes files that hold nothing live, and rewrites those that hold little
-//     fills the pool of files from which the log takes its next segment
+//     fills and trims the pool of files from which the log takes its next segment
 //     checks free disk space once a second, and reads everything once a day to find damage
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -28,9 +29,12 @@ public:
         std::function<void(StateWork)> state;        // to the state writer
         std::function<void()> tidied;                // disk space may have been freed
     };
+    struct Options {
+        std::uint64_t segment_bytes = 0;
+        std::uint64_t disk_reserve_bytes = 0;  // with less free space, sends are refused
+    };
     /// `archive` outlives it.
-    BackgroundWorker(log::Archive& archive, const Clock& clock, std::uint64_t segment_bytes,
-                     Ports ports);
+    BackgroundWorker(log::Archive& archive, const Clock& clock, Options options, Ports ports);
 
     // errors  only those that must end the process. What lacks disk space is done later.
     Status run(BackgroundWork work);
@@ -63,18 +67,20 @@ private:
     Status on(raft::Group group, const TakeState& job);
 
     Status fill_pool();
+    Status limit_pool();
     Status tidy(raft::Group group, Tidying& tidying);
     Status scrub_daily();
 
     log::Archive& archive_;
     const Clock& clock_;
-    const std::uint64_t segment_bytes_;
+    const Options options_;
     const Ports ports_;
     std::vector<BackgroundWork> put_off_;  // for lack of disk space
     std::map<raft::Group, Tidying> groups_;
     raft::Group tidied_last_;
     Steady tidy_from_;  // after a lack of disk space
     Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
+    std::deque<Steady> sealed_at_;  // the segments of the last `pool_memory`, the oldest first
     Steady next_scrub_;
     std::uint64_t marked_commits_ = 0;  // when the mark was synced last
 };

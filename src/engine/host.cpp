@@ -45,7 +45,8 @@ void Host::make_workers() {
     log_writer_ =
         std::make_unique<LogWriter>(*log_, LogWriter::Ports{tell, all, ports_.background});
     background_ = std::make_unique<BackgroundWorker>(
-        *archive_, clock_, options_.log.segment_bytes,
+        *archive_, clock_,
+        BackgroundWorker::Options{options_.log.segment_bytes, options_.group.disk_reserve_bytes},
         BackgroundWorker::Ports{tell, all, ports_.state, ports_.tidied});
     for (auto& [id, seat] : seats_) make_state_writer(id, seat);
 }

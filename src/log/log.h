@@ -46,7 +46,7 @@ enum class Planted {
 struct Options {
     std::filesystem::path directory;            // made when missing
     std::uint64_t segment_bytes = 64ull << 20;  // WAL size at which the next segment is taken
-    unsigned pool_files = 2;                    // recycled or filled beforehand
+    unsigned pool_files = 2;                    // spare WAL files that are filled beforehand
     bool grow_first = false;                    // --dev: segments grow, no pool is filled
     std::uint64_t grow_bytes = 4ull << 20;      // by this much, once half of it is used
     std::uint64_t incarnation = 1;              // of the node; journal numbers never repeat in it

@@ -38,6 +38,12 @@ Status whole_or_none(store::Files& files, const std::filesystem::path& path, Sta
     return written;
 }
 
+/// The other thread may take or remove a file after it was listed.
+Result<bool> was_there(const Status& done) {
+    if (done || done.error().code == Code::not_found) return done.has_value();
+    return tl::unexpected(done.error());
+}
+
 Status write_blank(store::Files& files, const std::filesystem::path& path) {
     const auto bytes = CMQ_TRY(blank_segment());
     auto file = CMQ_TRY(files.open(path, store::Open::create));
@@ -88,11 +94,9 @@ Result<bool> Pool::place_segment(const std::filesystem::path& segment) {
 }
 
 Result<bool> Pool::place_wal(const std::filesystem::path& wal) {
-    const auto numbers = CMQ_TRY(numbers_in(files_, directory_, no_suffix));
-    if (!numbers.empty()) {
-        CMQ_TRY(files_.rename(directory_.pool() / std::to_string(numbers.front()), wal));
-        return true;
-    }
+    for (const auto number : CMQ_TRY(numbers_in(files_, directory_, no_suffix)))
+        if (CMQ_TRY(was_there(files_.rename(directory_.pool() / std::to_string(number), wal))))
+            return true;
     CMQ_TRY(files_.open(wal, store::Open::create));
     return false;
 }
@@ -140,7 +144,7 @@ Status Pool::add(const std::filesystem::path& path, const char* suffix) {
 }
 
 Status Pool::recycle(const std::filesystem::path& wal) {
-    if (CMQ_TRY(count()) >= options_.pool_files) {
+    if (CMQ_TRY(count()) >= limit_) {
         CMQ_TRY(files_.remove(wal));
         return files_.sync_directory(directory_.root);
     }
@@ -150,6 +154,15 @@ Status Pool::recycle(const std::filesystem::path& wal) {
         CMQ_TRY(file->sync());
     }
     return add(wal, no_suffix);
+}
+
+Status Pool::limit_to(std::uint64_t files) {
+    limit_ = std::max<std::uint64_t>(files, options_.pool_files);
+    auto numbers = CMQ_TRY(numbers_in(files_, directory_, no_suffix));
+    if (numbers.size() <= limit_) return {};
+    for (; numbers.size() > limit_; numbers.pop_back())
+        CMQ_TRY(was_there(files_.remove(directory_.pool() / std::to_string(numbers.back()))));
+    return files_.sync_directory(directory_.pool());
 }
 
 Status Claim::begin(const std::filesystem::path& wal) {

@@ -4,9 +4,9 @@
 // a file that grows, or to space that was only reserved, costs 1.7 times the fsyncs. Files in the
 // pool can also be used when the disk is full.
 //
-// The log writer takes files, the background worker adds them; both only by rename, so no lock is
-// needed. If the pool is empty, the writer takes an empty file and extends it in pieces (Claim):
-// filling it at once would delay all replies by a tenth of a second.
+// The log writer takes files, the background worker adds and removes them; each with one rename or
+// unlink, so no lock is needed. If the pool is empty, the writer takes an empty file and extends it
+// in pieces (Claim): filling it at once would delay all replies by a tenth of a second.
 #pragma once
 
 #include "log/directory.h"
@@ -29,6 +29,9 @@ public:
     Result<bool> fill_piece();
     /// Adds a WAL that is not needed any more, or removes it if the pool is full.
     Status recycle(const std::filesystem::path& wal);
+    /// From now on the pool is full with so many WAL files, or Options::pool_files if that is more.
+    /// Removes those beyond it.
+    Status limit_to(std::uint64_t files);
 
 private:
     /// A WAL file on its way into the pool.
@@ -46,6 +49,7 @@ private:
     store::Files& files_;
     const Options& options_;
     Directory directory_;
+    std::uint64_t limit_ = options_.pool_files;
     std::optional<Filling> filling_;
 };
 

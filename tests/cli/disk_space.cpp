@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <thread>
 
 #include "tests/chaos/nodes.h"
 #include "tests/chaos/small_disk.h"
@@ -62,6 +63,27 @@ TEST_SUITE("cli") {
             REQUIRE(broker.cmq({"queue", "purge", "orders", "--yes"}).status == 0);
             send_until(broker, 0);
         }
+    }
+
+    SCENARIO("a busy broker keeps the files of its log for reuse, until the disk fills up") {
+        const auto disk = SmallDisk::make(256);
+        if (!disk) return skipped(disk.error());
+        const Broker broker((*disk)->path() / "data");
+        REQUIRE(broker.cmq({"queue", "create", "orders", "--rewind", "0"}).status == 0);
+        const auto spare_files = [&] {
+            return std::ranges::distance(
+                std::filesystem::directory_iterator(broker.data() / "log/pool"));
+        };
+        for (int runs = 0; spare_files() <= 2; ++runs) {
+            REQUIRE(runs < 200);
+            const auto load = broker.cmq({"bench", "--queue", "orders", "--count", "500", "--size",
+                                          "8KiB", "--senders", "1", "--receivers", "1"});
+            REQUIRE_MESSAGE(load.status == 0, load.err);
+        }
+        (*disk)->fill(1 << 20);
+        for (const auto end = Clock::now() + 30s; spare_files() > 2;
+             std::this_thread::sleep_for(50ms))
+            REQUIRE(Clock::now() < end);  // they would go after a minute in any case
     }
 
     SCENARIO("a consumer can empty a queue that filled the disk") {

@@ -277,7 +277,7 @@ TEST_SUITE("unit/engine") {
         options.segment_bytes = 2 << 20;
         log::Archive archive(disk, options);
         REQUIRE(log::Log::open(disk, options, archive));
-        BackgroundWorker worker(archive, clock, options.segment_bytes, {});
+        BackgroundWorker worker(archive, clock, {options.segment_bytes}, {});
         while (worker.next_work() <= clock.steady()) REQUIRE(worker.work());
         CHECK(archive.usage()->pool_files == 1);
 
@@ -289,6 +289,61 @@ TEST_SUITE("unit/engine") {
         }
         CHECK(pauses >= 8);  // one before each piece
         CHECK(archive.usage()->pool_files == 2);
+    }
+
+    SCENARIO("the pool keeps the files that a busy log has used, for a minute, if there is room") {
+        support::Disk disk;
+        support::VirtualClock clock;
+        log::Options options;
+        options.directory = "log";
+        options.segment_bytes = 256 << 10;
+        log::Archive archive(disk, options);
+        const auto log = log::Log::open(disk, options, archive);
+        REQUIRE(log);
+        constexpr std::uint64_t reserve = 1 << 20;
+        BackgroundWorker worker(archive, clock, {options.segment_bytes, reserve},
+                                {[](auto, auto) {}, [](auto) {}, [](auto) {}, {}});
+        raft::Entry last{{}, {1}, raft::Kind::command, 0, make_blob(std::string(30'000, 'x'))};
+        const auto seal = [&](int segments) {
+            while (segments > 0) {
+                last.index = raft::next(last.index);
+                last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
+                log::Commit commit;
+                commit.entries.emplace_back(first, last);
+                auto sealed = (*log)->append(commit).value().sealed;
+                if (!sealed) continue;
+                REQUIRE(worker.run({{}, Adopt{std::move(sealed)}}));
+                --segments;
+            }
+        };
+        const auto spare_after = [&](std::chrono::seconds time) {
+            clock.ticks += time;
+            REQUIRE(worker.look_around(0));
+            const auto dead = [](auto, auto, auto) { return false; };
+            while (archive.tidy_up(first, {last.index, last.index}, dead).value()) continue;
+            return archive.usage()->pool_files;
+        };
+        seal(6);
+        REQUIRE(spare_after(1s) == 6);
+        seal(3);
+        CHECK(archive.usage()->pool_files == 3);
+        CHECK(spare_after(30s) == 6);
+
+        WHEN("the log slows down") {
+            CHECK(spare_after(29s) == 3);
+            CHECK(spare_after(1s) == options.pool_files);
+        }
+        WHEN("free space falls below twice the reserve") {
+            disk.fill(2 * reserve);
+            CHECK(spare_after(1s) == 6);
+            disk.fill(2 * reserve - 1);
+            CHECK(spare_after(1s) == options.pool_files);
+        }
+        WHEN("a file that was listed is not there when the log takes it") {
+            REQUIRE(disk.open("log/pool/00", store::Open::create));  // looked for as `0`
+            seal(1);
+            CHECK(archive.usage()->pool_files == 6);
+        }
     }
 
     SCENARIO("thinning files for one group leaves what another has in them") {
@@ -326,7 +381,7 @@ TEST_SUITE("unit/engine") {
         fill(first, 80);
         fill(second, 40);
         while (!sealed) fill(first, 1);
-        BackgroundWorker worker(archive, clock, options.segment_bytes,
+        BackgroundWorker worker(archive, clock, {options.segment_bytes},
                                 {[](auto, auto) {}, [](auto) {}, [](auto) {}, {}});
         const auto tidy = [&](raft::Group group) {
             Tidy all{};
