@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <ostream>
 
+#include "base/text.h"
 #include "client/endpoint.h"
 #include "cluster/identity.h"
 #include "cmd/text.h"

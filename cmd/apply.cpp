@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/hash.h"
+#include "base/text.h"
 #include "client/answer.h"
 #include "cmd/attributes.h"
 #include "cmd/commands.h"

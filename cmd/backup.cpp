@@ -458,7 +458,7 @@ Result<fs::path> backup_in(store::Files& files, const fs::path& directory, Stamp
         return fail(Code::not_found,
                     directory.string() + ": the first backup there is later: " + *first);
     return fail(Code::not_found, directory.string() + ": no backup is there; cmq backup " +
-                                     directory.string() + " makes one");
+                                     shell_word(directory.string()) + " makes one");
 }
 
 MadeCommand make_backup() { return std::make_unique<Backup>(); }

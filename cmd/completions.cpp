@@ -2,6 +2,7 @@
 // milliseconds.
 #include <set>
 
+#include "base/text.h"
 #include "cmd/docs.h"
 
 namespace cmq::cmd {

@@ -7,6 +7,7 @@
 #include <system_error>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "cmd/commands.h"
 #include "config/files.h"
 #include "config/server.h"

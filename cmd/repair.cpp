@@ -3,6 +3,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "cmd/backup.h"
 #include "cmd/commands.h"
 #include "cmd/print.h"
@@ -53,8 +54,8 @@ struct Verify final : Command {
         }
         CMQ_TRY(context.flush());
         if (report.sound()) return {};
-        return fail(Code::corrupt,
-                    data.string() + " is damaged. What can be done: cmq repair " + data.string());
+        return fail(Code::corrupt, data.string() + " is damaged. What can be done: cmq repair " +
+                                       shell_word(data.string()));
     }
 
     /// The problems outside the log.
@@ -71,10 +72,13 @@ struct Verify final : Command {
                 << '\n';
         for (const auto* problem : problems_of(report))
             if (*problem) out << damage_mark << ' ' << **problem << '\n';
-        out << counted(report.log.segments, "segment") << ", " << report.log.body_files
-            << " body files, " << report.log.entries << " entries, " << report.log.bytes
-            << " bytes, " << report.state.rows << " state rows with "
-            << counted(report.state.messages, "message") << ": "
+        const auto state = report.state_problem
+                               ? "messages not counted"
+                               : counted(report.state.rows, "state row") + " with " +
+                                     counted(report.state.messages, "message");
+        out << counted(report.log.segments, "segment") << ", "
+            << counted(report.log.body_files, "body file") << ", " << report.log.entries
+            << " entries, " << report.log.bytes << " bytes, " << state << ": "
             << (report.sound() ? tinted(Tint::green, "sound", color)
                                : tinted(Tint::red, "damaged", color))
             << '\n';
@@ -118,8 +122,9 @@ struct Repair final : Command {
             "Says what is damaged, what can be done about it, and which messages that gives up: "
             "only those that cannot be read. Changes nothing without --apply. Damaged files are "
             "copied to log/damaged first. Afterwards the broker starts. Exit status 0: nothing is "
-            "damaged, or it was repaired. A damaged node of a cluster may have to be replaced: "
-            "then it says so, with exit status 1. 3: not a data directory; 9: in use.");
+            "damaged, or it was repaired; 1: still damaged, because --apply was not given or "
+            "because this node of a cluster has to be replaced; 3: not a data directory; 9: in "
+            "use.");
         arguments.about(
             "A cluster that has lost most of its voters for good serves nobody. With --alone one "
             "node that is left goes on without the others, and gives up what it had not received. "
@@ -147,7 +152,7 @@ struct Repair final : Command {
         if (!apply)
             return fail(Code::corrupt,
                         "nothing was changed. To do what is said above: cmq repair " +
-                            data.string() + " --apply");
+                            shell_word(data.string()) + " --apply");
         CMQ_TRY(node::apply_repair(*files, data, plan));
         context.err << "cmq: repaired; the damaged files are in "
                     << (data / "log" / "damaged").string() << '\n';
@@ -159,7 +164,7 @@ struct Repair final : Command {
             return fail(Code::exists,
                         "nothing was changed. To give up the other members, and what only they "
                         "have: cmq repair " +
-                            data.string() + " --alone --apply");
+                            shell_word(data.string()) + " --alone --apply");
         const auto files = store::system_files();
         CMQ_TRY(node::begin_own_cluster(*files, data));
         context.err << "cmq: it is a cluster of its own now; never start the other members again\n";

@@ -32,8 +32,9 @@ Result<int> find_broker(const fs::path& data) {
     for (const auto end = steady_clock::now() + start;; pause_between_looks()) {
         const auto holder = CMQ_TRY(Lock::holder(*files, data));
         if (!holder)
-            return fail(Code::not_found, "no broker runs in " + data.string() +
-                                             "; one with another --data: cmq stop --data DIR");
+            return fail(Code::not_found,
+                        "no broker runs in " + data.string() +
+                            "; to stop one that runs elsewhere: cmq stop --data DIR");
         if (holder->is_elsewhere())
             return fail(Code::unreachable, "the broker in " + data.string() + " runs on " +
                                                holder->host + "; stop it there");

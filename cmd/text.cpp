@@ -65,12 +65,6 @@ std::optional<std::string> shortest_that_begins_with(std::string_view small,
 
 std::string in_quotes(std::string_view text) { return '"' + std::string(text) + '"'; }
 
-std::string shell_quoted(std::string_view text) {
-    std::string quoted = "'";
-    for (const char c : text) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return quoted + '\'';
-}
-
 std::string joined(const Words& words, std::string_view between) {
     std::string text;
     for (const auto& word : words) text.append(text.empty() ? "" : between).append(word);

@@ -12,7 +12,6 @@ namespace cmq::cmd {
 using Words = std::vector<std::string>;
 
 std::string in_quotes(std::string_view text);
-std::string shell_quoted(std::string_view text);  // single quotes, as shells take them
 std::string joined(const Words& words, std::string_view between);
 std::string upper(std::string_view text);  // ASCII letters
 /// Replaces the middle of a text of more than `width` characters: the ends tell names apart.

@@ -42,6 +42,9 @@ std::string lower(std::string_view text);                          // ASCII only
 bool equal_ignoring_case(std::string_view a, std::string_view b);  // ASCII only
 std::string_view trimmed(std::string_view text);  // without blanks and tabs at both ends
 
+std::string shell_quoted(std::string_view text);  // in single quotes, as shells take them
+std::string shell_word(std::string_view text);    // the same, but only if it needs them
+
 /// U+0000 to U+001F, U+007F to U+009F.
 bool has_control_characters(std::string_view text);
 

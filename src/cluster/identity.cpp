@@ -202,7 +202,7 @@ Result<DirectoryLock> DirectoryLock::try_take(store::Files& files, const fs::pat
     if (locked.error().code != Code::busy) return tl::unexpected(locked.error());
     const auto holder = CMQ_TRY(read_holder(*file, data));
     return fail(Code::busy, data.string() + ": in use by " + holder.text() +
-                                "; stop it (cmq stop --data " + data.string() +
+                                "; stop it (cmq stop --data " + shell_word(data.string()) +
                                 "), or choose another directory");
 }
 

@@ -11,6 +11,7 @@ namespace {
 Finding damage(const std::filesystem::path& file, std::uint64_t position, std::string what,
                Remedy remedy = Remedy::keep_readable) {
     const auto number = parse_digits(file.stem().string()).value_or(0);
+    if (const auto name = file.string() + ": "; what.starts_with(name)) what.erase(0, name.size());
     return {file, position, std::move(what), Severity::damage, remedy, number};
 }
 

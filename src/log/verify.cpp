@@ -49,7 +49,7 @@ private:
         count(contents);
         for (const auto& [group, entries] : contents.fold.entries()) note_readable(group, entries);
         const auto file = survey_.directory.wal(number);
-        if (found.scan->tail_end != found.scan->end && !found.problem)
+        if (found.scan->tail_end != found.scan->end && !found.problem && !ends_early())
             report_.findings.push_back(
                 {file, found.scan->end, "a commit that was not finished", Severity::note});
         if (!contents.sealing) return;
@@ -123,16 +123,25 @@ private:
                     Remedy::keep_readable, number);
     }
 
+    bool ends_early() const { return survey_.mark && survey_.mark->journal > survey_.end(); }
+
+    /// If the log ends before its mark, the finding names the place where it ends.
     void check_mark() {
-        const auto file = survey_.directory.mark();
-        const auto end = survey_.end();
+        const auto& directory = survey_.directory;
         if (!survey_.mark && !survey_.segments.empty())
-            add(file, "is missing or damaged in both slots", Remedy::set_mark, 0);
-        if (survey_.mark && survey_.mark->journal > end)
-            add(file,
-                "the log was durable up to row " + std::to_string(survey_.mark->journal.value) +
-                    ", but ends with row " + std::to_string(end.value),
-                Remedy::begin_segment, 0);
+            add(directory.mark(), "is missing or damaged in both slots", Remedy::set_mark, 0);
+        if (!ends_early()) return;
+        Finding finding{directory.root, 0,
+                        "the log was durable up to row " +
+                            std::to_string(survey_.mark->journal.value) + ", but ends with row " +
+                            std::to_string(survey_.end().value),
+                        Severity::damage, Remedy::begin_segment};
+        if (!survey_.segments.empty()) {
+            const auto& [number, last] = *survey_.segments.rbegin();
+            finding.file = directory.wal(number);
+            finding.position = last.scan ? last.scan->end : 0;
+        }
+        report_.findings.push_back(std::move(finding));
     }
 
     void note_left_overs() {

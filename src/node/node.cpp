@@ -7,6 +7,7 @@
 #include <semaphore>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "engine/bulk.h"
 #include "net/addresses.h"
 #include "net/budget.h"
@@ -39,8 +40,8 @@ constexpr int exit_failed = 1;  // cmq help exit-codes
 /// Adds the command that helps against damaged files: another start would only find them again.
 Error with_remedy(Error error, const std::filesystem::path& data) {
     if (error.code == Code::corrupt)
-        error.message +=
-            ". With the broker stopped, see what can be done: cmq repair " + data.string();
+        error.message += ". With the broker stopped, see what can be done: cmq repair " +
+                         shell_word(data.string());
     return error;
 }
 

@@ -15,7 +15,11 @@ constexpr std::size_t copy_bytes = 1u << 20;
 
 Status check_directory(store::Files& files, const fs::path& data) {
     if (CMQ_TRY(files.exists(data / "log"))) return {};
-    return fail(Code::not_found, data.string() + ": no data directory of a broker");
+    if (!CMQ_TRY(files.exists(data)))
+        return fail(Code::not_found, data.string() + " does not exist");
+    return fail(
+        Code::not_found,
+        data.string() + " is not the data directory of a broker, which has a directory named log");
 }
 
 Status copy(store::Files& files, const fs::path& from, const fs::path& to) {

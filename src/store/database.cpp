@@ -50,12 +50,19 @@ Code code_of(sqlite3* handle, int result) {
     }
 }
 
-tl::unexpected<Error> failure(sqlite3* handle, int result, std::string_view what) {
+/// Empty for a database in memory, and for a file that could not be opened.
+std::string file_of(sqlite3* handle) {
+    constexpr std::string_view image = "x";  // what SQLite calls one
     const char* name = sqlite3_db_filename(handle, "main");
-    std::string message = name && *name ? name : "memory";
-    message += ": ";
+    return name && name != image ? name : "";
+}
+
+/// `what` may be empty. On a full disk it is irrelevant.
+tl::unexpected<Error> failure(sqlite3* handle, int result, std::string_view what) {
+    auto message = file_of(handle);
+    if (!message.empty()) message += ": ";
     const auto code = code_of(handle, result);
-    if (code != Code::disk_full) message += std::string(what) + ": ";  // irrelevant on a full disk
+    if (code != Code::disk_full && !what.empty()) message += std::string(what) + ": ";
     const bool files =
         (result & 0xff) == SQLITE_CANTOPEN && is_out_of_files(sqlite3_system_errno(handle));
     message += files                     ? "too many open files"
@@ -63,6 +70,11 @@ tl::unexpected<Error> failure(sqlite3* handle, int result, std::string_view what
                                          : sqlite3_errmsg(handle);
     message += " (SQLite " + std::to_string(sqlite3_extended_errcode(handle)) + ")";
     return fail(code, std::move(message));
+}
+
+/// Damage is reported without the statement that met it, which would tell a user nothing.
+tl::unexpected<Error> failed_statement(sqlite3* handle, int result, std::string_view sql) {
+    return failure(handle, result, code_of(handle, result) == Code::corrupt ? "" : sql);
 }
 
 /// A URI, because only that can request `immutable`. All but plain characters are escaped.
@@ -108,8 +120,7 @@ Result<Database> Database::open_name(const std::string& name, int flags, const c
     Database database(handle);
     if (result != SQLITE_OK) {
         auto error = failure(handle, result, "open");
-        if (error.value().message.rfind("memory", 0) == 0)
-            error.value().message = name + ": " + error.value().message;
+        if (file_of(handle).empty()) error.value().message = name + ": " + error.value().message;
         return error;
     }
     return database;
@@ -154,7 +165,7 @@ Result<Database> Database::of_image(std::string_view image) {
 
 Status Database::run(const std::string& sql) {
     const int result = sqlite3_exec(handle(), sql.c_str(), nullptr, nullptr, nullptr);
-    if (result != SQLITE_OK) return failure(handle(), result, sql);
+    if (result != SQLITE_OK) return failed_statement(handle(), result, sql);
     return {};
 }
 
@@ -222,7 +233,7 @@ Result<Statement> Statement::prepare(Database& database, std::string_view sql) {
     const int result =
         sqlite3_prepare_v3(database.handle(), sql.data(), static_cast<int>(sql.size()),
                            SQLITE_PREPARE_PERSISTENT, &handle, nullptr);
-    if (result != SQLITE_OK) return failure(database.handle(), result, sql);
+    if (result != SQLITE_OK) return failed_statement(database.handle(), result, sql);
     CMQ_CHECK(handle != nullptr);  // null for an empty statement
     return Statement(handle);
 }
@@ -250,7 +261,8 @@ Result<bool> Statement::step() {
     const int result = sqlite3_step(handle_.get());
     if (result == SQLITE_ROW) return true;
     if (result == SQLITE_DONE) return false;
-    auto error = failure(sqlite3_db_handle(handle_.get()), result, sqlite3_sql(handle_.get()));
+    auto error =
+        failed_statement(sqlite3_db_handle(handle_.get()), result, sqlite3_sql(handle_.get()));
     sqlite3_reset(handle_.get());
     return error;
 }

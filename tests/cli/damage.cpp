@@ -116,6 +116,43 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(refused.err.find(remedy) != std::string::npos, refused.err);
     }
 
+    SCENARIO("verify names the damaged file once, and its advice can be pasted into a shell") {
+        Broker broker;
+        send_some(broker);
+        broker.kill();
+        const auto data = broker.directory() / "my data";
+        fs::rename(broker.data(), data);
+        auto file = data / "log" / "1.seg";
+        SUBCASE("the last commit") {
+            file += "-wal";
+            const auto last = read_file(file).rfind("message 59");
+            flip_bit(file, static_cast<std::streamoff>(last));
+        }
+        SUBCASE("the database beside it") { flip_bit(file, 100); }
+        const auto verified = broker.cmq({"verify", data.string()});
+        INFO(verified.out, verified.err);
+        CHECK(verified.out.starts_with("damage: " + file.string() + " at byte "));
+        CHECK(verified.out.find(file.string()) == verified.out.rfind(file.string()));
+        CHECK(verified.out.find("SELECT") == std::string::npos);
+        CHECK(verified.err.ends_with("cmq repair '" + data.string() + "'\n"));
+    }
+
+    SCENARIO("a body file whose header misleads only the reading of single entries is repaired") {
+        Broker broker;
+        auto sent = send_some(broker);
+        for (int large = 0; large < 5; ++large)
+            sent.merge(ids_in(broker.cmq({"send", "orders", "-"}, lines(4'000)).out));
+        broker.kill();
+        const auto wal = broker.data() / "log" / "1.seg-wal";
+        flip_bit(wal, middle_of_content(wal));
+        REQUIRE(repair(broker).empty());  // which turns the segment into a body file
+        broker.kill();
+        constexpr std::streamoff auto_vacuum_byte = 55;
+        flip_bit(broker.data() / "log" / "1.body", auto_vacuum_byte);
+        REQUIRE(repair(broker).empty());
+        check_all_there(broker, sent, {});
+    }
+
     SCENARIO("a flipped bit in any file costs no message") {
         const auto no_magic = [](const fs::path&) { return std::streamoff{1}; };
         const auto in_queue_row = [](const fs::path& file) {

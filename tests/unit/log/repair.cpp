@@ -220,7 +220,7 @@ TEST_SUITE("unit/log") {
             auto file = disk.open(wal, store::Open::existing);
             REQUIRE((*file)->write(written.scan(wal).end - frame, std::string(frame, '\0')));
         });
-        CHECK(says(done.plan, "begin a new segment after data/log/mark"));
+        CHECK(says(done.plan, "begin a new segment after " + wal.string()));
         CHECK(done.readable == whole - 1);
     }
 
