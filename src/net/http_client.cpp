@@ -298,6 +298,10 @@ void HttpClient::Parts::connected(const HttpLinkPointer& fresh) {
     fresh->tls->async_handshake(
         asio::ssl::stream_base::client, [self = shared_from_this(), fresh](auto failed) {
             if (fresh != self->link) return;
+            if (failed == asio::ssl::error::stream_truncated && self->options.packets)
+                return self->not_connected(
+                    "closed during the TLS handshake; write tcp:// if this port has no TLS",
+                    self->options.unreachable);
             // A certificate that was refused would be refused again.
             if (failed)
                 return self->not_connected("TLS: " + failed.message(),

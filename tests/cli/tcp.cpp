@@ -157,6 +157,13 @@ TEST_SUITE("cli") {
         CHECK(bytes_in(tcp.broker, "tcp") == 0);
     }
 
+    TEST_CASE("a client that speaks TLS to the plain TCP port is told what to write instead") {
+        const TcpBroker tcp;
+        const auto wrong = tcp.endpoint("tcp").replace(0, 3, "tcps");
+        const auto sent = tcp.broker.cmq({"send", "q", "hello", "--endpoint", wrong});
+        CHECK_MESSAGE(sent.err.find("write tcp://") != std::string::npos, sent.err);
+    }
+
     TEST_CASE("TCP is not offered to a client that comes through another port") {
         const Broker broker;
         const auto head_for = [&](const std::string& host) {
