@@ -241,16 +241,19 @@ Status BackgroundWorker::fill_pool() {
     return {};
 }
 
-/// Further files are given up well before sends would be refused for their sake.
+/// Extra files are given up well before sends would be refused for their sake.
 Status BackgroundWorker::limit_pool() {
     while (!sealed_at_.empty() && sealed_at_.front() + pool_memory <= clock_.steady())
         sealed_at_.pop_front();
-    const auto room = CMQ_TRY(archive_.usage()).room;
-    const bool has_plenty = room.free_bytes / 2 >= options_.disk_reserve_bytes;
-    return archive_.limit_pool_to(has_plenty ? sealed_at_.size() : 0);
+    const auto usage = archive_.usage();
+    if (!usage) return unless_full(usage.error());
+    const bool has_plenty = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    const auto limited = archive_.keep_extra_files(has_plenty ? sealed_at_.size() : 0);
+    return limited ? limited : unless_full(limited.error());
 }
 
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
+    CMQ_TRY(limit_pool());  // body files can use up the reserve between two looks
     auto& tidy = *tidying.tidy;
     auto last = tidy.durable_applied;
     if (tidy.keep_log_bytes > 0) last = std::min(last, archive_.behind(group, tidy.keep_log_bytes));
@@ -299,14 +302,14 @@ Status BackgroundWorker::scrub_daily() {
 
 Status BackgroundWorker::look_around(std::uint64_t commits) {
     for (auto& work : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(work)));
-    fill_from_ = {};
+    if (fill_from_ == Steady::max()) fill_from_ = {};
     CMQ_TRY(scrub_daily());
     if (marked_commits_ != commits) {  // the mark is for power cuts; an idle log needs none
         const auto marked = archive_.sync_mark();
         if (!marked) CMQ_TRY(unless_full(marked.error()));
         if (marked) marked_commits_ = commits;
     }
-    if (const auto limited = limit_pool(); !limited) CMQ_TRY(unless_full(limited.error()));
+    CMQ_TRY(limit_pool());
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
     ports_.tell_all(usage->room);

@@ -40,7 +40,7 @@ void Consensus::tick() {
 void Consensus::hand_out(raft::Output output) {
     if (output.install) return outcomes_.install(std::move(output));
     for (const auto& message : output.send) group_.ports.send(message);
-    write(output);  // after that: the others have the longer way
+    write(output);  // second: a leader's entries take longer to reach other disks than its own
     for (const auto& entry : output.apply) outcomes_.apply(entry);
     outcomes_.stepped();
     for (const auto& ready : output.reads) confirms_.answer(ready.id, ready.ok);

@@ -294,7 +294,7 @@ Result<bool> Archive::fill_pool() { return parts_->pool.fill_piece(); }
 
 Result<bool> Archive::has_spare_file() const { return CMQ_TRY(parts_->pool.count()) > 0; }
 
-Status Archive::limit_pool_to(std::uint64_t files) { return parts_->pool.limit_to(files); }
+Status Archive::keep_extra_files(std::uint64_t files) { return parts_->pool.keep_extra(files); }
 
 Result<Archive::Usage> Archive::usage() {
     Usage usage;

@@ -87,8 +87,8 @@ public:
     Result<bool> fill_pool();
     /// Whether the pool has a file for the next segment.
     Result<bool> has_spare_file() const;
-    /// Lets the pool keep so many recycled files, and at least Options::pool_files.
-    Status limit_pool_to(std::uint64_t files);
+    /// Lets the pool keep so many recycled files beside its Options::pool_files.
+    Status keep_extra_files(std::uint64_t files);
 
     struct Usage {
         std::uint64_t sealed_segments = 0, body_files = 0, pool_files = 0, bytes = 0;

@@ -156,13 +156,13 @@ Status Pool::recycle(const std::filesystem::path& wal) {
     return add(wal, no_suffix);
 }
 
-Status Pool::limit_to(std::uint64_t files) {
-    limit_ = std::max<std::uint64_t>(files, options_.pool_files);
+/// The directory is not synced: a file that is back after a power cut is removed again.
+Status Pool::keep_extra(std::uint64_t files) {
+    limit_ = options_.pool_files + files;
     auto numbers = CMQ_TRY(numbers_in(files_, directory_, no_suffix));
-    if (numbers.size() <= limit_) return {};
     for (; numbers.size() > limit_; numbers.pop_back())
         CMQ_TRY(was_there(files_.remove(directory_.pool() / std::to_string(numbers.back()))));
-    return files_.sync_directory(directory_.pool());
+    return {};
 }
 
 Status Claim::begin(const std::filesystem::path& wal) {

@@ -1,6 +1,6 @@
 // log/pool.h: disk space allocated before it is needed: spare files, and the end of the active WAL.
 //
-// The pool has WAL files that were written once already, and a database file for each. Appending to
+// The pool has WAL files that were written once already, and empty database files. Appending to
 // a file that grows, or to space that was only reserved, costs 1.7 times the fsyncs. Files in the
 // pool can also be used when the disk is full.
 //
@@ -29,9 +29,9 @@ public:
     Result<bool> fill_piece();
     /// Adds a WAL that is not needed any more, or removes it if the pool is full.
     Status recycle(const std::filesystem::path& wal);
-    /// From now on the pool is full with so many WAL files, or Options::pool_files if that is more.
-    /// Removes those beyond it.
-    Status limit_to(std::uint64_t files);
+    /// From now on the pool is full with so many WAL files more than Options::pool_files. Removes
+    /// those beyond that.
+    Status keep_extra(std::uint64_t files);
 
 private:
     /// A WAL file on its way into the pool.

@@ -43,10 +43,14 @@ Status check_disk(store::Files& files, const fs::path& data) {
     const auto free_bytes = CMQ_TRY(files.free_bytes(data));
     const auto needed = is_new ? disk_bytes_min : start_bytes;
     if (free_bytes >= needed) return {};
+    const auto spare = CMQ_TRY(bytes_in(files, data / "log/pool"));
+    const auto spare_files = " (the spare files in " + (data / "log/pool").string() + " take " +
+                             engine::rounded_size(spare) + " and may be deleted)";
     return fail(Code::disk_full,
                 data.string() + ": " + engine::rounded_size(free_bytes) + " are free there, and " +
                     (is_new ? "a new broker" : "a start") + " needs at least " +
                     engine::rounded_size(needed) + "; make room there" +
+                    (spare >= needed ? spare_files : "") +
                     (is_new ? ", or choose another data directory" : ", then start again"));
 }
 

@@ -68,7 +68,7 @@ TEST_SUITE("cli") {
     SCENARIO("a busy broker keeps the files of its log for reuse, until the disk fills up") {
         const auto disk = SmallDisk::make(256);
         if (!disk) return skipped(disk.error());
-        const Broker broker((*disk)->path() / "data");
+        Broker broker((*disk)->path() / "data");
         REQUIRE(broker.cmq({"queue", "create", "orders", "--rewind", "0"}).status == 0);
         const auto spare_files = [&] {
             return std::ranges::distance(
@@ -84,6 +84,15 @@ TEST_SUITE("cli") {
         for (const auto end = Clock::now() + 30s; spare_files() > 2;
              std::this_thread::sleep_for(50ms))
             REQUIRE(Clock::now() < end);  // they would go after a minute in any case
+
+        broker.kill();
+        (*disk)->fill();
+        const auto refused = serve(broker.data());
+        CHECK_MESSAGE(says(refused, "log/pool take"), refused.err);
+        for (const auto& file : std::filesystem::directory_iterator(broker.data() / "log/pool"))
+            std::filesystem::remove(file);
+        broker.restart();
+        CHECK(broker.cmq({"queue", "show", "orders"}).status == 0);
     }
 
     SCENARIO("a consumer can empty a queue that filled the disk") {

@@ -330,14 +330,26 @@ TEST_SUITE("unit/engine") {
         CHECK(spare_after(30s) == 6);
 
         WHEN("the log slows down") {
-            CHECK(spare_after(29s) == 3);
+            CHECK(spare_after(29s) == options.pool_files + 3);
             CHECK(spare_after(1s) == options.pool_files);
+        }
+        WHEN("it begins another segment") {
+            while (worker.next_work() <= clock.steady()) REQUIRE(worker.work());
+            seal(1);
+            REQUIRE(worker.look_around(0));
+            CHECK(worker.next_work() == clock.steady() + 20ms);  // the disk belongs to commits
         }
         WHEN("free space falls below twice the reserve") {
             disk.fill(2 * reserve);
             CHECK(spare_after(1s) == 6);
             disk.fill(2 * reserve - 1);
             CHECK(spare_after(1s) == options.pool_files);
+        }
+        WHEN("that happens between two looks, while files are tidied") {
+            disk.fill(reserve);
+            REQUIRE(worker.run({first, Tidy{}}));
+            REQUIRE(worker.work());
+            CHECK(archive.usage()->pool_files == options.pool_files);
         }
         WHEN("a file that was listed is not there when the log takes it") {
             REQUIRE(disk.open("log/pool/00", store::Open::create));  // looked for as `0`
