@@ -1,5 +1,6 @@
 #include "engine/receives.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -133,17 +134,32 @@ void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {
 /// leases end by themselves.
 Continuation Receives::give_what_fits(Waiter waiter) {
     return [this, waiter = std::move(waiter)](broker::Answer answer) {
-        if (auto damaged = take_damaged(answer); !damaged.empty()) {
-            set_aside(waiter, std::move(damaged));
-            if (answer.bodies.empty()) return receive_again(waiter);
-        }
-        const auto others = shorten(answer);
+        const auto behind_damage = leave_out_damage(waiter, answer);
+        auto others = shorten(answer);
+        others.insert(others.end(), behind_damage.begin(), behind_damage.end());
         if (others.empty() || group_.disk.stops_log() || !consensus_.leads())
-            return waiter.done(std::move(answer));
+            return give(waiter, std::move(answer));
         const broker::Command back{waiter.poll.space, broker::Unreceive{waiter.poll.queue, others}};
         commands_.enqueue(
-            back, {[done = waiter.done, answer](const broker::Answer&) { done(answer); }, {}, 0});
+            back, {[this, waiter, answer](const broker::Answer&) { give(waiter, answer); }, {}, 0});
     };
+}
+
+void Receives::give(const Waiter& waiter, broker::Answer answer) {
+    if (answer.outcome && answer.bodies.empty()) return receive_again(waiter);
+    waiter.done(std::move(answer));
+}
+
+/// Returns the handles of the messages that have to wait for a damaged one. It stays leased, and so
+/// blocks its group, until it is given up or its lease ends.
+std::vector<std::uint64_t> Receives::leave_out_damage(const Waiter& waiter,
+                                                      broker::Answer& answer) {
+    if (std::ranges::none_of(answer.bodies, &broker::Body::is_damaged)) return {};
+    const auto attributes = group_.state.attributes(waiter.queue);
+    const bool may_overtake = attributes && !attributes->fifo;
+    auto behind = may_overtake ? std::vector<std::uint64_t>{} : end_at_damage(answer);
+    set_aside(waiter, take_damaged(answer));
+    return behind;
 }
 
 /// Damaged messages would come back at the end of each lease, and be in the way of others. Those
@@ -176,13 +192,12 @@ void Receives::set_aside(const Waiter& waiter, std::uint64_t handle) {
     }
 }
 
-/// All messages that the receive got are damaged. Others may be ready, or come while it waits.
+/// Damage has left the receive without a message. Others may be ready, or come while it waits. It
+/// follows `set_aside` in the log, which may free a group.
 void Receives::receive_again(Waiter waiter) {
     if (!consensus_.leads()) return commands_.refuse(waiter.done, broker::Reason::not_leader);
     if (group_.stops) return commands_.refuse(waiter.done, broker::Reason::no_message);
-    const auto queue = waiter.queue;
-    waiting_.park_again(std::move(waiter));
-    wake(queue);
+    enqueue(std::move(waiter));
 }
 
 void Receives::wake() {

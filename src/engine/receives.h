@@ -46,6 +46,8 @@ private:
     void enqueue(Waiter waiter);  // for the next commit, not in the line of those that are parked
     void give_back(const Waiter& waiter, const broker::Outcome& outcome);
     Continuation give_what_fits(Waiter waiter);
+    void give(const Waiter& waiter, broker::Answer answer);
+    std::vector<std::uint64_t> leave_out_damage(const Waiter& waiter, broker::Answer& answer);
     void set_aside(const Waiter& waiter, std::vector<broker::Delivery> damaged);
     void set_aside(const Waiter& waiter, std::uint64_t handle);
     void receive_again(Waiter waiter);

@@ -30,7 +30,20 @@ void keep_first(broker::Peeked& peeked, std::size_t count) {
     peeked.items.resize(count);
 }
 
+std::vector<std::uint64_t> keep_first(broker::Answer& answer, std::size_t count) {
+    if (!answer.outcome || count >= answer.bodies.size()) return {};
+    answer.bodies.resize(count);
+    if (auto* peeked = std::get_if<broker::Peeked>(&*answer.outcome)) keep_first(*peeked, count);
+    auto* received = std::get_if<broker::Received>(&*answer.outcome);
+    return received ? keep_first(*received, count) : std::vector<std::uint64_t>{};
+}
+
 }  // namespace
+
+std::vector<std::uint64_t> end_at_damage(broker::Answer& answer) {
+    const auto damaged = std::ranges::find_if(answer.bodies, &broker::Body::is_damaged);
+    return keep_first(answer, static_cast<std::size_t>(damaged - answer.bodies.begin()) + 1);
+}
 
 std::vector<broker::Delivery> take_damaged(broker::Answer& answer) {
     auto* received = answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
@@ -47,12 +60,7 @@ std::vector<broker::Delivery> take_damaged(broker::Answer& answer) {
 }
 
 std::vector<std::uint64_t> shorten(broker::Answer& answer) {
-    const auto count = count_that_fit(answer.bodies);
-    if (!answer.outcome || count == answer.bodies.size()) return {};
-    answer.bodies.resize(count);
-    if (auto* peeked = std::get_if<broker::Peeked>(&*answer.outcome)) keep_first(*peeked, count);
-    auto* received = std::get_if<broker::Received>(&*answer.outcome);
-    return received ? keep_first(*received, count) : std::vector<std::uint64_t>{};
+    return keep_first(answer, count_that_fit(answer.bodies));
 }
 
 }  // namespace cmq::engine

@@ -9,6 +9,12 @@
 
 namespace cmq::engine {
 
+/// Takes all messages that follow the first damaged one out of a receive, for a queue that keeps an
+/// order. Any of them may be in its group, whose name is part of the body.
+///
+/// returns   their handles: they are to be given back.
+std::vector<std::uint64_t> end_at_damage(broker::Answer& answer);
+
 /// Takes messages with damaged bodies out of a receive, and returns them.
 std::vector<broker::Delivery> take_damaged(broker::Answer& answer);
 

@@ -120,6 +120,50 @@ TEST_SUITE("unit/engine") {
         CHECK(leader.body(receive) == "here");
     }
 
+    SCENARIO("no message overtakes one of its group whose body is on a node that is away") {
+        Leader leader;
+        leader.put(broker::RaiseFormat{broker::newest_format(), {}});
+        leader.live(1s);
+        broker::AttributeChanges in_order;
+        in_order.fifo = true;
+        leader.put(broker::CreateQueue{"orders", in_order});
+        const auto send = [&](std::string_view group, std::string_view body) {
+            auto message = one(body);
+            message.properties.group = group;
+            leader.put(message);
+            leader.live(1s);
+            return leader.disk.back();
+        };
+        const auto away = send("a", "first");
+        send("a", "second");
+        send("b", "other");
+        leader.restart();
+        leader.lead();
+        leader.damaged.insert(away.index);
+        const auto receive = [&](const Result<BulkAnswer>& others_say) {
+            const auto ticket = leader.put(broker::Receive{"orders", 16}, 0s);
+            for (int round = 0; round < 3; ++round) {
+                leader.live(200ms);
+                for (const auto& [node, question] : std::exchange(leader.asked, {}))
+                    leader.group.handle(Answered{question, others_say});
+            }
+            leader.live(1s);
+            std::string given;
+            if (!leader.answer(ticket).outcome) return given;
+            const auto& deliveries =
+                std::get<broker::Received>(*leader.answer(ticket).outcome).deliveries;
+            for (std::size_t at = 0; at < deliveries.size(); ++at)
+                given +=
+                    leader.body(ticket, at) + ':' + std::to_string(deliveries[at].receives) + ' ';
+            return given;
+        };
+        CHECK(receive(fail(Code::unreachable, "it is off")) == "other:1 ");
+        CHECK(receive(fail(Code::unreachable, "it is off")) == "");
+        leader.live(31s);  // the leases have ended
+        CHECK(receive(BodiesFound{away.index, 1, {away}}) == "first:2 other:2 ");
+        CHECK(leader.group.figures().messages_set_aside == 0);
+    }
+
     SCENARIO("who drains a node is answered, though the leader that was asked is given a state") {
         Leader leader;
         leader.put(broker::CreateQueue{"orders", {}});

@@ -13,8 +13,10 @@ namespace {
 
 /// A broker that was restarted, so that every body comes from the disk; some cannot be read.
 struct WithDamage : World {
-    explicit WithDamage(const std::vector<std::string>& bodies) {
-        put(broker::CreateQueue{"orders", {}});
+    explicit WithDamage(const std::vector<std::string>& bodies, bool keeps_order = false) {
+        broker::AttributeChanges attributes;
+        if (keeps_order) attributes.fifo = true;
+        put(broker::CreateQueue{"orders", attributes});
         settle();
         for (const auto& body : bodies) {
             put(one(body));
@@ -63,6 +65,20 @@ TEST_SUITE("unit/engine") {
         CHECK(world.receive() == "good ");
         CHECK(world.receive() == "none");
         CHECK(world.group.figures().messages_set_aside == 20);
+    }
+
+    SCENARIO("where order is kept, a group goes on once its lost messages are given up") {
+        WithDamage world({"bad", "bad", "first", "bad", "second"}, true);
+        world.damage("bad");
+        const auto first = world.put(broker::Receive{"orders", 16}, 0s);
+        world.settle();
+        REQUIRE(world.given(first) == "first ");
+        CHECK(world.receive() == "none");
+        const auto& given = std::get<broker::Received>(*world.answer(first).outcome).deliveries;
+        world.put(broker::DeleteMessages{"orders", {given[0].handle.value}});
+        world.settle();
+        CHECK(world.receive() == "second ");
+        CHECK(world.group.figures().messages_set_aside == 3);
     }
 
     SCENARIO("a poll that was given damaged bodies alone waits for the next message") {
