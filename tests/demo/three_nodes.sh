@@ -31,10 +31,13 @@ start() {
     done
 }
 
-# in_sync COUNT: waits until so many copies are.
-in_sync() {
+# Waits until three nodes are in sync and vote. They get their votes one at a time, and while there
+# are two, neither may fail.
+await_three() {
+    local status
     for _ in $(seq 600); do
-        "$cmq" cluster status -o json | grep -q "\"copies_in_sync\":$1" && return
+        status=$("$cmq" cluster status -o json) || true
+        [[ $status == *'"copies_in_sync":3'* && $status != *'"role":"learner"'* ]] && return
         read -rt 0.1 <> <(:) || true
     done
     "$cmq" cluster status >&2
@@ -53,7 +56,7 @@ shown send orders "sent to one node"
 
 say "2. Two more join, each with a token of its own. They catch up, and vote."
 for number in 2 3; do start $number --join "$CMQ_ENDPOINT" --token "$("$cmq" cluster token)"; done
-in_sync 3
+await_three
 shown cluster status
 
 say "3. Any node takes any request. From now on the answer means: on three disks."
@@ -68,7 +71,7 @@ shown cluster status
 
 say "5. It comes back, and catches up."
 start 1
-in_sync 3
+await_three
 shown cluster status
 
 say "6. Nothing is lost."
