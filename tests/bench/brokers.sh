@@ -32,9 +32,13 @@ copies_in_sync() {
     "$cmq" cluster status -o json | python3 -c 'import json, sys; print(json.load(sys.stdin)["copies_in_sync"])'
 }
 
-# await_copies NUMBER: until so many are in sync
+votes() {
+    "$cmq" cluster status -o json | python3 -c 'import json, sys; print(sum(node["role"] != "learner" for node in json.load(sys.stdin)["nodes"]))'
+}
+
+# await_copies NUMBER: until so many are in sync, and an odd number votes: of two, neither may fail
 await_copies() {
-    until [ "$(copies_in_sync)" = "$1" ]; do read -rt 0.1 <> <(:) || true; done
+    until [ "$(copies_in_sync)" = "$1" ] && [ "$(votes)" -ge $((($1 - 1) | 1)) ]; do read -rt 0.1 <> <(:) || true; done
 }
 
 # set_up NUMBER PORTS COMMAND...: runs the command that writes cmq.yaml, and lets these listeners take free ports.
