@@ -91,7 +91,7 @@ private:
 
     std::variant<std::shared_ptr<const Call>, Receive> call_;
     std::optional<Routing> routing_;
-    UnderWay under_way_;
+    [[no_unique_address]] UnderWay under_way_;  // has_ended_ fits into its padding
     std::atomic<bool> has_ended_ = false;
 };
 

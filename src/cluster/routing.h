@@ -9,6 +9,7 @@
 // answers, so a request never takes more than one hop.
 #pragma once
 
+#include <cstdint>
 #include <variant>
 
 #include "base/clock.h"
@@ -21,13 +22,13 @@ namespace cmq::cluster {
 class Routing {
 public:
     /// What happens if the request is carried out twice.
-    enum class Twice {
+    enum class Twice : std::uint8_t {
         harmless,   // a read, or a receive: the leases of a lost answer expire
         no_effect,  // the second changes nothing, but may be refused
         harmful,
     };
     /// `end`: when the client stops waiting.
-    Routing(Twice twice, Steady end) : twice_(twice), end_(end) {}
+    Routing(Twice twice, Steady end) : end_(end), twice_(twice) {}
 
     /// Ask this node's engine. It holds the request until it knows a leader, and then serves it or
     /// names that leader.
@@ -58,11 +59,11 @@ public:
 private:
     Next try_again(Steady now);
 
-    Twice twice_;
     Steady end_;
     raft::NodeId asked_;  // 0: this node
     Steady asked_at_;
     unsigned attempts_ = 0;  // since a node last held the request for a while
+    Twice twice_;
     bool may_be_done_ = false;
 };
 

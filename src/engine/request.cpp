@@ -6,15 +6,14 @@ namespace cmq::engine {
 
 Request request_of(const broker::Command& command, std::optional<std::chrono::seconds> wait) {
     if (const auto* receive = std::get_if<broker::Receive>(&command.action))
-        return Poll{command.space,
-                    std::string(receive->queue),
-                    receive->count,
-                    wait,
-                    {},
-                    std::string(command.caller),
-                    receive->visibility_timeout,
-                    receive->attempt,
-                    receive->sqs_rules};
+        return Poll{.space = command.space,
+                    .queue = std::string(receive->queue),
+                    .wait = wait,
+                    .caller = std::string(command.caller),
+                    .visibility_timeout = receive->visibility_timeout,
+                    .attempt = receive->attempt,
+                    .count = receive->count,
+                    .sqs_rules = receive->sqs_rules};
     constexpr std::size_t usual_head_bytes = 128, length_bytes = 3;
     const auto& bodies = broker::bodies_of(command.action);
     auto bytes = usual_head_bytes;

@@ -29,12 +29,12 @@ struct Proposal {
 struct Poll {
     broker::Namespace space;
     std::string queue;
-    std::uint32_t count = 1;
     std::optional<std::chrono::seconds> wait;  // nothing: as the queue's attribute says
     std::optional<Steady> asked{};             // when its client asked; nothing: now
     std::string caller{};                      // as in broker::Command
-    std::int64_t visibility_timeout = 0;       // these three as in broker::Receive
+    std::int64_t visibility_timeout = 0;       // these four as in broker::Receive
     std::uint64_t attempt = 0;
+    std::uint32_t count = 1;
     bool sqs_rules = false;
     bool relayed = false;  // by another node, which can ask elsewhere
 };

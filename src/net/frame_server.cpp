@@ -53,7 +53,7 @@ struct FrameServer::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
 
     Status ask(const Peer& peer);
     void take(std::size_t loop, tcp::socket socket, std::string remote);
-    Places::Number enter(asio::io_context& io, const std::string& address);
+    Places::Number enter(const std::string& address, std::size_t loop);
     void make_room(Places::Number place);
     void begin(asio::io_context& io, tcp::socket socket, Guest guest);
     std::string leave_strangers(FrameConnection& connection);
@@ -80,7 +80,7 @@ struct FrameServer::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
 
 void FrameServer::Parts::take(std::size_t loop, tcp::socket socket, std::string remote) {
     auto& io = loops.loops[loop]->io;
-    const auto place = enter(io, address_of(remote));
+    const auto place = enter(address_of(remote), loop);
     if (place == 0) return;  // closes the socket
     asio::post(io, [self = weak_from_this(), &io, socket = std::move(socket),
                     guest = Guest{std::move(remote), place}]() mutable {
@@ -89,19 +89,17 @@ void FrameServer::Parts::take(std::size_t loop, tcp::socket socket, std::string 
     });
 }
 
-Places::Number FrameServer::Parts::enter(asio::io_context& io, const std::string& address) {
-    const auto vacate = [self = weak_from_this(), &io](Places::Number place) {
-        asio::post(io, [self, place] {
-            if (const auto present = self.lock()) present->make_room(place);
-        });
-    };
+Places::Number FrameServer::Parts::enter(const std::string& address, std::size_t loop) {
     Places::Taken taken;
     {
         const std::lock_guard lock(mutex);
-        taken = places.take(
-            address, {options.limits.strangers, options.limits.strangers_per_address}, vacate);
+        taken = places.take(address,
+                            {options.limits.strangers, options.limits.strangers_per_address}, loop);
     }
-    if (taken.free) taken.free();
+    if (const auto ousted = taken.ousted)
+        asio::post(loops.loops[ousted->loop]->io, [self = weak_from_this(), place = ousted->place] {
+            if (const auto present = self.lock()) present->make_room(place);
+        });
     return taken.number;
 }
 

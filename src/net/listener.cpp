@@ -146,17 +146,14 @@ std::string address_of(const std::string& remote) {
 }
 
 Places::Number Listener::enter(const std::string& address, std::size_t loop) {
-    const auto vacate = [this, loop](Places::Number place) {
-        if (const auto share = shares[loop].lock())
-            asio::post(share->io, [share, place] { share->make_room(place); });
-    };
     Places::Taken taken;
     {
         const std::lock_guard lock(mutex_);
         if (stopping) return 0;
-        taken = places_.take(address, {limits.connections, limits.connections_per_address}, vacate);
+        taken = places_.take(address, {limits.connections, limits.connections_per_address}, loop);
     }
-    if (taken.free) taken.free();
+    if (const auto share = taken.ousted ? shares[taken.ousted->loop].lock() : nullptr)
+        asio::post(share->io, [share, place = taken.ousted->place] { share->make_room(place); });
     return taken.number;
 }
 

@@ -13,8 +13,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -27,16 +27,18 @@ public:
         std::size_t all = 0, per_address = 0;
     };
     using Number = std::uint64_t;
-    /// Asks the connection that has place `Number` to close; it may refuse.
-    using Vacate = std::function<void(Number)>;
 
+    struct Holder {
+        Number place = 0;
+        std::size_t loop = 0;  // that runs its connection
+    };
     struct Taken {
-        Number number = 0;           // 0: there is none left
-        std::function<void()> free;  // if not empty, call it: another connection must close
+        Number number = 0;             // 0: there is none left
+        std::optional<Holder> ousted;  // is to be asked to close, on its loop; it may refuse
     };
 
-    /// A connection that was asked to close has its place until `give_back`.
-    Taken take(const std::string& address, const Limits& limits, Vacate vacate) {
+    /// For a connection on loop number `loop`. One that was ousted has its place until `give_back`.
+    Taken take(const std::string& address, const Limits& limits, std::size_t loop) {
         const auto here = by_address_.find(address);
         const auto held = here == by_address_.end() ? 0 : here->second.held;
         Taken taken;
@@ -46,13 +48,13 @@ public:
                                                           : 0;
             if (oldest == 0) return {};
             const auto number = spare_.at(oldest);
-            taken.free = [ask = places_.at(number).vacate, number] { ask(number); };
+            taken.ousted = Holder{number, places_.at(number).loop};
             keep(number);
         }
         taken.number = ++last_;
         auto& its_address = *by_address_.try_emplace(address).first;
         ++its_address.second.held;
-        places_.emplace(taken.number, Place{&its_address, std::move(vacate), 0});
+        places_.emplace(taken.number, Place{&its_address, loop, 0});
         offer(taken.number);
         return taken;
     }
@@ -90,7 +92,7 @@ private:
     };
     struct Place {
         std::pair<const std::string, Address>* address;  // in `by_address_`
-        Vacate vacate;
+        std::size_t loop = 0;
         Turn turn = 0;  // its order among the spare places
     };
 

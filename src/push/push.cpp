@@ -82,13 +82,13 @@ void Push::go_on(const LanePointer& lane) {
 
 void Push::receive(const LanePointer& lane) {
     const auto& target = lane->target;
-    const auto count = static_cast<std::uint32_t>(target.parallel == 1 ? broker::batch.most : 1);
-    lane->parked = ports_.submit(engine::Poll{target.space, target.queue, count, patience},
-                                 [this, lane](broker::Answer answer) {
-                                     ports_.run([this, lane, answer = std::move(answer)]() mutable {
-                                         received(lane, std::move(answer));
-                                     });
-                                 });
+    engine::Poll poll{target.space, target.queue, patience};
+    poll.count = static_cast<std::uint32_t>(target.parallel == 1 ? broker::batch.most : 1);
+    lane->parked = ports_.submit(std::move(poll), [this, lane](broker::Answer answer) {
+        ports_.run([this, lane, answer = std::move(answer)]() mutable {
+            received(lane, std::move(answer));
+        });
+    });
 }
 
 void Push::received(const LanePointer& lane, broker::Answer answer) {

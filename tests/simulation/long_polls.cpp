@@ -56,7 +56,7 @@ void LongPolls::send() {
 }
 
 engine::Request LongPolls::request(const Poll& poll, bool relayed) const {
-    engine::Poll request{broker::Namespace{1}, queue_, 1, poll.wait, poll.asked};
+    engine::Poll request{broker::Namespace{1}, queue_, poll.wait, poll.asked};
     request.relayed = relayed;
     return request;
 }

@@ -11,9 +11,8 @@ TEST_SUITE("unit/net") {
         Places places;
         std::vector<Places::Number> asked;
         const auto take = [&](const char* address) {
-            const auto taken =
-                places.take(address, limits, [&](Places::Number place) { asked.push_back(place); });
-            if (taken.free) taken.free();
+            const auto taken = places.take(address, limits, 0);
+            if (taken.ousted) asked.push_back(taken.ousted->place);
             return taken.number;
         };
         const auto first = take("a"), second = take("a"), third = take("b");
@@ -42,19 +41,27 @@ TEST_SUITE("unit/net") {
         }
     }
 
+    SCENARIO("a connection is asked to close on its own loop") {
+        Places places;
+        const auto first = places.take("a", {1, 1}, 3).number;
+        const auto ousted = places.take("a", {1, 1}, 5).ousted;
+        REQUIRE(ousted);
+        CHECK(ousted->place == first);
+        CHECK(ousted->loop == 3);
+    }
+
     SCENARIO("addresses that get no place are not remembered") {
         const Places::Limits limits{1, 1};
-        const Places::Vacate nobody = [](Places::Number) {};
         Places places;
-        const auto first = places.take("a", limits, nobody).number;
+        const auto first = places.take("a", limits, 0).number;
         places.keep(first);
         for (int number = 0; number < 1'000; ++number)
-            CHECK(places.take(std::to_string(number), limits, nobody).number == 0);
+            CHECK(places.take(std::to_string(number), limits, 0).number == 0);
         CHECK(places.addresses() == 1);
         places.give_back(first);
         CHECK(places.addresses() == 0);
         for (int number = 0; number < 10; ++number)
-            CHECK(places.take(std::to_string(number), {9, 0}, nobody).number == 0);
+            CHECK(places.take(std::to_string(number), {9, 0}, 0).number == 0);
         CHECK(places.addresses() == 0);
     }
 }
