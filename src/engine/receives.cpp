@@ -11,6 +11,9 @@
 namespace cmq::engine {
 namespace {
 
+/// How long after its deadline a receive still looks behind damaged messages.
+constexpr std::chrono::seconds damage_patience{5};
+
 /// Points into `poll`.
 broker::Receive receive_of(const Poll& poll) {
     return {poll.queue, poll.count, poll.visibility_timeout, poll.sqs_rules, poll.attempt};
@@ -151,12 +154,13 @@ void Receives::give(const Waiter& waiter, broker::Answer answer) {
 }
 
 /// Returns the handles of the messages that have to wait for a damaged one. It stays leased, and so
-/// blocks its group, until it is given up or its lease ends.
+/// blocks its group or subscription, until it is given up or its lease ends.
 std::vector<std::uint64_t> Receives::leave_out_damage(const Waiter& waiter,
                                                       broker::Answer& answer) {
     if (std::ranges::none_of(answer.bodies, &broker::Body::is_damaged)) return {};
     const auto attributes = group_.state.attributes(waiter.queue);
-    const bool may_overtake = attributes && !attributes->fifo;
+    const bool may_overtake = attributes && !attributes->fifo &&
+                              broker::kind_of(waiter.poll.space) != broker::Kind::subscription;
     auto behind = may_overtake ? std::vector<std::uint64_t>{} : end_at_damage(answer);
     set_aside(waiter, take_damaged(answer));
     return behind;
@@ -196,7 +200,14 @@ void Receives::set_aside(const Waiter& waiter, std::uint64_t handle) {
 /// follows `set_aside` in the log, which may free a group.
 void Receives::receive_again(Waiter waiter) {
     if (!consensus_.leads()) return commands_.refuse(waiter.done, broker::Reason::not_leader);
-    if (group_.stops) return commands_.refuse(waiter.done, broker::Reason::no_message);
+    if (group_.disk.stops_log()) return commands_.refuse(waiter.done, broker::Reason::disk_low);
+    if (group_.stops || group_.now() > waiter.deadline + damage_patience)
+        return commands_.refuse(waiter.done, broker::Reason::no_message);
+    // A repeated attempt, or a receive that hides nothing, would get the same messages each time.
+    auto& poll = waiter.poll;
+    poll.attempt = 0;
+    if (poll.visibility_timeout == broker::unhidden)
+        poll.visibility_timeout = broker::visibility_timeout.least;
     enqueue(std::move(waiter));
 }
 

@@ -49,6 +49,44 @@ struct Leader : World {
     }
 };
 
+/// A leader that cannot read one entry, and cannot reach the nodes that have it.
+struct AwayBody : Leader {
+    AwayBody() { write(broker::RaiseFormat{broker::newest_format(), {}}); }
+
+    raft::Entry write(const broker::Action& action, broker::Namespace space = {1}) {
+        group.handle(Submit{{++tickets},
+                            request_of({space, action}, {}),
+                            [](const broker::Answer& answer) { CHECK(answer.outcome); }});
+        live(1s);
+        return disk.back();
+    }
+    void lose(const raft::Entry& entry) {
+        restart();
+        lead();
+        damaged.insert(entry.index);
+        away = entry;
+    }
+    void come_back(std::chrono::seconds after) {
+        live(after);
+        others_say = BodiesFound{away.index, 1, {away}};
+    }
+    /// The bodies that it gives.
+    std::string receive(const Poll& wish) {
+        const auto ticket = poll(wish);
+        for (int round = 0; round < 10 && !answered(ticket); ++round) {
+            live(100ms);
+            for (const auto& [whom, question] : std::exchange(asked, {}))
+                group.handle(Answered{question, others_say});
+        }
+        std::string bodies;
+        for (const auto& each : answer(ticket).bodies) bodies += std::string(each.text) + ' ';
+        return bodies;
+    }
+
+    raft::Entry away;
+    Result<BulkAnswer> others_say = fail(Code::unreachable, "it is off");
+};
+
 raft::Entry entry_behind(const raft::Entry& last, std::uint64_t term,
                          const std::vector<broker::Action>& actions) {
     EntryWriter writer(Stamp{}, broker::newest_format());
@@ -121,47 +159,53 @@ TEST_SUITE("unit/engine") {
     }
 
     SCENARIO("no message overtakes one of its group whose body is on a node that is away") {
-        Leader leader;
-        leader.put(broker::RaiseFormat{broker::newest_format(), {}});
-        leader.live(1s);
+        AwayBody leader;
         broker::AttributeChanges in_order;
         in_order.fifo = true;
-        leader.put(broker::CreateQueue{"orders", in_order});
+        leader.write(broker::CreateQueue{"orders", in_order});
         const auto send = [&](std::string_view group, std::string_view body) {
             auto message = one(body);
             message.properties.group = group;
-            leader.put(message);
-            leader.live(1s);
-            return leader.disk.back();
+            return leader.write(message);
         };
-        const auto away = send("a", "first");
+        const auto first = send("a", "first");
         send("a", "second");
         send("b", "other");
-        leader.restart();
-        leader.lead();
-        leader.damaged.insert(away.index);
-        const auto receive = [&](const Result<BulkAnswer>& others_say) {
-            const auto ticket = leader.put(broker::Receive{"orders", 16}, 0s);
-            for (int round = 0; round < 3; ++round) {
-                leader.live(200ms);
-                for (const auto& [node, question] : std::exchange(leader.asked, {}))
-                    leader.group.handle(Answered{question, others_say});
-            }
-            leader.live(1s);
-            std::string given;
-            if (!leader.answer(ticket).outcome) return given;
-            const auto& deliveries =
-                std::get<broker::Received>(*leader.answer(ticket).outcome).deliveries;
-            for (std::size_t at = 0; at < deliveries.size(); ++at)
-                given +=
-                    leader.body(ticket, at) + ':' + std::to_string(deliveries[at].receives) + ' ';
-            return given;
-        };
-        CHECK(receive(fail(Code::unreachable, "it is off")) == "other:1 ");
-        CHECK(receive(fail(Code::unreachable, "it is off")) == "");
-        leader.live(31s);  // the leases have ended
-        CHECK(receive(BodiesFound{away.index, 1, {away}}) == "first:2 other:2 ");
+        leader.lose(first);
+        Poll poll{.space = {1}, .queue = "orders", .wait = 0s, .count = 16};
+        SUBCASE("an ordinary receive") {}
+        SUBCASE("one with an attempt id") { poll.attempt = 7; }
+        SUBCASE("one that hides nothing") {
+            poll.sqs_rules = true;
+            poll.visibility_timeout = broker::unhidden;
+        }
+        const auto entries = leader.disk.size();
+        CHECK(leader.receive(poll) == "other ");
+        CHECK(leader.receive(poll).find("second") == std::string::npos);
+        CHECK(leader.disk.size() < entries + 30);
+        leader.come_back(31s);
+        CHECK(leader.receive(poll).starts_with("first "));
         CHECK(leader.group.figures().messages_set_aside == 0);
+    }
+
+    SCENARIO("nor is one pushed before an earlier one whose body is on a node that is away") {
+        AwayBody leader;
+        const auto topics = broker::space_of({1}, broker::Kind::topic);
+        leader.write(broker::CreateTopic{"news", {}}, topics);
+        leader.write(
+            broker::Subscribe{"news", "hook", {broker::Protocol::http, "http://a.org/", {}}},
+            topics);
+        const auto publish = [&](std::string_view body) {
+            return leader.write(broker::Publish{"news", {}, {}, {body}}, topics);
+        };
+        publish("first");
+        const auto second = publish("second");
+        publish("third");
+        leader.lose(second);
+        const auto subscriptions = broker::space_of({1}, broker::Kind::subscription);
+        CHECK(leader.receive(
+                  {.space = subscriptions, .queue = "news.hook", .wait = 0s, .count = 16}) ==
+              "first ");
     }
 
     SCENARIO("who drains a node is answered, though the leader that was asked is given a state") {

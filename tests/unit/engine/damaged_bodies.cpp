@@ -81,6 +81,18 @@ TEST_SUITE("unit/engine") {
         CHECK(world.group.figures().messages_set_aside == 3);
     }
 
+    SCENARIO("a receive that hides nothing sets damaged messages aside, too") {
+        WithDamage world({"bad", "good"});
+        world.damage("bad");
+        const auto ticket = world.poll({.space = {1},
+                                        .queue = "orders",
+                                        .wait = 0s,
+                                        .visibility_timeout = broker::unhidden,
+                                        .sqs_rules = true});
+        world.settle();
+        CHECK(world.given(ticket) == "good ");
+    }
+
     SCENARIO("a poll that was given damaged bodies alone waits for the next message") {
         WithDamage world({"bad"});
         world.damage("bad");
