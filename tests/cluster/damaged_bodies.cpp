@@ -1,0 +1,63 @@
+// Real processes: a message is damaged on two nodes, and the third is away.
+
+#include <doctest/doctest.h>
+
+#include <fstream>
+
+#include "tests/chaos/nodes.h"
+
+using namespace cmq;
+using namespace cmq::support;
+namespace fs = std::filesystem;
+
+namespace {
+
+/// Returns how often the log had `text`: a WAL has a page once for each commit that changed it.
+int damage(const fs::path& data, const std::string& text) {
+    int damaged = 0;
+    for (const auto& file : fs::directory_iterator(data / "log")) {
+        if (!file.is_regular_file()) continue;
+        const auto content = read_file(file);
+        std::fstream bytes(file.path(), std::ios::in | std::ios::out | std::ios::binary);
+        for (auto at = content.find(text); at != content.npos; at = content.find(text, at + 1)) {
+            bytes.seekp(static_cast<std::streamoff>(at)).put('#');
+            ++damaged;
+        }
+    }
+    return damaged;
+}
+
+}  // namespace
+
+TEST_SUITE("cluster") {
+    SCENARIO("a group waits for a message that only an absent node can read; other groups go on") {
+        chaos::Nodes nodes;
+        const auto cmq = [&](std::vector<std::string> words, const std::string& input = {}) {
+            words.insert(words.begin(), cmq_binary());
+            ProcessOptions options;
+            options.environment = nodes.environment();
+            const auto outcome = run(words, options, input);
+            REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
+            return outcome.out;
+        };
+        cmq({"queue", "create", "orders.fifo", "--visibility-timeout", "5s"});
+        cmq({"send", "orders.fifo", "--group", "a", "the first of a"});
+        cmq({"send", "orders.fifo", "--group", "a", "the second of a"});
+        cmq({"send", "orders.fifo", "--group", "b", "the first of b"});
+
+        // Enough to fill the first segment, and then to push its first entries out of memory.
+        cmq({"queue", "create", "large", "--max-message-size", "1MiB"});
+        for (int sent = 0; sent < 140; ++sent) cmq({"send", "large"}, std::string(1 << 20, 'x'));
+        nodes.await_in_sync();
+        nodes.stop(2);
+        nodes.await_leader();
+        for (const chaos::Number node : {0, 1})
+            REQUIRE(damage(nodes.data(node), "the first of a") > 0);
+
+        REQUIRE(cmq({"receive", "orders.fifo", "--count", "3", "--wait", "0"}) ==
+                "the first of b\n");
+        nodes.start(2);
+        CHECK(cmq({"receive", "orders.fifo", "--wait", "10m"}) == "the first of a\n");
+        CHECK(cmq({"receive", "orders.fifo", "--wait", "10m"}) == "the second of a\n");
+    }
+}
