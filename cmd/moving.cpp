@@ -530,7 +530,7 @@ struct QueueCopy final : Command {
             "Copies the messages that are in the queue at the start, in order, including those in "
             "flight or delayed; copies keep the remaining delay. Consumers of QUEUE notice "
             "nothing. If it is interrupted, it prints how to continue; a delayed message may then "
-            "be stored twice.");
+            "be stored twice. It stops at a damaged message, and prints how to skip it.");
         arguments.queue(queue);
         to.describe(arguments);
         arguments
@@ -593,6 +593,10 @@ private:
             }
             for (const auto& message : page->messages) {
                 if (read == all) break;
+                if (message.phase == "damaged") {
+                    CMQ_TRY(outbox.send_waiting());
+                    return stop_at_damage(message, place);
+                }
                 ++read;
                 place.sequence = message.sequence + 1;
                 CMQ_TRY(outbox.add(copy_of(message, ends.source.broker_time(), place.run)));
@@ -606,6 +610,17 @@ private:
         }
         CMQ_TRY(outbox.send_waiting());
         return false;
+    }
+
+    /// Later messages must not overtake it: a node that is away may still have its body.
+    static Result<bool> stop_at_damage(const client::PeekedMessage& message, Place& place) {
+        place.sequence = message.sequence;
+        auto behind = place;
+        ++behind.sequence;
+        return fail(Code::partial, "message " + message.id +
+                                       " is damaged, and no node that is up can read it; to copy "
+                                       "the rest without it: --from " +
+                                       behind.text());
     }
 
     OutgoingMessage copy_of(const client::PeekedMessage& message, Stamp now, std::uint64_t run) {

@@ -32,11 +32,14 @@ int damage(const fs::path& data, const std::string& text) {
 TEST_SUITE("cluster") {
     SCENARIO("a group waits for a message that only an absent node can read; other groups go on") {
         chaos::Nodes nodes;
-        const auto cmq = [&](std::vector<std::string> words, const std::string& input = {}) {
+        const auto attempt = [&](std::vector<std::string> words, const std::string& input = {}) {
             words.insert(words.begin(), cmq_binary());
             ProcessOptions options;
             options.environment = nodes.environment();
-            const auto outcome = run(words, options, input);
+            return run(words, options, input);
+        };
+        const auto cmq = [&](const std::vector<std::string>& words, const std::string& input = {}) {
+            const auto outcome = attempt(words, input);
             REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
             return outcome.out;
         };
@@ -53,6 +56,16 @@ TEST_SUITE("cluster") {
         nodes.await_leader();
         for (const chaos::Number node : {0, 1})
             REQUIRE(damage(nodes.data(node), "the first of a") > 0);
+
+        cmq({"queue", "create", "copies.fifo"});
+        const auto copied = attempt({"queue", "copy", "orders.fifo", "copies.fifo"});
+        REQUIRE_MESSAGE(copied.err.find("is damaged") != std::string::npos, copied.err);
+        CHECK(copied.status == 10);
+        CHECK(attempt({"receive", "copies.fifo", "--wait", "0"}).status == 4);
+        const auto advised = copied.err.substr(copied.err.rfind(' ') + 1);
+        cmq({"queue", "copy", "orders.fifo", "copies.fifo", "--from",
+             advised.substr(0, advised.size() - 1)});
+        CHECK(cmq({"receive", "copies.fifo", "--drain"}) == "the second of a\nthe first of b\n");
 
         REQUIRE(cmq({"receive", "orders.fifo", "--count", "3", "--wait", "0"}) ==
                 "the first of b\n");
