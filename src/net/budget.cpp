@@ -36,8 +36,14 @@ void Holders::resize(Number number, std::size_t bytes) {
 
 void Memory::tidy() {
     bool any = false;
-    for (const auto& budget : {strangers, requests, replies}) any |= budget->was_short();
+    for (const auto& budget : {strangers, requests, replies}) any |= budget->has_drained();
     if (any) malloc_trim(0);
+}
+
+void limit_spare_memory() {
+    // Setting one fixes both. Blocks up to the largest request are reused, not mapped each time.
+    mallopt(M_MMAP_THRESHOLD, 4 << 20);
+    mallopt(M_TRIM_THRESHOLD, 8 << 20);
 }
 
 void raise_descriptor_limit() {

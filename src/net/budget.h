@@ -29,10 +29,10 @@ public:
     /// More than half is in use: slow readers get in the way of others.
     bool is_short() const { return held_.load(std::memory_order_relaxed) > most_ / 2; }
 
-    /// Returns true once when it is nearly free again after it was short.
-    bool was_short() {
+    /// Returns true once when less than an eighth is in use after more than a quarter was.
+    bool has_drained() {
         return held_.load(std::memory_order_relaxed) < most_ / 8 &&
-               was_short_.load(std::memory_order_relaxed) && was_short_.exchange(false);
+               had_peak_.load(std::memory_order_relaxed) && had_peak_.exchange(false);
     }
 
 private:
@@ -42,7 +42,7 @@ private:
         const auto held = held_.fetch_add(after - before, std::memory_order_relaxed);
         if (after <= before) return true;
         const auto now = held + (after - before);
-        if (now > most_ / 2) was_short_.store(true, std::memory_order_relaxed);
+        if (now > most_ / 4) had_peak_.store(true, std::memory_order_relaxed);
         if (now <= most_) return true;
         held_.fetch_sub(after - before, std::memory_order_relaxed);
         return false;
@@ -50,7 +50,7 @@ private:
 
     const std::size_t most_;
     std::atomic<std::size_t> held_ = 0;
-    std::atomic<bool> was_short_ = false;
+    std::atomic<bool> had_peak_ = false;
 };
 
 /// A part of a budget; released by the destructor.
@@ -122,6 +122,10 @@ struct Memory {
     std::shared_ptr<Budget> requests = std::make_shared<Budget>(128 << 20);
     std::shared_ptr<Budget> replies = std::make_shared<Budget>(128 << 20);
 };
+
+/// Limits the free memory at the top of each thread's heap, which Memory::tidy cannot return, to
+/// 8 MiB. By default glibc lets it grow with the largest block ever freed, up to 64 MiB.
+void limit_spare_memory();
 
 /// File descriptors kept from clients: for the store, for other nodes, and to refuse connections.
 inline constexpr std::uint64_t reserved_descriptors = 512;

@@ -86,11 +86,11 @@ async def crowd(name, parties):
 
 
 async def is_small_again():
-    for _ in range(600):
+    for _ in range(450):
         if memory() < 60 * MiB:
-            return print(f"afterwards: {memory() / MiB:.0f} MiB")
+            return print(f"afterwards: {memory() / MiB:.0f} MiB", flush=True)
         await asyncio.sleep(0.1)
-    raise AssertionError(f"a minute later it still has {memory() / MiB:.0f} MiB")
+    raise AssertionError(f"45 s later it still has {memory() / MiB:.0f} MiB")
 
 
 async def main():

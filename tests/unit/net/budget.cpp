@@ -28,6 +28,16 @@ const std::string large(20'000, 'x');
 }  // namespace
 
 TEST_SUITE("unit/net") {
+    SCENARIO("memory is tidied once after a crowd of strangers that kept to its share") {
+        const Memory memory;
+        Portion held(memory.strangers);
+        REQUIRE(held.resize(15 << 20));
+        CHECK_FALSE(memory.strangers->has_drained());
+        REQUIRE(held.resize(0));
+        CHECK(memory.strangers->has_drained());
+        CHECK_FALSE(memory.strangers->has_drained());
+    }
+
     SCENARIO("a short confirmation is sent even if the memory for responses is used up") {
         auto memory = std::make_shared<Memory>();
         memory->replies = std::make_shared<Budget>(1);
