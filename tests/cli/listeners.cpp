@@ -31,11 +31,12 @@ const Broker& broker() {
 RawClient client() { return RawClient(port_of(broker().http())); }
 
 /// field  VmHWM: the peak; RssAnon: what belongs to this process alone.
-std::uint64_t kib_of(pid_t process, const std::string& field) {
+/// Signed: the kernel's counts are approximate, so even the peak may fall a little.
+std::int64_t kib_of(pid_t process, const std::string& field) {
     const auto status = read_file("/proc/" + std::to_string(process) + "/status");
     const auto at = status.find(field + ':');
     REQUIRE(at != std::string::npos);
-    return std::stoull(status.substr(at + field.size() + 1));
+    return std::stoll(status.substr(at + field.size() + 1));
 }
 
 /// The answer to an action without a signature.
