@@ -11,6 +11,7 @@
 #include "cmd/commands.h"
 #include "cmd/errors.h"
 #include "cmd/output.h"
+#include "net/budget.h"
 
 namespace {
 
@@ -122,6 +123,7 @@ void prepare_process() {
 
 int main(int count, char** words) {
     prepare_process();
+    cmq::net::limit_spare_memory();
     std::ios::sync_with_stdio(false);
     Output output(STDOUT_FILENO);
     std::cout.rdbuf(&output);

@@ -41,7 +41,7 @@ void Memory::tidy() {
 }
 
 void limit_spare_memory() {
-    // Setting one fixes both. Blocks up to the largest request are reused, not mapped each time.
+    // Before any thread starts. Setting one fixes both; blocks below 4 MiB are reused, not mapped.
     mallopt(M_MMAP_THRESHOLD, 4 << 20);
     mallopt(M_TRIM_THRESHOLD, 8 << 20);
 }

@@ -27,7 +27,6 @@ constexpr std::size_t lookup_threads_max = 200;
 Loops::Loops(unsigned count) : parts_(std::make_unique<Parts>()) {
     CMQ_CHECK(count > 0);
     raise_descriptor_limit();
-    limit_spare_memory();
     const SignalsBlocked blocked;
     for (unsigned at = 0; at < count; ++at) {
         auto& loop = *parts_->loops.emplace_back(std::make_unique<Loop>());

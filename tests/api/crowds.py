@@ -1,4 +1,4 @@
-"""Two crowds that would take all memory of a broker that counts only by connection.
+"""Three crowds that would take all memory of a broker that counts only by connection.
 
 Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID
 Strangers hold back the last byte of large requests; clients ask for large answers and never read
