@@ -617,10 +617,11 @@ private:
         place.sequence = message.sequence;
         auto behind = place;
         ++behind.sequence;
-        return fail(Code::partial, "message " + message.id +
-                                       " is damaged, and no node that is up can read it; to copy "
-                                       "the rest without it: --from " +
-                                       behind.text());
+        return fail(
+            Code::partial,
+            "message " + message.id +
+                " is damaged; if a node is down, start it, wait ten seconds and use --from " +
+                place.text() + "; to skip the message: --from " + behind.text());
     }
 
     OutgoingMessage copy_of(const client::PeekedMessage& message, Stamp now, std::uint64_t run) {
