@@ -188,6 +188,9 @@ std::string advice_on_start(const Context& context) {
     const auto options = context.unsigned_options().value_or(client::Options{});
     const auto first = options.endpoints.substr(0, options.endpoints.find(','));
     if (!is_on_this_machine(first)) return {};
+    if (first.starts_with("tcp"))
+        return "; the broker is not running, or its cmq.yaml does not set " +
+               first.substr(0, first.find(':')) + "_port";
     if (first != options.endpoints) return "; how to start its nodes: cmq doctor";
     const auto again = how_to_restart(first, options.ca_file);
     return again ? "; to start it again: " + *again

@@ -180,7 +180,7 @@ Status Receiving::check_lost(const Sink& sink) {
             progress_.say_news(counted(sink.taken(), "message") + " came instead of " +
                                std::to_string(options_.target) + "; " +
                                std::to_string(queue->in_flight) +
-                               " are in flight: with other consumers, or lost on their way when a "
+                               " in flight: with other consumers, or lost on their way when a "
                                "node failed, and then they come again");
         return {};
     }

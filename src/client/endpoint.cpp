@@ -44,6 +44,8 @@ Result<Endpoint> parse_endpoint(std::string_view url) {
         endpoint.speaks = net::Speaks::packets;
         return endpoint;
     }
+    if (!url.starts_with("http://") && !url.starts_with("https://"))
+        return wrong('"' + std::string(url) + "\": the scheme must be http, https, tcp or tcps");
     auto parsed = parse_url(url);
     if (!parsed) return wrong(parsed.error().message);
     if (parsed->target.find('?') != std::string::npos)

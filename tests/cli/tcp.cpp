@@ -164,6 +164,16 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(sent.err.find("write tcp://") != std::string::npos, sent.err);
     }
 
+    TEST_CASE("errors name the setting for a closed TCP port, and all four schemes") {
+        const Broker broker;
+        const auto error_of = [&](const std::string& endpoint) {
+            return broker.cmq({"queue", "list", "--endpoint", endpoint}).err;
+        };
+        CHECK(error_of("tcp://127.0.0.1:1").find("not set tcp_port") != std::string::npos);
+        CHECK(error_of("tcps://127.0.0.1:1").find("not set tcps_port") != std::string::npos);
+        CHECK(error_of("127.0.0.1:1").find("http, https, tcp or tcps") != std::string::npos);
+    }
+
     TEST_CASE("TCP is not offered to a client that comes through another port") {
         const Broker broker;
         const auto head_for = [&](const std::string& host) {
