@@ -188,7 +188,7 @@ void Connection::use(std::string_view bytes) {
 
 /// Returns false if the budget for requests being received is exhausted.
 bool Connection::hold_request() {
-    const auto bytes = in_.size() + (parser_ ? parser_->body_bytes() : 0);
+    const auto bytes = in_.size() + (parser_ ? parser_->held_bytes() : 0);
     const bool is_held = request_memory_.resize(bytes > listener_->limits.free_bytes ? bytes : 0);
     take_turn();
     return is_held;

@@ -135,7 +135,8 @@ Fault HttpParser::read_head(std::string_view& in) {
         return {};
     }
     if (auto wrong = parse_head(head)) return wrong;
-    in.remove_prefix(end + 4);
+    head_bytes_ = end + 4;
+    in.remove_prefix(head_bytes_);
     return {};
 }
 

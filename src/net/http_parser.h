@@ -22,7 +22,7 @@ public:
     tl::expected<Need, ParseFault> feed(std::string_view& in) override;
     Request take() override;
 
-    std::size_t body_bytes() const override { return request_.body.size(); }
+    std::size_t held_bytes() const override { return head_bytes_ + request_.body.size(); }
     bool begun() const override { return begun_; }
     bool is_blank() const override { return !begun_ && !empty_line_; }
     bool wants_continue() override;
@@ -52,6 +52,7 @@ private:
     Request request_;
     Stage stage_ = Stage::head;
     std::size_t scanned_ = 0;        // of the head, without finding its end
+    std::size_t head_bytes_ = 0;     // once it is parsed
     std::uint64_t left_ = 0;         // of the body or chunk
     std::size_t trailer_bytes_ = 0;  // and of chunk extensions, all of which are dropped
     std::size_t fields_ = 0;

@@ -30,7 +30,7 @@ public:
     virtual tl::expected<Need, ParseFault> feed(std::string_view& in) = 0;
     virtual Request take() = 0;
 
-    virtual std::size_t body_bytes() const = 0;  // received so far
+    virtual std::size_t held_bytes() const = 0;  // of the unfinished request
     virtual bool begun() const = 0;              // the first byte of a request was received
     /// Whether a new parser would do the same with the next bytes.
     virtual bool is_blank() const { return !begun(); }
@@ -77,7 +77,7 @@ public:
         request.body = std::exchange(body_, {});
         return request;
     }
-    std::size_t body_bytes() const override { return body_.size(); }
+    std::size_t held_bytes() const override { return body_.size(); }
     bool begun() const override { return begun_; }
 
 private:

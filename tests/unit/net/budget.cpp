@@ -64,6 +64,15 @@ TEST_SUITE("unit/net") {
         CHECK(client.read_answer().body == "alive");
     }
 
+    SCENARIO("the head of an unfinished request counts against the budget") {
+        auto memory = std::make_shared<Memory>();
+        memory->strangers = std::make_shared<Budget>(large.size() / 2);
+        ServerFixture here(with(memory));
+        auto client = here.client();
+        client.write("POST /?" + large + " HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n");
+        CHECK(client.read_answer().status == 503);
+    }
+
     SCENARIO("requests that wait for their response count against the budget") {
         auto memory = std::make_shared<Memory>();
         memory->requests = std::make_shared<Budget>(large.size() * 3 / 2);
