@@ -34,8 +34,8 @@ void Holders::resize(Number number, std::size_t bytes) {
     for (const auto& ask : asked) ask();
 }
 
-void Memory::tidy() {
-    bool any = false;
+void Memory::tidy(bool crowd_has_left) {
+    bool any = crowd_has_left;
     for (const auto& budget : {strangers, requests, replies}) any |= budget->has_drained();
     if (any) malloc_trim(0);
 }

@@ -114,8 +114,9 @@ private:
 /// take memory from the others. Those that have held a part for longest are disconnected before it
 /// is used up: neither unfinished requests nor unread responses keep new clients out.
 struct Memory {
-    /// Returns free memory to the system after a peak. To be called now and then.
-    void tidy();
+    /// Returns free memory to the system after a peak: of a budget, or of connections, whose TLS
+    /// sessions and waiting polls are in none. To be called now and then.
+    void tidy(bool crowd_has_left);
 
     std::shared_ptr<Budget> strangers = std::make_shared<Budget>(32 << 20);
     Holders strangers_by_age{16 << 20};  // the rest is for what arrives while they are closed

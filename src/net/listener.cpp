@@ -32,6 +32,7 @@ std::string remote_of(const Accepted& socket) {
 }
 
 constexpr std::chrono::seconds sweep_interval{1};
+constexpr std::size_t crowd = 64;  // connections on one loop
 
 }  // namespace
 
@@ -205,6 +206,7 @@ void Share::admit(Accepted socket, Guest guest) {
                                                       listener->tls->current())
                                 : make_plain_connection(self, std::move(socket), std::move(guest));
     connections_.emplace(place, connection);
+    most_ = std::max(most_, connections_.size());
     connection->start();
     if (!sweeping_) sweep();
 }
@@ -235,7 +237,9 @@ const std::string& Share::date() {
 
 /// Checks all deadlines once a second, while there are connections.
 void Share::sweep() {
-    listener->memory->tidy();
+    const bool crowd_has_left = most_ >= crowd && connections_.size() <= most_ / 2;
+    if (crowd_has_left) most_ = connections_.size();
+    listener->memory->tidy(crowd_has_left);
     sweeping_ = !connections_.empty();
     if (!sweeping_) return;
     timer_.expires_after(sweep_interval);

@@ -133,6 +133,7 @@ private:
     void sweep();
 
     std::unordered_map<Places::Number, std::shared_ptr<Connection>> connections_;
+    std::size_t most_ = 0;  // connections at once, since the last crowd left
     boost::asio::steady_timer timer_;
     bool sweeping_ = false, stopped_ = false;
     std::chrono::sys_seconds date_of_;

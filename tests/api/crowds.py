@@ -1,12 +1,13 @@
-"""Three crowds that would take all memory of a broker that counts only by connection.
+"""Crowds that would take all memory of a broker that counts only by connection.
 
-Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID
-Strangers hold back the last byte of large requests; clients ask for large answers and never read
-them. Meanwhile others are served, also new clients with large messages, the broker stays below 400 MiB, and it is small
-again afterwards.
+Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID HTTPS_URL
+Strangers hold back the end of large requests or TLS handshakes; clients ask for large answers and
+never read them. Meanwhile others are served, also new clients with large messages, the broker stays
+below 400 MiB, and it is small again afterwards.
 """
 
 import asyncio
+import sys
 
 from calls import Caller, address, host, memory, port, request
 
@@ -29,6 +30,16 @@ async def hold_back_last_byte():
             await writer.drain()
     except ConnectionError:
         pass
+    return reader, writer
+
+
+async def hold_back_handshake():
+    """Most of the largest ClientHello that OpenSSL takes."""
+    reader, writer = await asyncio.open_connection(host, int(sys.argv[5].rsplit(":", 1)[1]))
+    hello = b"\x01" + (131_000).to_bytes(3, "big") + bytes(8 * 16_000 - 4)
+    for at in range(0, len(hello), 16_000):
+        writer.write(b"\x16\x03\x01" + (16_000).to_bytes(2, "big") + hello[at:at + 16_000])
+    await writer.drain()
     return reader, writer
 
 
@@ -100,6 +111,8 @@ async def main():
         assert made["code"] == 0, made
     for _ in range(4):
         await send_large()
+    await crowd("unfinished handshakes", [hold_back_handshake() for _ in range(600)])
+    await is_small_again()
     await crowd("strangers", [hold_back_last_byte() for _ in range(500)])
     await is_small_again()
     await crowd("strangers that never read", [read_no_pages() for _ in range(1500)])

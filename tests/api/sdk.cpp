@@ -142,7 +142,8 @@ TEST_SUITE("api") {
 
     SCENARIO("crowds that never finish a request, or never read an answer, take little memory") {
         const Broker broker;
-        const auto outcome = run_python(broker, "tests/api/crowds.py", {measured(broker)});
+        const auto outcome =
+            run_python(broker, "tests/api/crowds.py", {measured(broker), broker.https()});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         MESSAGE(outcome.out);
     }
