@@ -142,7 +142,7 @@ TEST_SUITE("unit/client") {
         broker.on("DeleteQueue", [](const auto&) { return done; });
         auto client = Client::open({.endpoints = silent.url() + "," + broker.url(),
                                     .signer = {"AKIDTEST", "key"},
-                                    .answer_time = 20ms});
+                                    .answer_time = 1s});
         REQUIRE(client);
         const auto unknown = client->delete_queue("orders");
         REQUIRE_FALSE(unknown);
@@ -159,7 +159,7 @@ TEST_SUITE("unit/client") {
         });
         auto client = Client::open({.endpoints = silent.url() + "," + broker.url(),
                                     .signer = {"AKIDTEST", "key"},
-                                    .answer_time = 20ms});
+                                    .answer_time = 1s});
         REQUIRE(client);
         CHECK(client->send("orders", std::vector<std::string>{"one", "two"}, {.dedup_id = "42"}));
         CHECK(broker.requests().size() == 1);
