@@ -71,6 +71,7 @@ private:
         socket_.close(ignored);
     }
     bool secure() const override { return false; }
+    std::size_t handshake_bytes() const override { return 0; }
 
     Accepted socket_;
 };
@@ -164,7 +165,7 @@ private:
         if (count > 0) return on_read({}, {bytes.data(), static_cast<std::size_t>(count)});
         const auto what = after(count);
         if (what == Wait::never) return on_read(asio::error::eof, {});
-        wait(what, [this](Failure then) { take(then); });
+        if (on_nothing_read()) wait(what, [this](Failure then) { take(then); });
     }
 
     void begin_write(std::string_view bytes) override {
@@ -213,6 +214,14 @@ private:
         SSL_shutdown(session_.get());
     }
     bool secure() const override { return true; }
+
+    /// OpenSSL makes room for a ClientHello as soon as it has read its length, up to 128 KiB, and
+    /// does not say how much. So a hello that continues in another record counts as the largest.
+    /// Other handshakes are free: clients that reconnect together must not push each other out.
+    std::size_t handshake_bytes() const override {
+        constexpr std::size_t with_largest_hello = 200 << 10;
+        return SSL_get_state(session_.get()) == TLS_ST_SR_CLNT_HELLO ? with_largest_hello : 0;
+    }
 
     static constexpr std::size_t write_max = 1 << 20;  // OpenSSL counts in int
 

@@ -169,6 +169,11 @@ void Connection::on_read(Failure failure, std::string_view bytes) {
     read();
 }
 
+bool Connection::on_nothing_read() {
+    if (!closed_ && !hold_request()) close();
+    return !closed_;
+}
+
 /// Processes `bytes` after the rest of earlier ones; keeps what is incomplete.
 void Connection::use(std::string_view bytes) {
     if (in_.empty()) {
@@ -188,7 +193,7 @@ void Connection::use(std::string_view bytes) {
 
 /// Returns false if the budget for requests being received is exhausted.
 bool Connection::hold_request() {
-    const auto bytes = in_.size() + (parser_ ? parser_->held_bytes() : 0);
+    const auto bytes = handshake_bytes() + in_.size() + (parser_ ? parser_->held_bytes() : 0);
     const bool is_held = request_memory_.resize(bytes > listener_->limits.free_bytes ? bytes : 0);
     take_turn();
     return is_held;

@@ -48,6 +48,8 @@ protected:
 
     void on_read(Failure failure, std::string_view bytes);
     void on_written(Failure failure);
+    /// What was read gave no bytes of a request. Returns false if the connection is closed.
+    bool on_nothing_read();
 
     // What differs between plain and TLS connections (client_sockets.cpp).
     virtual void begin_read() = 0;                         // ends in on_read
@@ -55,6 +57,7 @@ protected:
     virtual void shut_down_send() = 0;                     // the client will read end of file
     virtual void shut_down() = 0;
     virtual bool secure() const = 0;
+    virtual std::size_t handshake_bytes() const = 0;  // memory that counts like that of a request
 
     /// Responds to a request that cannot be read. The connection takes no more requests.
     void refuse(int status, std::string what);

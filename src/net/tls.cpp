@@ -48,8 +48,18 @@ int choose_http_1_1(SSL*, const unsigned char** chosen, unsigned char* size,
     return SSL_TLSEXT_ERR_OK;
 }
 
+/// A session keeps the lists of its ClientHello until it ends. An ordinary hello has about 2 KiB
+/// with a post-quantum key share. The limit is for both, if the client is asked for a second one.
+int refuse_large_hello(SSL* session, int* alert, void*) {
+    constexpr std::size_t most = 16 << 10;
+    if (BIO_number_read(SSL_get_rbio(session)) <= most) return SSL_CLIENT_HELLO_SUCCESS;
+    *alert = SSL_AD_HANDSHAKE_FAILURE;
+    return SSL_CLIENT_HELLO_ERROR;
+}
+
 void set_up_server(SSL_CTX* context) {
     set_up_any(context);
+    SSL_CTX_set_client_hello_cb(context, refuse_large_hello, nullptr);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // idle connections need less memory
     // No resumption: the key of a ticket would outlive its sessions, and a client that waits for
     // its first response wakes up once more for each ticket.

@@ -3,10 +3,12 @@
 Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID HTTPS_URL
 Strangers hold back the end of large requests or TLS handshakes; clients ask for large answers and
 never read them. Meanwhile others are served, also new clients with large messages, the broker stays
-below 400 MiB, and it is small again afterwards.
+below 400 MiB, and it is small again afterwards. Ordinary handshakes all succeed, however many are
+under way.
 """
 
 import asyncio
+import ssl
 import sys
 
 from calls import Caller, address, host, memory, port, request
@@ -33,14 +35,80 @@ async def hold_back_last_byte():
     return reader, writer
 
 
-async def hold_back_handshake():
-    """Most of the largest ClientHello that OpenSSL takes."""
-    reader, writer = await asyncio.open_connection(host, int(sys.argv[5].rsplit(":", 1)[1]))
-    hello = b"\x01" + (131_000).to_bytes(3, "big") + bytes(8 * 16_000 - 4)
-    for at in range(0, len(hello), 16_000):
-        writer.write(b"\x16\x03\x01" + (16_000).to_bytes(2, "big") + hello[at:at + 16_000])
-    await writer.drain()
+async def connect_tls():
+    return await asyncio.open_connection(host, int(sys.argv[5].rsplit(":", 1)[1]))
+
+
+async def hold_back_handshake(sent):
+    """The first bytes of the largest ClientHello that OpenSSL takes."""
+    reader, writer = await connect_tls()
+    hello = b"\x01" + (131_000).to_bytes(3, "big") + bytes(sent - 4)
+    try:
+        for at in range(0, sent, 16_000):
+            record = hello[at:at + 16_000]
+            writer.write(b"\x16\x03\x01" + len(record).to_bytes(2, "big") + record)
+        await writer.drain()
+    except ConnectionError:
+        pass
     return reader, writer
+
+
+class Handshake:
+    """A TLS client that goes step by step."""
+
+    def __init__(self, context):
+        self.received, self.made = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.received, self.made)
+
+    async def hear(self, step):
+        while True:
+            try:
+                return step()
+            except ssl.SSLWantReadError:
+                self.writer.write(self.made.read())
+                heard = await self.reader.read(1 << 16)
+                assert heard, "the broker has closed the connection"
+                self.received.write(heard)
+
+    async def begin(self):
+        """Holds back its last message, for which the broker then waits."""
+        self.reader, self.writer = await connect_tls()
+        await self.hear(self.tls.do_handshake)
+        return self
+
+    async def finish(self):
+        self.tls.write(request("ListQueue"))
+        assert (await self.hear(self.tls.read)).startswith(b"HTTP/1.1 200")
+        self.writer.close()
+
+
+def tls_context(protocols=()):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.set_alpn_protocols([*protocols, "http/1.1"])
+    return context
+
+
+async def refuses_hello_of(kibibytes):
+    try:
+        handshake = await Handshake(tls_context(["x" * 255] * 4 * kibibytes)).begin()
+    except ssl.SSLError as error:
+        assert "HANDSHAKE_FAILURE" in error.reason, error
+        return True
+    await handshake.finish()
+    return False
+
+
+async def handshake_crowds():
+    assert not await refuses_hello_of(6)
+    assert await refuses_hello_of(17)
+    context = tls_context()
+    waiting = await asyncio.gather(*(Handshake(context).begin() for _ in range(300)))
+    for sent in (4, 128_000):
+        await crowd(f"{sent} bytes of a hello", [hold_back_handshake(sent) for _ in range(900)],
+                    most=memory() + 96 * MiB)
+    await asyncio.gather(*(handshake.finish() for handshake in waiting))
 
 
 async def never_read(queue):
@@ -73,7 +141,7 @@ async def send_large():
     client.writer.close()
 
 
-async def crowd(name, parties):
+async def crowd(name, parties, most=400 * MiB):
     """Their peak, as seen while a client sends and receives beside them."""
     peak = 0
     client = await Caller().open()
@@ -93,7 +161,7 @@ async def crowd(name, parties):
     for _, writer in members:
         writer.transport.abort()
     print(f"{name}: at most {peak / MiB:.0f} MiB, {served} sends answered beside them", flush=True)
-    assert peak < 400 * MiB, "the memory of a crowd is bounded"
+    assert peak < most, "the memory of a crowd is bounded"
 
 
 async def is_small_again():
@@ -111,7 +179,7 @@ async def main():
         assert made["code"] == 0, made
     for _ in range(4):
         await send_large()
-    await crowd("unfinished handshakes", [hold_back_handshake() for _ in range(600)])
+    await handshake_crowds()
     await is_small_again()
     await crowd("strangers", [hold_back_last_byte() for _ in range(500)])
     await is_small_again()
