@@ -36,7 +36,7 @@ void Holders::resize(Number number, std::size_t bytes) {
 
 void Memory::tidy(bool crowd_has_left) {
     bool any = crowd_has_left;
-    for (const auto& budget : {strangers, requests, replies}) any |= budget->has_drained();
+    for (const auto& budget : {strangers, hellos, requests, replies}) any |= budget->has_drained();
     if (any) malloc_trim(0);
 }
 

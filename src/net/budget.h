@@ -120,6 +120,9 @@ struct Memory {
 
     std::shared_ptr<Budget> strangers = std::make_shared<Budget>(32 << 20);
     Holders strangers_by_age{16 << 20};  // the rest is for what arrives while they are closed
+    /// Incomplete TLS hellos. They cost a client a few bytes, so they must not push out requests.
+    std::shared_ptr<Budget> hellos = std::make_shared<Budget>(48 << 20);
+    Holders hellos_by_age{32 << 20};
     std::shared_ptr<Budget> requests = std::make_shared<Budget>(128 << 20);
     std::shared_ptr<Budget> replies = std::make_shared<Budget>(128 << 20);
 };

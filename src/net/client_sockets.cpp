@@ -71,7 +71,6 @@ private:
         socket_.close(ignored);
     }
     bool secure() const override { return false; }
-    std::size_t handshake_bytes() const override { return 0; }
 
     Accepted socket_;
 };
@@ -97,12 +96,17 @@ public:
     TlsConnection(const std::shared_ptr<Share>& share, Accepted socket, Guest guest,
                   const std::shared_ptr<Tls::Parts>& tls)
         : Connection(share, std::move(guest)),
+          share_(share),
+          memory_(share->listener->memory),
           tls_(tls),
           socket_(std::move(socket)),
           session_(SSL_new(tls->context.get())) {
         CMQ_CHECK(session_ != nullptr);
         CMQ_CHECK(SSL_set_fd(session_.get(), socket_.native_handle()) == 1);
         SSL_set_accept_state(session_.get());  // the first read does the handshake
+    }
+    ~TlsConnection() override {
+        if (hello_turn_ != 0) memory_->hellos_by_age.remove(hello_turn_);
     }
 
 private:
@@ -162,10 +166,27 @@ private:
         }
         ERR_clear_error();
         const int count = SSL_read(session_.get(), bytes.data(), static_cast<int>(bytes.size()));
+        const auto what = count > 0 ? Wait::read : after(count);
+        if (what == Wait::never || !hold_hello()) return on_read(asio::error::eof, {});
         if (count > 0) return on_read({}, {bytes.data(), static_cast<std::size_t>(count)});
-        const auto what = after(count);
-        if (what == Wait::never) return on_read(asio::error::eof, {});
-        if (on_nothing_read()) wait(what, [this](Failure then) { take(then); });
+        wait(what, [this](Failure then) { take(then); });
+    }
+
+    /// OpenSSL makes room for a ClientHello as soon as it has read its length, up to 128 KiB, and
+    /// does not say how much. So a hello that continues in another record counts as the largest.
+    /// Other handshakes are free: clients that reconnect together must not push each other out.
+    /// Returns false if there is no room for it.
+    bool hold_hello() {
+        constexpr std::size_t with_largest_hello = 200 << 10;
+        const bool is_incomplete = SSL_get_state(session_.get()) == TLS_ST_SR_CLNT_HELLO;
+        const auto bytes = is_incomplete ? with_largest_hello : 0;
+        if (bytes == hello_memory_.bytes()) return true;
+        if (!hello_memory_.resize(bytes)) return false;
+        auto& hellos = memory_->hellos_by_age;
+        if (is_incomplete) join(hellos, hello_turn_, weak_from_this(), share_);
+        hellos.resize(hello_turn_, bytes);
+        if (!is_incomplete) hello_turn_ = 0;
+        return true;
     }
 
     void begin_write(std::string_view bytes) override {
@@ -215,21 +236,17 @@ private:
     }
     bool secure() const override { return true; }
 
-    /// OpenSSL makes room for a ClientHello as soon as it has read its length, up to 128 KiB, and
-    /// does not say how much. So a hello that continues in another record counts as the largest.
-    /// Other handshakes are free: clients that reconnect together must not push each other out.
-    std::size_t handshake_bytes() const override {
-        constexpr std::size_t with_largest_hello = 200 << 10;
-        return SSL_get_state(session_.get()) == TLS_ST_SR_CLNT_HELLO ? with_largest_hello : 0;
-    }
-
     static constexpr std::size_t write_max = 1 << 20;  // OpenSSL counts in int
 
+    const std::weak_ptr<Share> share_;
+    const std::shared_ptr<Memory> memory_;
     const std::shared_ptr<Tls::Parts> tls_;
     Accepted socket_;
     Session session_;
-    std::string_view rest_;  // of what is being written
-    bool broken_ = false;    // after a fatal error OpenSSL must not be called
+    Portion hello_memory_{memory_->hellos};
+    Holders::Number hello_turn_ = 0;  // while its ClientHello is incomplete
+    std::string_view rest_;           // of what is being written
+    bool broken_ = false;             // after a fatal error OpenSSL must not be called
     bool notified_ = false;
     bool begun_ = false;     // the first bytes have come
     bool is_plain_ = false;  // they were not TLS

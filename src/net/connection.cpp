@@ -169,11 +169,6 @@ void Connection::on_read(Failure failure, std::string_view bytes) {
     read();
 }
 
-bool Connection::on_nothing_read() {
-    if (!closed_ && !hold_request()) close();
-    return !closed_;
-}
-
 /// Processes `bytes` after the rest of earlier ones; keeps what is incomplete.
 void Connection::use(std::string_view bytes) {
     if (in_.empty()) {
@@ -193,7 +188,7 @@ void Connection::use(std::string_view bytes) {
 
 /// Returns false if the budget for requests being received is exhausted.
 bool Connection::hold_request() {
-    const auto bytes = handshake_bytes() + in_.size() + (parser_ ? parser_->held_bytes() : 0);
+    const auto bytes = in_.size() + (parser_ ? parser_->held_bytes() : 0);
     const bool is_held = request_memory_.resize(bytes > listener_->limits.free_bytes ? bytes : 0);
     take_turn();
     return is_held;
@@ -207,16 +202,20 @@ void Connection::take_turn() {
         if (turn_ != 0) holders.remove(std::exchange(turn_, 0));
         return;
     }
-    if (turn_ == 0)
-        turn_ = holders.add([weak = weak_from_this(), share = share_] {
-            const auto present = share.lock();
-            if (!present) return;  // its loop ends
-            boost::asio::post(present->io, [weak] {
-                const auto self = weak.lock();
-                if (self && self->turn_ != 0) self->close();
-            });
-        });
+    if (turn_ == 0) join(holders, turn_, weak_from_this(), share_);
     holders.resize(turn_, bytes);
+}
+
+void join(Holders& holders, Holders::Number& turn, std::weak_ptr<Connection> connection,
+          std::weak_ptr<Share> share) {
+    turn = holders.add([connection = std::move(connection), share = std::move(share), &turn] {
+        const auto its_share = share.lock();
+        if (!its_share) return;  // its loop ends
+        boost::asio::post(its_share->io, [connection, &turn] {
+            const auto present = connection.lock();
+            if (present && turn != 0) present->cut();
+        });
+    });
 }
 
 /// Memory of a complete request until it is answered, which may take long. Charged to the budget of

@@ -48,8 +48,6 @@ protected:
 
     void on_read(Failure failure, std::string_view bytes);
     void on_written(Failure failure);
-    /// What was read gave no bytes of a request. Returns false if the connection is closed.
-    bool on_nothing_read();
 
     // What differs between plain and TLS connections (client_sockets.cpp).
     virtual void begin_read() = 0;                         // ends in on_read
@@ -57,7 +55,6 @@ protected:
     virtual void shut_down_send() = 0;                     // the client will read end of file
     virtual void shut_down() = 0;
     virtual bool secure() const = 0;
-    virtual std::size_t handshake_bytes() const = 0;  // memory that counts like that of a request
 
     /// Responds to a request that cannot be read. The connection takes no more requests.
     void refuse(int status, std::string what);
@@ -116,6 +113,11 @@ private:
     bool surplus_ = false;    // bytes were received that will not be used, or may still come
     bool lingering_ = false;  // all is answered; the rest is read and dropped
 };
+
+/// Adds `connection` to `holders`. When its turn comes it is closed, unless `turn`, which is one of
+/// its members, is 0 again.
+void join(Holders& holders, Holders::Number& turn, std::weak_ptr<Connection> connection,
+          std::weak_ptr<Share> share);
 
 std::shared_ptr<Connection> make_plain_connection(const std::shared_ptr<Share>& share,
                                                   Accepted socket, Guest guest);

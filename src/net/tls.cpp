@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -48,18 +49,38 @@ int choose_http_1_1(SSL*, const unsigned char** chosen, unsigned char* size,
     return SSL_TLSEXT_ERR_OK;
 }
 
+std::size_t extension_bytes(SSL* session, unsigned type) {
+    std::size_t bytes = 0;
+    return SSL_client_hello_get0_ext(session, type, nullptr, &bytes) == 1 ? bytes : 0;
+}
+
 /// A session keeps the lists of its ClientHello until it ends. An ordinary hello has about 2 KiB
-/// with a post-quantum key share. The limit is for both, if the client is asked for a second one.
+/// with a post-quantum key share; the limit is for both, if the client is asked for a second one.
+/// Three lists have limits of their own: cipher suites take five times their size in memory, the
+/// names of authorities and of OCSP responders forty times.
 int refuse_large_hello(SSL* session, int* alert, void*) {
-    constexpr std::size_t most = 16 << 10;
-    if (BIO_number_read(SSL_get_rbio(session)) <= most) return SSL_CLIENT_HELLO_SUCCESS;
+    constexpr std::size_t bytes_max = 16 << 10, suites_max = 512, names_bytes_max = 512;
+    const auto suites = SSL_client_hello_get0_ciphers(session, nullptr) / 2;
+    const auto names_bytes = extension_bytes(session, TLSEXT_TYPE_certificate_authorities) +
+                             extension_bytes(session, TLSEXT_TYPE_status_request);
+    if (BIO_number_read(SSL_get_rbio(session)) <= bytes_max && suites <= suites_max &&
+        names_bytes <= names_bytes_max)
+        return SSL_CLIENT_HELLO_SUCCESS;
     *alert = SSL_AD_HANDSHAKE_FAILURE;
     return SSL_CLIENT_HELLO_ERROR;
+}
+
+/// OpenSSL refuses to renegotiate with a mere warning, and keeps the memory of that hello. So the
+/// connection ends: its next read finds the end of the stream.
+void end_at_renegotiation(const SSL* session, int event, int alert) {
+    if (event == SSL_CB_WRITE_ALERT && (alert & 0xff) == SSL_AD_NO_RENEGOTIATION)
+        ::shutdown(SSL_get_fd(session), SHUT_RD);
 }
 
 void set_up_server(SSL_CTX* context) {
     set_up_any(context);
     SSL_CTX_set_client_hello_cb(context, refuse_large_hello, nullptr);
+    SSL_CTX_set_info_callback(context, end_at_renegotiation);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // idle connections need less memory
     // No resumption: the key of a ticket would outlive its sessions, and a client that waits for
     // its first response wakes up once more for each ticket.

@@ -3,8 +3,8 @@
 Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID HTTPS_URL
 Strangers hold back the end of large requests or TLS handshakes; clients ask for large answers and
 never read them. Meanwhile others are served, also new clients with large messages, the broker stays
-below 400 MiB, and it is small again afterwards. Ordinary handshakes all succeed, however many are
-under way.
+below 400 MiB, and it is small again afterwards. Unfinished hellos push out neither
+ordinary handshakes nor the request of a new client.
 """
 
 import asyncio
@@ -100,14 +100,44 @@ async def refuses_hello_of(kibibytes):
     return False
 
 
+def sized(content, width=2):
+    return len(content).to_bytes(width, "big") + content
+
+
+async def refuses_lists(suites=2, authorities=1, responders=1):
+    """Whether an alert answers a hello of TLS 1.2 whose lists have so many items."""
+    extensions = {
+        5: b"\1" + sized(sized(b"\xa2\2\4\0") * responders) + sized(b""),
+        10: sized(b"\0\x17"),  # P-256
+        13: sized(b"\4\3\4\1"),  # ECDSA or RSA, with SHA-256
+        47: sized(sized(b"\x30\0") * authorities),
+    }
+    hello = b"\3\3" + bytes(33) + sized((b"\xc0\x2b\xc0\x2f" * suites)[:2 * suites]) + b"\1\0"
+    hello += sized(b"".join(bytes([0, kind]) + sized(value) for kind, value in extensions.items()))
+    reader, writer = await connect_tls()
+    writer.write(b"\x16\3\1" + sized(b"\1" + sized(hello, 3)))
+    answer = await reader.readexactly(1)
+    writer.close()
+    return answer == b"\x15"
+
+
 async def handshake_crowds():
+    assert not await refuses_lists(suites=512, authorities=50, responders=50)
+    for one in ({"suites": 513}, {"authorities": 130}, {"responders": 90}):
+        assert await refuses_lists(**one), one
     assert not await refuses_hello_of(6)
     assert await refuses_hello_of(17)
     context = tls_context()
     waiting = await asyncio.gather(*(Handshake(context).begin() for _ in range(300)))
-    for sent in (4, 128_000):
-        await crowd(f"{sent} bytes of a hello", [hold_back_handshake(sent) for _ in range(900)],
-                    most=memory() + 96 * MiB)
+    reader, writer = await connect()
+    begun = request("SendMessage", queueName="large", msgBody="y" * 500_000)
+    writer.write(begun[:-1])
+    most = memory() + 96 * MiB
+    await crowd("hellos of four bytes", [hold_back_handshake(4) for _ in range(900)], most)
+    writer.write(begun[-1:])
+    assert (await reader.readline()).startswith(b"HTTP/1.1 200")
+    writer.close()
+    await crowd("hellos without an end", [hold_back_handshake(128_000) for _ in range(900)], most)
     await asyncio.gather(*(handshake.finish() for handshake in waiting))
 
 

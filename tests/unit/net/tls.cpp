@@ -98,6 +98,15 @@ TEST_SUITE("unit/net") {
         CHECK(talk(here, next) == "hello");
     }
 
+    SCENARIO("an attempt to renegotiate ends the connection") {
+        TlsFixture here;
+        TlsWishes wishes;
+        wishes.newest = TLS1_2_VERSION;
+        auto client = here.client(wishes);
+        CHECK(talk(here, client) == "hello");
+        CHECK(client.is_cut_at_renegotiation());
+    }
+
     SCENARIO("old versions and suites are refused") {
         TlsFixture here;
         TlsWishes wishes;

@@ -114,4 +114,16 @@ bool TlsClient::ends_well() {
 
 void TlsClient::send_close_notify() { SSL_shutdown(ssl_.get()); }
 
+bool TlsClient::is_cut_at_renegotiation() {
+    SSL_set0_rbio(ssl_.get(), BIO_new(BIO_s_mem()));  // OpenSSL would hang up at the refusal
+    REQUIRE(SSL_renegotiate(ssl_.get()) == 1);
+    REQUIRE(SSL_get_error(ssl_.get(), SSL_do_handshake(ssl_.get())) == SSL_ERROR_WANT_READ);
+    const timeval before_idle_time{60, 0};
+    ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &before_idle_time, sizeof before_idle_time);
+    std::array<char, 256> alerts;
+    while (true)
+        if (const auto count = ::recv(socket_, alerts.data(), alerts.size(), 0); count <= 0)
+            return count == 0;
+}
+
 }  // namespace cmq::net

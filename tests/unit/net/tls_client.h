@@ -47,6 +47,8 @@ public:
     RawAnswer read_answer();
     bool ends_well();  // reads: the next thing is a close_notify
     void send_close_notify();
+    /// Asks to renegotiate and ignores the refusal. Returns whether the server hangs up.
+    bool is_cut_at_renegotiation();
 
 private:
     static int keep(SSL* ssl, SSL_SESSION* session);
