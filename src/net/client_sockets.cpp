@@ -165,7 +165,7 @@ private:
             return on_read(failure, {bytes.data(), count});
         }
         ERR_clear_error();
-        const int count = SSL_read(session_.get(), bytes.data(), static_cast<int>(bytes.size()));
+        const int count = read_from_client(session_.get(), bytes);
         const auto what = count > 0 ? Wait::read : after(count);
         if (what == Wait::never || !hold_hello()) return on_read(asio::error::eof, {});
         if (count > 0) return on_read({}, {bytes.data(), static_cast<std::size_t>(count)});

@@ -6,6 +6,7 @@
 #include <openssl/x509.h>
 
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,10 @@ Result<Peer> peer_of(const X509* certificate);
 Stamp end_of(const X509* certificate);
 /// errors  invalid: not valid yet, or no more; the message begins with a verb.
 Status check_time(const X509* certificate);
+
+/// Like SSL_read, but fails if the client tries to renegotiate, or sends hundreds of records at
+/// once that bring no data.
+int read_from_client(SSL* session, std::span<char> room);
 
 /// Why OpenSSL's last call failed, for people.
 std::string tls_failure();

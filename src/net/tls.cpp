@@ -2,7 +2,6 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -70,17 +69,23 @@ int refuse_large_hello(SSL* session, int* alert, void*) {
     return SSL_CLIENT_HELLO_ERROR;
 }
 
-/// OpenSSL refuses to renegotiate with a mere warning, and keeps the memory of that hello. So the
-/// connection ends: its next read finds the end of the stream.
-void end_at_renegotiation(const SSL* session, int event, int alert) {
-    if (event == SSL_CB_WRITE_ALERT && (alert & 0xff) == SSL_AD_NO_RENEGOTIATION)
-        ::shutdown(SSL_get_fd(session), SHUT_RD);
+/// Watches the records of one call of SSL_read, which goes on for as long as they bring no data:
+/// a flood of key updates would keep the loop from all its other connections. An attempt to
+/// renegotiate is met at its first record, too: OpenSSL would make room for the whole hello, refuse
+/// it with a mere warning, and keep the memory.
+void watch_records(int is_ours, int, int kind, const void* header, std::size_t, SSL* session,
+                   void* count) {
+    constexpr unsigned records_max = 256;
+    if (is_ours != 0 || kind != SSL3_RT_HEADER) return;
+    const bool renegotiates = *static_cast<const unsigned char*>(header) == SSL3_RT_HANDSHAKE &&
+                              SSL_is_init_finished(session) == 1;
+    if (renegotiates || ++*static_cast<unsigned*>(count) > records_max)
+        SSL_set_shutdown(session, SSL_RECEIVED_SHUTDOWN);  // this read and all later ones fail
 }
 
 void set_up_server(SSL_CTX* context) {
     set_up_any(context);
     SSL_CTX_set_client_hello_cb(context, refuse_large_hello, nullptr);
-    SSL_CTX_set_info_callback(context, end_at_renegotiation);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // idle connections need less memory
     // No resumption: the key of a ticket would outlive its sessions, and a client that waits for
     // its first response wakes up once more for each ticket.
@@ -183,6 +188,15 @@ std::string host_of(const PeerName& name) {
 }
 
 }  // namespace
+
+int read_from_client(SSL* session, std::span<char> room) {
+    unsigned records = 0;
+    SSL_set_msg_callback(session, watch_records);
+    SSL_set_msg_callback_arg(session, &records);
+    const int count = SSL_read(session, room.data(), static_cast<int>(room.size()));
+    SSL_set_msg_callback(session, nullptr);
+    return count;
+}
 
 std::string tls_failure() {
     const auto code = ERR_get_error();

@@ -98,13 +98,25 @@ TEST_SUITE("unit/net") {
         CHECK(talk(here, next) == "hello");
     }
 
-    SCENARIO("an attempt to renegotiate ends the connection") {
+    SCENARIO("an attempt to renegotiate ends the connection, before its hello is read") {
         TlsFixture here;
         TlsWishes wishes;
         wishes.newest = TLS1_2_VERSION;
         auto client = here.client(wishes);
         CHECK(talk(here, client) == "hello");
-        CHECK(client.is_cut_at_renegotiation());
+        client.begin_renegotiation();
+        CHECK(client.is_cut());
+    }
+
+    SCENARIO("a client may update its keys any number of times, but a flood ends the connection") {
+        TlsFixture here;
+        auto client = here.client();
+        for (int round = 0; round < 5; ++round) {
+            client.update_keys(100);
+            REQUIRE(talk(here, client) == "hello");
+        }
+        client.update_keys(1000);
+        CHECK(client.is_cut());
     }
 
     SCENARIO("old versions and suites are refused") {

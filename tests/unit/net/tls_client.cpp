@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 
 namespace cmq::net {
 namespace {
@@ -114,16 +115,50 @@ bool TlsClient::ends_well() {
 
 void TlsClient::send_close_notify() { SSL_shutdown(ssl_.get()); }
 
-bool TlsClient::is_cut_at_renegotiation() {
-    SSL_set0_rbio(ssl_.get(), BIO_new(BIO_s_mem()));  // OpenSSL would hang up at the refusal
-    REQUIRE(SSL_renegotiate(ssl_.get()) == 1);
-    REQUIRE(SSL_get_error(ssl_.get(), SSL_do_handshake(ssl_.get())) == SSL_ERROR_WANT_READ);
+std::string TlsClient::held_back(const std::function<void()>& steps) {
+    auto* made = BIO_new(BIO_s_mem());
+    SSL_set0_wbio(ssl_.get(), made);
+    steps();
+    std::string records(BIO_ctrl_pending(made), '\0');
+    BIO_read(made, records.data(), static_cast<int>(records.size()));
+    SSL_set_wfd(ssl_.get(), socket_);
+    return records;
+}
+
+void TlsClient::send_raw(std::string_view records) {
+    REQUIRE(::send(socket_, records.data(), records.size(), MSG_NOSIGNAL) == std::ssize(records));
+}
+
+void TlsClient::update_keys(unsigned times) {
+    send_raw(held_back([&] {
+        for (; times > 0; --times) {
+            REQUIRE(SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_REQUESTED) == 1);
+            REQUIRE(SSL_do_handshake(ssl_.get()) == 1);
+        }
+    }));
+}
+
+void TlsClient::begin_renegotiation() {
+    constexpr std::size_t record_bytes = 512, with_header_and_tag = 5 + 8 + record_bytes + 16;
+    const auto offers = wire_form(std::vector<std::string>(8, std::string(255, 'x')));
+    SSL_set_alpn_protos(ssl_.get(), reinterpret_cast<const unsigned char*>(offers.data()),
+                        static_cast<unsigned>(offers.size()));
+    SSL_set_max_send_fragment(ssl_.get(), record_bytes);
+    SSL_set0_rbio(ssl_.get(), BIO_new(BIO_s_mem()));  // so that it does not wait for an answer
+    const auto hello = held_back([&] {
+        REQUIRE(SSL_renegotiate(ssl_.get()) == 1);
+        REQUIRE(SSL_get_error(ssl_.get(), SSL_do_handshake(ssl_.get())) == SSL_ERROR_WANT_READ);
+    });
+    send_raw(hello.substr(0, with_header_and_tag));
+}
+
+bool TlsClient::is_cut() {
     const timeval before_idle_time{60, 0};
     ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &before_idle_time, sizeof before_idle_time);
     std::array<char, 256> alerts;
     while (true)
         if (const auto count = ::recv(socket_, alerts.data(), alerts.size(), 0); count <= 0)
-            return count == 0;
+            return count == 0 || errno == ECONNRESET;
 }
 
 }  // namespace cmq::net

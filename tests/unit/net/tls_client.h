@@ -3,6 +3,7 @@
 
 #include <openssl/ssl.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -47,10 +48,14 @@ public:
     RawAnswer read_answer();
     bool ends_well();  // reads: the next thing is a close_notify
     void send_close_notify();
-    /// Asks to renegotiate and ignores the refusal. Returns whether the server hangs up.
-    bool is_cut_at_renegotiation();
+    void update_keys(unsigned times);  // all in one write
+    void begin_renegotiation();        // sends only the first record of its hello
+    bool is_cut();                     // waits for the server to hang up
 
 private:
+    /// Returns the records that `steps` make, instead of sending them.
+    std::string held_back(const std::function<void()>& steps);
+    void send_raw(std::string_view records);
     static int keep(SSL* ssl, SSL_SESSION* session);
 
     std::unique_ptr<SSL_CTX, FreeWith<SSL_CTX_free>> context_;
