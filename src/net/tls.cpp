@@ -69,18 +69,25 @@ int refuse_large_hello(SSL* session, int* alert, void*) {
     return SSL_CLIENT_HELLO_ERROR;
 }
 
+/// Whether a client that has sent its Finished goes on with a handshake. `first` is the first byte
+/// of a record's header or of a message: a hello may begin in the very record of that Finished.
+bool renegotiates(const SSL* session, int kind, unsigned char first) {
+    const bool shakes_hands = (kind == SSL3_RT_HEADER && first == SSL3_RT_HANDSHAKE) ||
+                              (kind == SSL3_RT_HANDSHAKE && first == SSL3_MT_CLIENT_HELLO);
+    return shakes_hands && SSL_get_peer_finished(session, &first, 0) > 0;
+}
+
 /// Watches the records of one call of SSL_read, which goes on for as long as they bring no data:
 /// a flood of key updates would keep the loop from all its other connections. An attempt to
 /// renegotiate is met at its first record, too: OpenSSL would make room for the whole hello, refuse
 /// it with a mere warning, and keep the memory.
-void watch_records(int is_ours, int, int kind, const void* header, std::size_t, SSL* session,
+void watch_records(int is_ours, int, int kind, const void* bytes, std::size_t size, SSL* session,
                    void* count) {
     constexpr unsigned records_max = 256;
-    if (is_ours != 0 || kind != SSL3_RT_HEADER) return;
-    const bool renegotiates = *static_cast<const unsigned char*>(header) == SSL3_RT_HANDSHAKE &&
-                              SSL_is_init_finished(session) == 1;
-    if (renegotiates || ++*static_cast<unsigned*>(count) > records_max)
-        SSL_set_shutdown(session, SSL_RECEIVED_SHUTDOWN);  // this read and all later ones fail
+    if (is_ours != 0 || size == 0) return;
+    const bool floods = kind == SSL3_RT_HEADER && ++*static_cast<unsigned*>(count) > records_max;
+    if (floods || renegotiates(session, kind, *static_cast<const unsigned char*>(bytes)))
+        SSL_set_shutdown(session, SSL_RECEIVED_SHUTDOWN);  // no more records are read
 }
 
 void set_up_server(SSL_CTX* context) {
