@@ -108,6 +108,18 @@ TEST_SUITE("unit/net") {
         CHECK(client.is_cut());
     }
 
+    SCENARIO("a renegotiation that begins in the record of the Finished ends the connection") {
+        TlsFixture here;
+        TlsWishes wishes;
+        wishes.shakes_hands = false;
+        for (const std::size_t bytes : {1u, 4u, 99u, 100u}) {
+            CAPTURE(bytes);
+            auto client = here.client(wishes);
+            client.renegotiate_with_finished(bytes, "GET /hello HTTP/1.1\r\nHost: x\r\n\r\n");
+            CHECK(client.is_cut());
+        }
+    }
+
     SCENARIO("a client may update its keys any number of times, but a flood ends the connection") {
         TlsFixture here;
         auto client = here.client();

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
+#include <openssl/kdf.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/socket.h>
@@ -39,6 +40,46 @@ std::string wire_form(const std::vector<std::string>& offers) {
     return wire;
 }
 
+unsigned char* bytes_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
+
+/// The keys of TLS 1.2 with AES-128-GCM (RFC 5246, 6.3): two of 16 bytes, then two salts of 4.
+std::string key_block(const SSL* ssl) {
+    std::string master(48, '\0'), randoms(64, '\0'), block(40, '\0');
+    SSL_SESSION_get_master_key(SSL_get_session(ssl), bytes_of(master), master.size());
+    SSL_get_server_random(ssl, bytes_of(randoms), 32);
+    SSL_get_client_random(ssl, bytes_of(randoms) + 32, 32);
+    auto seed = "key expansion" + randoms;
+    const std::unique_ptr<EVP_PKEY_CTX, FreeWith<EVP_PKEY_CTX_free>> prf(
+        EVP_PKEY_CTX_new_id(EVP_PKEY_TLS1_PRF, nullptr));
+    EVP_PKEY_derive_init(prf.get());
+    EVP_PKEY_CTX_set_tls1_prf_md(prf.get(), EVP_sha256());
+    EVP_PKEY_CTX_set1_tls1_prf_secret(prf.get(), bytes_of(master), static_cast<int>(master.size()));
+    EVP_PKEY_CTX_add1_tls1_prf_seed(prf.get(), bytes_of(seed), static_cast<int>(seed.size()));
+    auto size = block.size();
+    REQUIRE(EVP_PKEY_derive(prf.get(), bytes_of(block), &size) == 1);
+    return block;
+}
+
+/// Returns the client's record with this number (RFC 5288), for a text of up to 231 bytes.
+std::string sealed(std::string keys, char number, char kind, std::string text) {
+    const auto header = [&](std::size_t size) {
+        return std::string{kind, 3, 3, 0, static_cast<char>(size)};
+    };
+    const auto sequence = std::string(7, '\0') + number;
+    auto nonce = keys.substr(32, 4) + sequence, signed_too = sequence + header(text.size());
+    std::string tag(16, '\0');
+    const std::unique_ptr<EVP_CIPHER_CTX, FreeWith<EVP_CIPHER_CTX_free>> gcm(EVP_CIPHER_CTX_new());
+    int count = 0;
+    EVP_EncryptInit(gcm.get(), EVP_aes_128_gcm(), bytes_of(keys), bytes_of(nonce));
+    EVP_EncryptUpdate(gcm.get(), nullptr, &count, bytes_of(signed_too), 13);
+    EVP_EncryptUpdate(gcm.get(), bytes_of(text), &count, bytes_of(text),
+                      static_cast<int>(text.size()));
+    EVP_EncryptFinal(gcm.get(), bytes_of(tag), &count);
+    REQUIRE(EVP_CIPHER_CTX_ctrl(gcm.get(), EVP_CTRL_AEAD_GET_TAG, 16, tag.data()) == 1);
+    const auto body = sequence + text + tag;
+    return header(body.size()) + body;
+}
+
 }  // namespace
 
 TlsClient::TlsClient(std::uint16_t port, const TlsWishes& wishes)
@@ -63,7 +104,7 @@ TlsClient::TlsClient(std::uint16_t port, const TlsWishes& wishes)
                         static_cast<unsigned>(offers.size()));
     if (wishes.resume) SSL_set_session(ssl_.get(), wishes.resume.get());
     SSL_set_fd(ssl_.get(), socket_);
-    connected_ = SSL_connect(ssl_.get()) == 1;
+    connected_ = wishes.shakes_hands && SSL_connect(ssl_.get()) == 1;
 }
 
 TlsClient::~TlsClient() { ::close(socket_); }
@@ -150,6 +191,34 @@ void TlsClient::begin_renegotiation() {
         REQUIRE(SSL_get_error(ssl_.get(), SSL_do_handshake(ssl_.get())) == SSL_ERROR_WANT_READ);
     });
     send_raw(hello.substr(0, with_header_and_tag));
+}
+
+void TlsClient::renegotiate_with_finished(std::size_t bytes, std::string_view request) {
+    auto* ssl = ssl_.get();
+    SSL_set_max_proto_version(ssl, TLS1_2_VERSION);
+    REQUIRE(SSL_set_cipher_list(ssl, "ECDHE+AES128+AESGCM") == 1);
+    auto* incoming = BIO_new(BIO_s_mem());  // so that it does not wait for an answer
+    SSL_set0_rbio(ssl, incoming);
+    std::string flight, finished{SSL3_MT_FINISHED, 0, 0, 12};
+    std::array<char, 4096> read;
+    while (true) {
+        flight = held_back([&] { SSL_connect(ssl); });
+        if (SSL_get_finished(ssl, read.data(), 12) > 0) break;
+        send_raw(flight);
+        const auto count = ::recv(socket_, read.data(), read.size(), 0);
+        REQUIRE(BIO_write(incoming, read.data(), static_cast<int>(count)) > 0);
+    }
+    finished.append(read.data(), 12);
+    const auto keys = key_block(ssl);
+    const auto hello = std::string{SSL3_MT_CLIENT_HELLO, 0, 0, 96} + std::string(96, 'x');
+    flight.resize(flight.size() - sealed(keys, 0, SSL3_RT_HANDSHAKE, finished).size());
+    char number = 0;
+    flight += sealed(keys, number++, SSL3_RT_HANDSHAKE, finished + hello.substr(0, bytes));
+    if (bytes < hello.size())
+        flight += sealed(keys, number++, SSL3_RT_HANDSHAKE, hello.substr(bytes));
+    send_raw(flight + sealed(keys, number, SSL3_RT_APPLICATION_DATA, std::string(request)));
+    REQUIRE(::recv(socket_, read.data(), 1, 0) == 1);
+    REQUIRE(read[0] == SSL3_RT_CHANGE_CIPHER_SPEC);  // the server has accepted the Finished
 }
 
 bool TlsClient::is_cut() {

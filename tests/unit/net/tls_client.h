@@ -29,6 +29,7 @@ struct TlsWishes {
     std::string suites_1_2 = {};           // OpenSSL's names; "" is its default
     std::vector<std::string> offers = {};  // ALPN
     Session resume = {};
+    bool shakes_hands = true;  // at once
 };
 
 class TlsClient {
@@ -50,7 +51,10 @@ public:
     void send_close_notify();
     void update_keys(unsigned times);  // all in one write
     void begin_renegotiation();        // sends only the first record of its hello
-    bool is_cut();                     // waits for the server to hang up
+    /// Shakes hands by TLS 1.2, with the first `bytes` of a second hello of 100 in the record of
+    /// its Finished. Then it sends the rest, and `request`.
+    void renegotiate_with_finished(std::size_t bytes, std::string_view request);
+    bool is_cut();  // waits for the server to hang up
 
 private:
     /// Returns the records that `steps` make, instead of sending them.
