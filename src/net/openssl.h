@@ -37,7 +37,7 @@ Stamp end_of(const X509* certificate);
 /// errors  invalid: not valid yet, or no more; the message begins with a verb.
 Status check_time(const X509* certificate);
 
-/// Like SSL_read, but fails if the client tries to renegotiate, or sends hundreds of records at
+/// Like SSL_read, but fails if the client tries to renegotiate, or sends dozens of records at
 /// once that bring no data.
 int read_from_client(SSL* session, std::span<char> room);
 

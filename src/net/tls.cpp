@@ -77,17 +77,24 @@ bool renegotiates(const SSL* session, int kind, unsigned char first) {
     return shakes_hands && SSL_get_peer_finished(session, &first, 0) > 0;
 }
 
+/// Makes this read fail, and all later ones. The flag alone is not enough: OpenSSL does not look at
+/// it while it skips early data.
+void stop_reading(SSL* session) {
+    SSL_set_shutdown(session, SSL_RECEIVED_SHUTDOWN);
+    SSL_set0_rbio(session, BIO_new(BIO_s_null()));
+}
+
 /// Watches the records of one call of SSL_read, which goes on for as long as they bring no data:
 /// a flood of key updates would keep the loop from all its other connections. An attempt to
 /// renegotiate is met at its first record, too: OpenSSL would make room for the whole hello, refuse
 /// it with a mere warning, and keep the memory.
 void watch_records(int is_ours, int, int kind, const void* bytes, std::size_t size, SSL* session,
                    void* count) {
-    constexpr unsigned records_max = 256;
+    constexpr unsigned records_max = 64;  // that many key updates cost about one handshake
     if (is_ours != 0 || size == 0) return;
     const bool floods = kind == SSL3_RT_HEADER && ++*static_cast<unsigned*>(count) > records_max;
     if (floods || renegotiates(session, kind, *static_cast<const unsigned char*>(bytes)))
-        SSL_set_shutdown(session, SSL_RECEIVED_SHUTDOWN);  // no more records are read
+        stop_reading(session);
 }
 
 void set_up_server(SSL_CTX* context) {

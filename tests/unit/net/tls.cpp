@@ -124,10 +124,19 @@ TEST_SUITE("unit/net") {
         TlsFixture here;
         auto client = here.client();
         for (int round = 0; round < 5; ++round) {
-            client.update_keys(100);
+            client.update_keys(50);
             REQUIRE(talk(here, client) == "hello");
         }
         client.update_keys(1000);
+        CHECK(client.is_cut());
+    }
+
+    SCENARIO("a flood of empty records of early data ends the connection") {
+        TlsFixture here;
+        TlsWishes wishes;
+        wishes.shakes_hands = false;
+        auto client = here.client(wishes);
+        client.send_empty_early_data(1000);
         CHECK(client.is_cut());
     }
 

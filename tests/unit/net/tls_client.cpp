@@ -221,6 +221,21 @@ void TlsClient::renegotiate_with_finished(std::size_t bytes, std::string_view re
     REQUIRE(read[0] == SSL3_RT_CHANGE_CIPHER_SPEC);  // the server has accepted the Finished
 }
 
+void TlsClient::send_empty_early_data(unsigned records) {
+    SSL_set1_groups_list(ssl_.get(), "X25519");       // so that it is not asked for a second hello
+    SSL_set0_rbio(ssl_.get(), BIO_new(BIO_s_mem()));  // so that it does not wait for an answer
+    auto flight = held_back([&] { SSL_connect(ssl_.get()); });
+    // Another extension without contents gives up its place.
+    const auto at = flight.find(std::string{0, TLSEXT_TYPE_extended_master_secret, 0, 0});
+    REQUIRE(at != std::string::npos);
+    flight[at + 1] = TLSEXT_TYPE_early_data;
+    for (; records > 0; --records) flight += std::string{SSL3_RT_APPLICATION_DATA, 3, 3, 0, 0};
+    send_raw(flight);
+    char first = 0;
+    REQUIRE(::recv(socket_, &first, 1, 0) == 1);
+    REQUIRE(first == SSL3_RT_HANDSHAKE);  // the server has accepted the hello
+}
+
 bool TlsClient::is_cut() {
     const timeval before_idle_time{60, 0};
     ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &before_idle_time, sizeof before_idle_time);

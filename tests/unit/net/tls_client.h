@@ -54,7 +54,8 @@ public:
     /// Shakes hands by TLS 1.2, with the first `bytes` of a second hello of 100 in the record of
     /// its Finished. Then it sends the rest, and `request`.
     void renegotiate_with_finished(std::size_t bytes, std::string_view request);
-    bool is_cut();  // waits for the server to hang up
+    void send_empty_early_data(unsigned records);  // behind a hello that announces early data
+    bool is_cut();                                 // waits for the server to hang up
 
 private:
     /// Returns the records that `steps` make, instead of sending them.
