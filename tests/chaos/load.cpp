@@ -91,7 +91,8 @@ std::string text_of(const check::Verdict& verdict) {
 std::string text_of(const load::LoadReport& report) {
     return text_of(*report.verdict) + "; longest gap " +
            std::to_string(report.longest_gap.count() / 1000) +
-           " ms; failed receives and deletes: " + std::to_string(report.failed);
+           " ms; failed receives and deletes: " + std::to_string(report.failed) +
+           (report.failure.empty() ? "" : "; one failure: " + report.failure);
 }
 
 }  // namespace cmq::chaos

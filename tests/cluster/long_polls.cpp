@@ -123,7 +123,9 @@ TEST_SUITE("cluster") {
         chaos::Nodes nodes;
         auto any = client::Client::open(nodes.broker());
         REQUIRE(any);
-        REQUIRE(any->create_queue("orders", {}));
+        broker::AttributeChanges attributes;
+        attributes.visibility_timeout = 3600;  // nothing is deleted, and nothing may come back
+        REQUIRE(any->create_queue("orders", attributes));
         Waiting waiting(nodes);
         const auto park = [&] {
             const auto leader = nodes.await_leader();
