@@ -331,9 +331,10 @@ struct Restore final : Command {
         arguments.about(
             "The new broker continues the work of the old one: it pushes to the endpoints of "
             "subscriptions and sends scheduled messages. Stop the old one first, or start the new "
-            "one where it cannot reach those endpoints. "
-            "Create subscriptions to a queue of another broker again, because that broker would "
-            "take new messages for duplicates.");
+            "one where it cannot reach those endpoints.");
+        arguments.about(
+            "It listens for HTTPS only, also if the old one ran with --dev; its cmq.yaml shows how "
+            "to open the other ports.");
         arguments.required("dir", directory, "where `cmq backup` put them")
             .offers(Offer::directory);
         arguments.option("--data", joining.data, "data directory of the new broker, empty or new")

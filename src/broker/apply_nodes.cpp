@@ -1,4 +1,4 @@
-// Commands on the directory of nodes.
+// Commands on the directory of nodes, and on the cluster as a whole.
 #include <algorithm>
 
 #include "broker/core.h"
@@ -6,6 +6,14 @@
 
 namespace cmq::broker {
 namespace {
+
+/// Skipping ends here, which leaves half of all message ids for messages.
+constexpr std::uint64_t skipped_max = std::uint64_t{1} << 52;
+
+void raise_format(Core& core, FormatVersion to) {
+    core.format = std::max(core.format, to);
+    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
+}
 
 /// Printable, without blanks: it stands in tables and in lines that scripts read.
 bool is_plain(std::string_view text, std::int64_t bytes_max) {
@@ -101,8 +109,19 @@ Outcome on(Core& core, const Context&, const RaiseFormat& command) {
     for (const auto& node : core.directory.nodes())
         if (std::ranges::find(command.heard, node.node) == command.heard.end())
             return refuse(Reason::change_under_way);
-    core.format = std::max(core.format, command.to);
-    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
+    raise_format(core, command.to);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const SkipNumbers& skip) {
+    raise_format(core, skip_format);
+    const auto count = std::min(skip.count, skipped_max - std::min(skipped_max, core.next_message));
+    core.next_message += count;
+    core.next_queue += count;  // handles are keyed by the id of their queue
+    for (auto& [id, queue] : core.queues) {
+        core.store.flush.touch(queue);
+        queue.next_lease += count;
+    }
     return Done{};
 }
 

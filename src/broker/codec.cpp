@@ -42,6 +42,7 @@ enum Tag : std::uint8_t {
     tag_run_schedule = 29,
     tag_move_clock = 30,
     tag_end_transactions = 31,
+    tag_skip_numbers = 32,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -371,6 +372,7 @@ struct Put {
         put(tag(tag_end_transactions).text(command.queue), command.committed);
         put(out, command.rolled_back);
     }
+    void operator()(const SkipNumbers& skip) const { tag(tag_skip_numbers).varint(skip.count); }
     void operator()(const Unsubscribe& command) const {
         tag(tag_unsubscribe).text(command.topic).text(command.name);
     }
@@ -650,6 +652,8 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
             return get_move_clock(in);
         case tag_end_transactions:
             return get_end_transactions(in);
+        case tag_skip_numbers:
+            return Action{SkipNumbers{in.varint()}};
     }
     return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
 }
@@ -760,6 +764,7 @@ void encode(const Command& command, std::string& out) {
 }
 
 FormatVersion version_of(const Action& action) {
+    if (std::holds_alternative<SkipNumbers>(action)) return skip_format;
     if (std::visit(is_for_sqs, action)) return sqs_format;
     if (std::holds_alternative<MoveClock>(action)) return clock_format;
     if (std::holds_alternative<EndTransactions>(action)) return transaction_format;

@@ -328,13 +328,20 @@ struct RaiseFormat {
     FormatVersion to;
     std::vector<NodeId> heard;
 };
+/// Leaves out `count` message ids, queue ids and lease numbers, which the cluster that this one was
+/// copied from may have given out since (engine/sole_voter.h). Puts `skip_format` in force.
+struct SkipNumbers {
+    std::uint64_t count = 0;
+};
+/// What is left out at least, also where commands are lost (broker/mend.h).
+inline constexpr std::uint64_t numbers_skipped = std::uint64_t{1} << 32;
 
 using Action =
     std::variant<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue,
                  RewindQueue, Send, Receive, DeleteMessages, ChangeVisibility, Unreceive, Tick,
                  AddNode, SetNode, DropNode, RaiseFormat, SetTime, CreateTopic, Publish, Subscribe,
                  SetSubscription, Unsubscribe, Settle, CancelMessage, MoveMessages, AddSchedule,
-                 RemoveSchedule, RunSchedule, MoveClock, EndTransactions>;
+                 RemoveSchedule, RunSchedule, MoveClock, EndTransactions, SkipNumbers>;
 
 /// The message bodies in `action`; most commands have none.
 const std::vector<std::string_view>& bodies_of(const Action& action);

@@ -194,6 +194,7 @@ Outcome on(Core& core, const Context& context, const AddNode& command);
 Outcome on(Core& core, const Context& context, const SetNode& command);
 Outcome on(Core& core, const Context& context, const DropNode& command);
 Outcome on(Core& core, const Context& context, const RaiseFormat& command);
+Outcome on(Core& core, const Context& context, const SkipNumbers& skip);
 
 Outcome on(Core& core, const Context& context, const Settle& settle);
 Outcome on(Core& core, const Context& context, const CancelMessage& command);

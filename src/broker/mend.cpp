@@ -12,9 +12,6 @@
 namespace cmq::broker {
 namespace {
 
-/// Added to counters when commands are lost, so that no id or lease number is given out twice.
-constexpr std::uint64_t numbers_skipped = std::uint64_t{1} << 32;
-
 bool lies_before(BodyAt a, BodyAt b) {
     return std::pair(a.index, a.slot) < std::pair(b.index, b.slot);
 }
@@ -341,7 +338,10 @@ private:
             queue.next = youngest.base() + last.offset + last.count;
         }
         if (!found.held.empty()) queue.next = std::max(queue.next, found.held.rbegin()->first + 1);
-        queue.next_lease = queue.dedup.next = numbers_skipped;
+        for (const auto& [sequence, held] : found.held)
+            queue.next_lease = std::max(queue.next_lease, held.lease);
+        queue.next_lease += numbers_skipped;
+        queue.dedup.next = numbers_skipped;
         const auto kind = kind_of(queue.space);
         const std::string what = kind == Kind::topic          ? "topic "
                                  : kind == Kind::subscription ? "subscription "

@@ -50,7 +50,7 @@ bool is_internal(const Call& call) {
     using namespace broker;
     const auto* command = std::get_if<Command>(&call.what);
     return command && is_any<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
-                             Settle, RunSchedule>(command->action);
+                             Settle, RunSchedule, SkipNumbers>(command->action);
 }
 
 /// The customer's own namespace. Calls about topics and subscriptions name one that is derived from

@@ -297,7 +297,8 @@ private:
                 // Messages that the command moved got ids, too, so the next send does not follow.
                 const bool is_tick = std::holds_alternative<broker::Tick>(command.action);
                 const bool is_move = std::holds_alternative<broker::MoveMessages>(command.action);
-                follows &= !(buries || is_move || (moves && is_tick));
+                const bool skips = std::holds_alternative<broker::SkipNumbers>(command.action);
+                follows &= !(buries || is_move || skips || (moves && is_tick));
                 slot += count;
             }
         }

@@ -47,24 +47,34 @@ Result<Stamp> last_stamp(const broker::State& state, const raft::Start& start) {
     return last;
 }
 
-/// Returns an entry that removes the other nodes that the state knows. Those added after it leave
-/// later (engine/membership.h).
-Result<std::string> dropped_others(const broker::State& state, const raft::Start& start,
-                                   raft::NodeId self) {
-    EntryWriter writer(CMQ_TRY(last_stamp(state, start)), state.format());
-    for (const auto& member : state.nodes()) {
-        if (member.node.value == self.value) continue;
+/// A clock that is far off costs some years' worth of numbers at most; there are 140.
+broker::SkipNumbers numbers_used_in(std::chrono::milliseconds time) {
+    const std::chrono::microseconds counted =
+        std::clamp<std::chrono::milliseconds>(time, {}, std::chrono::years{10});
+    return {broker::numbers_skipped + static_cast<std::uint64_t>(counted.count())};
+}
+
+/// Returns an entry that skips numbers, and removes the other nodes that the state knows. Those
+/// added after it leave later (engine/membership.h).
+Result<std::string> parting_entry(const broker::State& state, const raft::Start& start,
+                                  raft::NodeId self, Stamp now) {
+    const auto last = CMQ_TRY(last_stamp(state, start));
+    EntryWriter writer(last, std::max(state.format(), broker::skip_format));
+    const auto add = [&writer](const broker::Action& action) {
         std::string command;
-        broker::encode({{}, broker::DropNode{member.node}}, command);
+        broker::encode({{}, action}, command);
         writer.add(command);
-    }
+    };
+    add(numbers_used_in(now - last));
+    for (const auto& member : state.nodes())
+        if (member.node.value != self.value) add(broker::DropNode{member.node});
     return std::move(writer).take();
 }
 
 }  // namespace
 
 Status make_sole_voter(store::Files& files, const std::filesystem::path& directory,
-                       raft::NodeId self, std::uint64_t incarnation) {
+                       raft::NodeId self, std::uint64_t incarnation, Stamp now) {
     const auto ignore = [](const Error&) {};  // what cannot be read is an error of `recover`, too
     auto store = CMQ_TRY(StateStore::open(
         files, {state_folder(directory, first_group), first_group, broker::Options{}, ignore}));
@@ -81,8 +91,8 @@ Status make_sole_voter(store::Files& files, const std::filesystem::path& directo
                                            "take another node");
     LogEnd end(start);
     end.add(raft::Kind::configuration, raft::encode(raft::Configuration{{self}, {}}));
-    auto drops = CMQ_TRY(dropped_others(*store.state, start, self));
-    end.add(raft::Kind::command, std::move(drops));
+    auto parting = CMQ_TRY(parting_entry(*store.state, start, self, now));
+    end.add(raft::Kind::command, std::move(parting));
     (void)CMQ_TRY(log->append(end.commit()));
     return {};
 }

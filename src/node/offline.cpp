@@ -239,7 +239,8 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
     auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
     if (!identity)
         return fail(Code::not_found, (data / "node.db").string() + ": no node lives there");
-    CMQ_TRY(engine::make_sole_voter(files, data, identity->node, identity->incarnation));
+    CMQ_TRY(engine::make_sole_voter(files, data, identity->node, identity->incarnation,
+                                    SystemClock().wall()));
     identity->cluster = hex_encode(random_bytes(16));
     CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
     for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"})

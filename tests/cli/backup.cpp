@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <fstream>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <thread>
@@ -102,6 +103,21 @@ void check_moved(const Broker& broker) {
     }
     CHECK(bodies.size() == Traffic::moved);
     CHECK(std::set(bodies.begin(), bodies.end()).size() == Traffic::moved);
+}
+
+/// Returns the data directory.
+fs::path restore(const Broker& from, const fs::path& backups, const std::string& name) {
+    const auto data = from.directory() / name;
+    good(from.cmq({"restore", backups.string(), "--data", data.string()}));
+    return data;
+}
+
+/// Sends a message to `queue`, which is created if need be, and returns it as it is received.
+Json lease_new(const Broker& broker, const std::string& queue) {
+    good(broker.cmq({"queue", "create", queue, "--visibility-timeout", "1h"}));
+    good(broker.cmq({"send", queue, "new"}));
+    const auto received = good(broker.cmq({"receive", queue, "--no-ack", "-o", "json"}));
+    return Json::parse(received.out).at("messages").at(0);
 }
 
 /// As it was when `expected` was seen.
@@ -210,6 +226,54 @@ TEST_SUITE("cli") {
         }
         CHECK(members_of(broker).size() == 1);
         check_restored(broker, backups, expected);
+    }
+
+    SCENARIO(
+        "ids and handles since a backup are not given out again, however often it is restored") {
+        const Broker broker;
+        const auto kept = lease_new(broker, "older");
+        const auto backups = broker.directory() / "backups";
+        backup(broker, backups);
+        std::multimap<std::string, Json> earlier;
+        for (const auto* queue : {"older", "younger"})
+            earlier.emplace(queue, lease_new(broker, queue));
+        for (const auto* name : {"first", "second"}) {
+            const Broker restored(restore(broker, backups, name));
+            for (const auto* queue : {"older", "younger"}) {
+                const auto leased = lease_new(restored, queue);
+                for (auto [at, end] = earlier.equal_range(queue); at != end; ++at) {
+                    const auto& stale = at->second;
+                    CHECK(leased.at("id") != stale.at("id"));
+                    CHECK(restored.cmq({"delete", queue, stale.at("handle")}).status != 0);
+                }
+                good(restored.cmq({"delete", queue, leased.at("handle")}));
+                earlier.emplace(queue, leased);
+            }
+            good(restored.cmq({"delete", "older", kept.at("handle")}));
+        }
+    }
+
+    SCENARIO("another cluster takes what a restored one pushes to it") {
+        const Broker broker, far;
+        const TemporaryDirectory files;
+        const auto& key = far.environment();
+        good(far.cmq({"queue", "create", "copies"}));
+        good(broker.cmq({"topic", "create", "news"}));
+        good(broker.cmq({"subscribe", "news", "far", "--to", "cmq+" + far.http() + "/copies",
+                         "--secret-file",
+                         files.write("key", key.at("CMQ_SECRET_ID") + ':' +
+                                                read_file(key.at("CMQ_SECRET_KEY_FILE")))}));
+        const auto backups = broker.directory() / "backups";
+        backup(broker, backups);
+        const auto check_pushed = [&far](const Broker& from, const std::string& body) {
+            good(from.cmq({"publish", "news", body}));
+            while (from.cmq({"queue", "peek", "news.far"}).status == 0)
+                std::this_thread::sleep_for(20ms);
+            CHECK(far.cmq({"receive", "copies", "--drain"}).out == body + '\n');
+        };
+        check_pushed(broker, "original");
+        for (const auto* name : {"first", "second"})
+            check_pushed(Broker(restore(broker, backups, name)), name);
     }
 
     SCENARIO("a cluster of three has the same members and votes after a backup") {

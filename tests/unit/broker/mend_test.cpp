@@ -284,5 +284,26 @@ TEST_SUITE("unit/broker") {
         CHECK(damaged.mended().again == 0);
         CHECK(damaged.received().size() == sent - 100 - held.size());
     }
+
+    SCENARIO("a lease from after a restore stays valid when the row of its queue is lost") {
+        Damaged damaged;
+        auto& broker = damaged.broker;
+        REQUIRE(broker.apply(SkipNumbers{5 * numbers_skipped}));
+        const auto held = broker.take(1);
+        broker.flush();
+        damaged.rows = {};
+        for (const auto table : {Table::state, Table::queue, Table::block, Table::held})
+            damaged.rows.write(broker.rows.scan(table));
+        damaged.lose(Table::queue, 0);
+        damaged.mended();
+        State state(7, damaged.rows);
+        REQUIRE(state.load());
+        std::uint32_t slot = 0;
+        const auto deleted =
+            state.apply({broker.space, DeleteMessages{"q", {held.at(0).handle.value}}}, broker.now,
+                        LogIndex{999}, slot);
+        REQUIRE(deleted);
+        CHECK(std::get<Deleted>(*deleted).failed.empty());
+    }
 }
 }  // namespace cmq::broker::test

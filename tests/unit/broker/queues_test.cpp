@@ -192,6 +192,38 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.apply(FoundCluster{std::string(32, 'x')}));
         CHECK(std::get<Deleted>(*broker.remove({taken[0].handle.value})).failed.empty());
     }
+
+    TEST_CASE("numbers that were skipped stay so after a restart, and leases stay valid") {
+        Broker original, copy;
+        std::vector<Delivery> leased;
+        for (auto* broker : {&original, &copy}) {
+            broker->create();
+            broker->send();
+            leased = broker->take();
+            broker->flush();
+        }
+        REQUIRE(copy.apply(SkipNumbers{1'000}));
+        copy.flush();
+        REQUIRE(copy.reload());
+        CHECK(copy.state->format() == skip_format);
+        original.send();
+        copy.send();
+        const auto stale = original.take();
+        CHECK(ids(copy.take()) == std::vector{ids(stale).at(0) + 1'000});
+        CHECK(std::get<Deleted>(*copy.remove({stale[0].handle.value})).failed.size() == 1);
+        CHECK(std::get<Deleted>(*copy.remove({leased.at(0).handle.value})).failed.empty());
+        CHECK(std::get<QueueCreated>(*copy.apply(CreateQueue{"r", {}})).id == QueueId{1'002});
+    }
+
+    TEST_CASE("no skipping uses up the message ids") {
+        Broker broker;
+        broker.create();
+        for (int times = 0; times < 2; ++times) {
+            REQUIRE(broker.apply(SkipNumbers{~0ULL}));
+            broker.send();
+        }
+        CHECK(ids(broker.take()) == std::vector<std::uint64_t>{1ULL << 52, (1ULL << 52) + 1});
+    }
 }
 
 }  // namespace cmq::broker::test
