@@ -7,7 +7,7 @@
 namespace cmq::broker {
 namespace {
 
-/// Skipping ends here, which leaves half of all message ids for messages.
+/// Half of all message ids: a clock that is far ahead cannot use up the rest.
 constexpr std::uint64_t skipped_max = std::uint64_t{1} << 52;
 
 void raise_format(Core& core, FormatVersion to) {
@@ -115,12 +115,14 @@ Outcome on(Core& core, const Context&, const RaiseFormat& command) {
 
 Outcome on(Core& core, const Context&, const SkipNumbers& skip) {
     raise_format(core, skip_format);
-    const auto count = std::min(skip.count, skipped_max - std::min(skipped_max, core.next_message));
-    core.next_message += count;
-    core.next_queue += count;  // handles are keyed by the id of their queue
+    const auto move_on = [to = std::min(skip.to, skipped_max)](std::uint64_t& counter) {
+        counter = counter < to ? to : counter + numbers_skipped;
+    };
+    move_on(core.next_message);
+    move_on(core.next_queue);  // handles are keyed by the id of their queue
     for (auto& [id, queue] : core.queues) {
         core.store.flush.touch(queue);
-        queue.next_lease += count;
+        move_on(queue.next_lease);
     }
     return Done{};
 }

@@ -372,7 +372,7 @@ struct Put {
         put(tag(tag_end_transactions).text(command.queue), command.committed);
         put(out, command.rolled_back);
     }
-    void operator()(const SkipNumbers& skip) const { tag(tag_skip_numbers).varint(skip.count); }
+    void operator()(const SkipNumbers& skip) const { tag(tag_skip_numbers).varint(skip.to); }
     void operator()(const Unsubscribe& command) const {
         tag(tag_unsubscribe).text(command.topic).text(command.name);
     }

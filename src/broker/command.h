@@ -328,12 +328,12 @@ struct RaiseFormat {
     FormatVersion to;
     std::vector<NodeId> heard;
 };
-/// Leaves out `count` message ids, queue ids and lease numbers, which the cluster that this one was
-/// copied from may have given out since (engine/sole_voter.h). Puts `skip_format` in force.
+/// Moves the counters of message ids, queue ids and leases past numbers that the cluster which this
+/// one was copied from may have given out (engine/sole_voter.h). Puts `skip_format` in force.
 struct SkipNumbers {
-    std::uint64_t count = 0;
+    std::uint64_t to = 0;  // a counter that is not below it moves on by `numbers_skipped`
 };
-/// What is left out at least, also where commands are lost (broker/mend.h).
+/// Added to a counter if nothing tells how far it had come, as when commands are lost.
 inline constexpr std::uint64_t numbers_skipped = std::uint64_t{1} << 32;
 
 using Action =

@@ -554,6 +554,7 @@ private:
             rows_.drop(table);
         for (auto& [id, found] : queues_) write(found, stripes);
         if (evidence_.lost_commands) core_.next_message += numbers_skipped;
+        if (evidence_.lost_commands) core_.next_queue += numbers_skipped;
         flush.begin(core_.row());
         std::vector<Row> rows;
         while (flush.take(1'000, rows)) continue;

@@ -47,25 +47,19 @@ Result<Stamp> last_stamp(const broker::State& state, const raft::Start& start) {
     return last;
 }
 
-/// A clock that is far off costs some years' worth of numbers at most; there are 140.
-broker::SkipNumbers numbers_used_in(std::chrono::milliseconds time) {
-    const std::chrono::microseconds counted =
-        std::clamp<std::chrono::milliseconds>(time, {}, std::chrono::years{10});
-    return {broker::numbers_skipped + static_cast<std::uint64_t>(counted.count())};
-}
-
 /// Returns an entry that skips numbers, and removes the other nodes that the state knows. Those
 /// added after it leave later (engine/membership.h).
 Result<std::string> parting_entry(const broker::State& state, const raft::Start& start,
                                   raft::NodeId self, Stamp now) {
-    const auto last = CMQ_TRY(last_stamp(state, start));
-    EntryWriter writer(last, std::max(state.format(), broker::skip_format));
+    EntryWriter writer(CMQ_TRY(last_stamp(state, start)),
+                       std::max(state.format(), broker::skip_format));
     const auto add = [&writer](const broker::Action& action) {
         std::string command;
         broker::encode({{}, action}, command);
         writer.add(command);
     };
-    add(numbers_used_in(now - last));
+    const std::chrono::microseconds since_1970 = std::max(now, Stamp{}).time_since_epoch();
+    add(broker::SkipNumbers{static_cast<std::uint64_t>(since_1970.count())});
     for (const auto& member : state.nodes())
         if (member.node.value != self.value) add(broker::DropNode{member.node});
     return std::move(writer).take();

@@ -231,6 +231,7 @@ TEST_SUITE("cli") {
     SCENARIO(
         "ids and handles since a backup are not given out again, however often it is restored") {
         const Broker broker;
+        good(broker.cmq({"clock", "advance", "1h"}));  // the backup seems to be from the future
         const auto kept = lease_new(broker, "older");
         const auto backups = broker.directory() / "backups";
         backup(broker, backups);
@@ -263,8 +264,7 @@ TEST_SUITE("cli") {
                          "--secret-file",
                          files.write("key", key.at("CMQ_SECRET_ID") + ':' +
                                                 read_file(key.at("CMQ_SECRET_KEY_FILE")))}));
-        const auto backups = broker.directory() / "backups";
-        backup(broker, backups);
+        for (const auto* name : {"older", "newer"}) backup(broker, broker.directory() / name);
         const auto check_pushed = [&far](const Broker& from, const std::string& body) {
             good(from.cmq({"publish", "news", body}));
             while (from.cmq({"queue", "peek", "news.far"}).status == 0)
@@ -272,8 +272,9 @@ TEST_SUITE("cli") {
             CHECK(far.cmq({"receive", "copies", "--drain"}).out == body + '\n');
         };
         check_pushed(broker, "original");
-        for (const auto* name : {"first", "second"})
-            check_pushed(Broker(restore(broker, backups, name)), name);
+        for (const std::string name : {"older", "newer"})
+            check_pushed(Broker(restore(broker, broker.directory() / name, name + "-restored")),
+                         name);
     }
 
     SCENARIO("a cluster of three has the same members and votes after a backup") {

@@ -285,6 +285,21 @@ TEST_SUITE("unit/broker") {
         CHECK(damaged.received().size() == sent - 100 - held.size());
     }
 
+    SCENARIO("after lost commands a new queue gets an id, and so handles, that none of them had") {
+        Damaged damaged;
+        const auto lost = std::get<QueueCreated>(*damaged.broker.apply(CreateQueue{"r", {}})).id;
+        Evidence evidence;
+        evidence.has_body = [](LogIndex) { return true; };
+        evidence.lost_commands = true;
+        REQUIRE(mend(7, damaged.rows, evidence, {}));
+        State state(7, damaged.rows);
+        REQUIRE(state.load());
+        std::uint32_t slot = 0;
+        const auto created = state.apply({damaged.broker.space, CreateQueue{"r", {}}},
+                                         damaged.broker.now, LogIndex{999}, slot);
+        CHECK(std::get<QueueCreated>(*created).id > lost);
+    }
+
     SCENARIO("a lease from after a restore stays valid when the row of its queue is lost") {
         Damaged damaged;
         auto& broker = damaged.broker;

@@ -209,20 +209,21 @@ TEST_SUITE("unit/broker") {
         original.send();
         copy.send();
         const auto stale = original.take();
-        CHECK(ids(copy.take()) == std::vector{ids(stale).at(0) + 1'000});
-        CHECK(std::get<Deleted>(*copy.remove({stale[0].handle.value})).failed.size() == 1);
+        CHECK(ids(copy.take()) == std::vector<std::uint64_t>{1'000});
+        CHECK(std::get<Deleted>(*copy.remove({stale.at(0).handle.value})).failed.size() == 1);
         CHECK(std::get<Deleted>(*copy.remove({leased.at(0).handle.value})).failed.empty());
-        CHECK(std::get<QueueCreated>(*copy.apply(CreateQueue{"r", {}})).id == QueueId{1'002});
+        CHECK(std::get<QueueCreated>(*copy.apply(CreateQueue{"r", {}})).id == QueueId{1'000});
     }
 
-    TEST_CASE("no skipping uses up the message ids") {
+    TEST_CASE("ids rise whatever the clock of a restore says, and are not used up") {
         Broker broker;
         broker.create();
-        for (int times = 0; times < 2; ++times) {
-            REQUIRE(broker.apply(SkipNumbers{~0ULL}));
+        for (const auto to : {~0ULL, 0ULL}) {
+            REQUIRE(broker.apply(SkipNumbers{to}));
             broker.send();
         }
-        CHECK(ids(broker.take()) == std::vector<std::uint64_t>{1ULL << 52, (1ULL << 52) + 1});
+        CHECK(ids(broker.take()) ==
+              std::vector<std::uint64_t>{1ULL << 52, (1ULL << 52) + 1 + numbers_skipped});
     }
 }
 
