@@ -213,11 +213,12 @@ Error with_advice(const Context& context, Error error) {
     if (error.code == Code::unavailable) return with_advice_on_leader(context, std::move(error));
     if (error.code != Code::unreachable || !error.message.starts_with("cannot connect"))
         return error;
-    const bool is_other =
-        error.message.find("its certificate is not trusted") != error.message.npos;
-    if (is_other) {
+    const auto mentions = [&](const char* text) {
+        return error.message.find(text) != std::string::npos;
+    };
+    if (mentions("its certificate is not trusted")) {
         error.message += "; another broker may be there than was meant: cmq context list";
-    } else {
+    } else if (!mentions("check that this is the broker's TCP port")) {  // something answered
         error.message += advice_on_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";

@@ -9,7 +9,7 @@ namespace {
 // The errors with Code::not_found that are about a name, not about a receipt handle.
 constexpr std::string_view queue_missing = "(10100)", topic_missing = "(10600)";
 constexpr std::string_view no_routing_key = "lack of routingKey (10700)";
-constexpr std::string_view no_leader = "(10092)";
+constexpr std::string_view no_leader = "(10092)", no_transactions = "(10790)";
 constexpr std::string_view no_queue_name = "(10020)", no_topic_name = "(10590)";
 
 /// `kind`: "queue" or "topic".
@@ -48,6 +48,7 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
         return tl::unexpected(std::move(error));
     auto text = "could not " + std::string(attempt) + " \"" + queue + "\": " + error.message;
     if (is_queue_missing(error)) text += '.' + advice_about(client, "queue", queue, advice);
+    if (error.message.ends_with(no_transactions)) text += ". A FIFO queue takes no transactions";
     if (error.message.ends_with(no_routing_key))
         text = "could not " + std::string(attempt) + " \"" + queue +
                "\": its subscriptions choose by the routing key: give --routing-key";

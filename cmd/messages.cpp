@@ -314,9 +314,9 @@ struct TransactionList final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Sent with cmq send --transaction, or by a producer over TCP, and neither committed "
-            "nor rolled back. Nobody asks a script. While the queue has no producer over TCP, "
-            "an undecided message is dropped after 15 days, whatever the queue's retention, and "
-            "does not become a dead letter.");
+            "nor rolled back. The broker can ask only producers over TCP for a decision. While the "
+            "queue has none, an undecided message is dropped after 15 days, whatever the queue's "
+            "retention, and does not become a dead letter.");
         arguments.about(
             "A producer that uses an SDK for TCP is asked while it is connected, from NEXT QUERY "
             "on, also about the messages of others. After the last unanswered query the message is "

@@ -184,6 +184,7 @@ Record queue_record(const client::QueueDetails& queue) {
         {{"ready", "ready"}, queue.ready},
         {{"in_flight", "in flight"}, queue.in_flight},
         {{"delayed", "delayed"}, queue.delayed},
+        {{"undecided", "undecided transactions"}, queue.undecided},
         {{"deleted", "deleted, can be rewound"}, queue.rewindable},
         {{"oldest", "oldest undeleted"}, queue.undeleted() == 0 ? Value{} : Value{queue.oldest}},
     }};
@@ -287,13 +288,13 @@ protected:
         bool is_reader_gone = false;
     };
 
-    Result<Seen> look(Context& context, const Form& form, const Extent& extent) const {
+    Result<Seen> look(Context& context, client::Client& client, const Form& form,
+                      const Extent& extent) const {
         std::vector<expect::Condition> wanted;
         for (const auto& text : conditions)
             wanted.push_back(CMQ_TRY(expect::Condition::parse(text)));
         MessagePrinter printer(context.out, form, Separator::line);
         Progress progress(context.err, context.progress_beside_results(), "printed");
-        auto client = CMQ_TRY(context.connect());
         const auto asked = phase.empty()          ? "undeleted"
                            : phase == "all"       ? ""
                            : phase == "in-flight" ? "inflight"  // in the API
@@ -346,15 +347,20 @@ struct QueuePeek final : Looking {
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
-        const auto seen = CMQ_TRY(look(context, form, {.most = count}));
+        auto client = CMQ_TRY(context.connect());
+        const auto seen = CMQ_TRY(look(context, client, form, {.most = count}));
         if (seen.is_reader_gone) return context.flush();
         if (seen.has_more && context.reader_of_err() == Reader::terminal)
             context.err << "cmq: there are more; see --count\n";
         const bool is_filtered = !phase.empty() || !conditions.empty() || from > 0 || count == 0;
-        if (seen.count == 0)
-            return fail(Code::empty, is_filtered ? "no such message in \"" + queue + '"'
-                                                 : '"' + queue + "\" is empty");
-        return {};
+        if (seen.count > 0) return {};
+        if (is_filtered) return fail(Code::empty, "no such message in \"" + queue + '"');
+        auto text = '"' + queue + "\" is empty";
+        // A commit that was forgotten looks like a message that was lost.
+        if (const auto details = client.queue(queue); details && details->undecided > 0)
+            text += " but for " + counted(details->undecided, "undecided transaction") +
+                    ": cmq transaction list " + queue;
+        return fail(Code::empty, std::move(text));
     }
 };
 
@@ -378,7 +384,8 @@ struct Tail final : Looking {
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
-        CMQ_TRY(look(context, form, {.most = count, .follows = follows}));
+        auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(look(context, client, form, {.most = count, .follows = follows}));
         return context.flush();
     }
 };
@@ -404,7 +411,7 @@ struct Export final : Looking {
         Form form;
         form.format = Format::ndjson;
         const auto seen =
-            CMQ_TRY(look(context, form, {.looked_at = details.undeleted() + deleted}));
+            CMQ_TRY(look(context, client, form, {.looked_at = details.undeleted() + deleted}));
         CMQ_TRY(context.flush());
         if (seen.damaged == 0) return {};
         return fail(Code::partial, counted(seen.damaged, "message") +
@@ -442,10 +449,8 @@ void QueueEmptying::describe(Arguments& arguments) {
 Status QueueEmptying::ask(const Context& context, client::Client& client) const {
     const auto details = CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
     auto what = counted(details.undeleted(), "message");
-    const auto undecided = client.transactions(queue, {.count = 100});  // an older broker has none
-    if (undecided && !undecided->messages.empty())
-        what += std::string(" and ") + (undecided->next ? "more than " : "") +
-                counted(undecided->messages.size(), "undecided transaction");
+    if (details.undecided > 0)
+        what += " and " + counted(details.undecided, "undecided transaction");
     return context.confirm(question + " \"" + queue + "\" with " + what + '?');
 }
 
@@ -475,6 +480,7 @@ struct QueuePurge final : Command {
     QueueEmptying emptying{"Purge queue", "purge", "purged", &client::Client::purge_queue};
 
     void describe(Arguments& arguments) override {
+        arguments.about("Messages that wait for the end of their transactions are deleted, too.");
         emptying.describe(arguments);
         arguments.example("cmq queue purge orders --yes",
                           "an empty queue with the same attributes");

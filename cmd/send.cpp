@@ -295,7 +295,7 @@ struct Send : Putting {
                          seconds_within(broker::delay));
         arguments.flag("--transaction", common.in_transaction,
                        "hidden from consumers until `cmq transaction commit`; dropped if it is "
-                       "still undecided after 15 days");
+                       "still undecided after 15 days; not with --delay, nor to a FIFO queue");
         arguments.example("echo hello | cmq send orders", "the input is one message");
         arguments.example("seq 100 | cmq send orders --lines --delay 5s",
                           "a hundred messages that come in five seconds");

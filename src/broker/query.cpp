@@ -104,9 +104,11 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
         answer.sources.emplace_back(id, core.queues.at(id.value).name);
-    if (const auto* waiting = core.undecided(queue))  // see Core::adapt_undecided
+    if (auto* waiting = core.undecided(queue)) {  // see Core::adapt_undecided
         answer.transactions = {waiting->attributes.visibility_timeout,
                                waiting->attributes.max_receives};
+        answer.undecided = view_at(core.store, *waiting, now).tally.undeleted;
+    }
     return answer;
 }
 

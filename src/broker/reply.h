@@ -202,6 +202,7 @@ struct QueueView {
     std::vector<std::pair<QueueId, std::string>> sources{};  // whose dead letters it gets
     /// Nothing: the queue was neither set up for transactions nor used for one.
     std::optional<TransactionPolicy> transactions{};
+    std::uint64_t undecided = 0;  // messages that wait for the end of their transactions
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging

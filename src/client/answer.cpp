@@ -394,6 +394,7 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
     queue.in_flight = CMQ_TRY(count(fields, "inactiveMsgNum"));
     queue.delayed = CMQ_TRY(count(fields, "delayMsgNum"));
     queue.rewindable = CMQ_TRY(count(fields, "rewindMsgNum"));
+    if (has(fields, "undecidedMsgNum")) queue.undecided = CMQ_TRY(count(fields, "undecidedMsgNum"));
     queue.oldest = CMQ_TRY(time(fields, "minMsgTime"));
     return queue;
 }

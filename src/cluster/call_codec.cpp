@@ -13,7 +13,7 @@
 namespace cmq::cluster {
 namespace {
 
-constexpr AnswerVersion policy_answers{6}, sqs_answers{7};
+constexpr AnswerVersion policy_answers{6}, sqs_answers{7}, undecided_answers{8};
 static_assert(first_answers.value == broker::call_format.value);
 
 AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
@@ -187,6 +187,7 @@ public:
     void put(const broker::QueueView& view) {
         put_members(view);
         if (version_ >= policy_answers) put(view.transactions);
+        if (version_ >= undecided_answers) put(view.undecided);
     }
     void put(const broker::Attributes& attributes) {
         put_members(attributes);
@@ -274,6 +275,7 @@ public:
     void get(broker::QueueView& view) {
         get_members(view);
         if (version_ >= policy_answers) get(view.transactions);
+        if (version_ >= undecided_answers) get(view.undecided);
     }
     void get(broker::Attributes& attributes) {
         get_members(attributes);

@@ -13,6 +13,7 @@
 //     5   the first, named after the cluster format that introduced calls (broker::call_format)
 //     6   the view of a queue has its transaction policy
 //     7   the attributes that are new in broker::sqs_format; filter policies
+//     8   the view of a queue counts its undecided transactions
 #pragma once
 
 #include <chrono>
@@ -26,7 +27,7 @@
 namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
-inline constexpr AnswerVersion first_answers{5}, newest_answers{7};
+inline constexpr AnswerVersion first_answers{5}, newest_answers{8};
 
 struct WaitingCall {
     Call call;

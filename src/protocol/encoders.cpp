@@ -214,7 +214,8 @@ void attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
         .end_list()
         .number("transaction", view.transactions ? 1 : 0);
     if (const auto& policy = view.transactions)
-        json.begin_object("transactionPolicy")
+        json.count("undecidedMsgNum", view.undecided)
+            .begin_object("transactionPolicy")
             .number("firstQueryInterval", policy->query_interval)
             .number("maxQueryCount", policy->max_queries)
             .end_object();

@@ -221,6 +221,33 @@ TEST_SUITE("cli") {
         CHECK(broker.cmq({"receive", "q", "-o", "raw"}).out == body);
     }
 
+    TEST_CASE("undecided transactions are counted, and a queue that has only those says so") {
+        const TcpBroker tcp;
+        const auto undecided = [&] {
+            return Json::parse(tcp.cmq({"queue", "show", "q", "-o", "json"}).out).at("undecided");
+        };
+        CHECK(undecided() == 0);
+        const auto sent = tcp.cmq({"send", "q", "--transaction", "--lines"}, "a\nb\nc\n");
+        REQUIRE_MESSAGE(sent.status == 0, sent.err);
+        CHECK(undecided() == 3);
+        const auto first = sent.out.substr(0, sent.out.find('\n'));
+        CHECK(tcp.cmq({"transaction", "rollback", "q", first}).status == 0);
+        const auto peeked = tcp.cmq({"queue", "peek", "q"});
+        CHECK(peeked.status == 4);
+        CHECK(peeked.err ==
+              "cmq: \"q\" is empty but for 2 undecided transactions: cmq transaction list q\n");
+        CHECK(tcp.cmq({"queue", "purge", "q", "--yes"}).status == 0);
+        CHECK(undecided() == 0);
+        CHECK(tcp.cmq({"queue", "peek", "q"}).err == "cmq: \"q\" is empty\n");
+    }
+
+    TEST_CASE("a FIFO queue says why it refuses a transaction") {
+        const TcpBroker tcp;
+        REQUIRE(tcp.cmq({"queue", "create", "f", "--fifo"}).status == 0);
+        const auto sent = tcp.cmq({"send", "f", "x", "--group", "g", "--transaction"});
+        CHECK_MESSAGE(sent.err.find("A FIFO queue takes no") != std::string::npos, sent.err);
+    }
+
     TEST_CASE("over TCP a transaction ends, and a topic has its subscribers") {
         const TcpBroker tcp;
         const auto sent = tcp.cmq({"send", "q", "order", "--transaction"});
@@ -327,6 +354,7 @@ TEST_SUITE("cli") {
                 CHECK_MESSAGE(outcome.err.find("check that this is the broker's TCP port") !=
                                   std::string::npos,
                               outcome.err);
+                CHECK(outcome.err.find("not running") == std::string::npos);
             }
         }
     }

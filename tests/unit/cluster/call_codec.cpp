@@ -91,7 +91,9 @@ TEST_SUITE("unit/cluster") {
         broker::QueueView queue;
         const auto plain = encode({broker::Reply{queue}, {}}, first_answers);
         queue.transactions = {5, 3};
+        queue.undecided = 2;
         CHECK(sent(queue).transactions->max_queries == 3);
+        CHECK(sent(queue).undecided == 2);
         CHECK(encode({broker::Reply{queue}, {}}, first_answers) == plain);
         CHECK(decode_answer(plain));
     }
