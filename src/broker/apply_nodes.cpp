@@ -7,9 +7,6 @@
 namespace cmq::broker {
 namespace {
 
-/// Half of all message ids: a clock that is far ahead cannot use up the rest.
-constexpr std::uint64_t skipped_max = std::uint64_t{1} << 52;
-
 void raise_format(Core& core, FormatVersion to) {
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
@@ -115,14 +112,11 @@ Outcome on(Core& core, const Context&, const RaiseFormat& command) {
 
 Outcome on(Core& core, const Context&, const SkipNumbers& skip) {
     raise_format(core, skip_format);
-    const auto move_on = [to = std::min(skip.to, skipped_max)](std::uint64_t& counter) {
-        counter = counter < to ? to : counter + numbers_skipped;
-    };
-    move_on(core.next_message);
-    move_on(core.next_queue);  // handles are keyed by the id of their queue
+    core.next_message = skipped(core.next_message, skip.now);
+    core.next_queue = skipped(core.next_queue, skip.now);  // it is the key of its handles
     for (auto& [id, queue] : core.queues) {
         core.store.flush.touch(queue);
-        move_on(queue.next_lease);
+        queue.next_lease = skipped(queue.next_lease, skip.now);
     }
     return Done{};
 }

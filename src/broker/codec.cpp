@@ -372,7 +372,9 @@ struct Put {
         put(tag(tag_end_transactions).text(command.queue), command.committed);
         put(out, command.rolled_back);
     }
-    void operator()(const SkipNumbers& skip) const { tag(tag_skip_numbers).varint(skip.to); }
+    void operator()(const SkipNumbers& skip) const {
+        tag(tag_skip_numbers).zigzag(milliseconds_of(skip.now));
+    }
     void operator()(const Unsubscribe& command) const {
         tag(tag_unsubscribe).text(command.topic).text(command.name);
     }
@@ -653,7 +655,7 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_end_transactions:
             return get_end_transactions(in);
         case tag_skip_numbers:
-            return Action{SkipNumbers{in.varint()}};
+            return Action{SkipNumbers{stamp_of(in.zigzag())}};
     }
     return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
 }

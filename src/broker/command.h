@@ -331,10 +331,8 @@ struct RaiseFormat {
 /// Moves the counters of message ids, queue ids and leases past numbers that the cluster which this
 /// one was copied from may have given out (engine/sole_voter.h). Puts `skip_format` in force.
 struct SkipNumbers {
-    std::uint64_t to = 0;  // a counter that is not below it moves on by `numbers_skipped`
+    Stamp now;  // by the wall clock; see `skipped` in broker/core.h
 };
-/// Added to a counter if nothing tells how far it had come, as when commands are lost.
-inline constexpr std::uint64_t numbers_skipped = std::uint64_t{1} << 32;
 
 using Action =
     std::variant<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue,

@@ -106,6 +106,13 @@ Queue* Core::find(Namespace space, std::string_view name) {
     return at != names.end() && at->second->name == name ? at->second : nullptr;
 }
 
+std::uint64_t skipped(std::uint64_t counter, Stamp now) {
+    constexpr std::int64_t latest = (std::int64_t{1} << 52) / 1'000;  // leaves half of all ids
+    const auto to =
+        static_cast<std::uint64_t>(std::clamp(milliseconds_of(now), {}, latest) * 1'000);
+    return counter < to ? to : counter + (std::uint64_t{1} << 32);
+}
+
 MessageId Core::next_id(std::uint64_t count) {
     const MessageId id{(group << 53) | next_message};
     next_message += count;

@@ -166,6 +166,12 @@ private:
     void renew(Queue& waiting, Stamp now);  // renews its subscription, if it has one
 };
 
+/// Where a counter of ids or leases goes on if nothing tells how far it had come: at the
+/// microseconds since 1970. No cluster uses a million numbers a second for long, so that is beyond
+/// all that were given out, also after an earlier skip. A counter that is there already, because
+/// a clock was wrong or `now` is not given, moves on by 2^32.
+std::uint64_t skipped(std::uint64_t counter, Stamp now = {});
+
 /// Makes the allocator merge small pieces that were freed. It does so only when asked for a large
 /// one, and after a million of them that would take long: so call this after each few thousand.
 void sort_free_memory();

@@ -47,6 +47,10 @@ std::vector<MessageId> undeleted_in(const std::map<std::uint64_t, Block>& blocks
     return messages;
 }
 
+void skip_lost(std::uint64_t& counter, const Evidence& evidence) {
+    if (evidence.lost_commands) counter = skipped(counter, evidence.now);
+}
+
 class Mender {
 public:
     Mender(std::uint64_t group, RowMap& rows, const Evidence& evidence, const Options& options)
@@ -152,7 +156,7 @@ private:
         }
         if (!state_lost_) return;
         const auto counter = last_id_ & ((std::uint64_t{1} << 53) - 1);
-        core_.next_message = counter + numbers_skipped;
+        core_.next_message = skipped(counter);
         core_.next_queue = queues_.empty() ? 1 : queues_.rbegin()->first + 1;
     }
 
@@ -340,8 +344,8 @@ private:
         if (!found.held.empty()) queue.next = std::max(queue.next, found.held.rbegin()->first + 1);
         for (const auto& [sequence, held] : found.held)
             queue.next_lease = std::max(queue.next_lease, held.lease);
-        queue.next_lease += numbers_skipped;
-        queue.dedup.next = numbers_skipped;
+        queue.next_lease = skipped(queue.next_lease);
+        queue.dedup.next = skipped(0);
         const auto kind = kind_of(queue.space);
         const std::string what = kind == Kind::topic          ? "topic "
                                  : kind == Kind::subscription ? "subscription "
@@ -553,8 +557,8 @@ private:
              {Table::queue, Table::block, Table::held, Table::stripe, Table::group})
             rows_.drop(table);
         for (auto& [id, found] : queues_) write(found, stripes);
-        if (evidence_.lost_commands) core_.next_message += numbers_skipped;
-        if (evidence_.lost_commands) core_.next_queue += numbers_skipped;
+        skip_lost(core_.next_message, evidence_);
+        skip_lost(core_.next_queue, evidence_);
         flush.begin(core_.row());
         std::vector<Row> rows;
         while (flush.take(1'000, rows)) continue;
@@ -629,8 +633,8 @@ private:
             }
             rows_.put(Row{Table::block, block.key, block.encoded()});
         }
-        if (evidence_.lost_commands) queue.next_lease += numbers_skipped;
-        if (evidence_.lost_commands) queue.dedup.next += numbers_skipped;
+        skip_lost(queue.next_lease, evidence_);
+        skip_lost(queue.dedup.next, evidence_);
         rows_.put(Row{Table::queue, queue.key, queue.encoded()});
         for (const auto& [number, chunk] : chunks)
             rows_.put(Row{Table::queue, chunk.key, chunk.encoded()});

@@ -42,6 +42,7 @@ struct Evidence {
     /// True: all block rows around this key are left, so a missing one never existed.
     std::function<bool(Key)> knows_block = [](Key) { return true; };
     bool lost_commands = false;  // ids and lease numbers may be in use that no row shows
+    Stamp now;                   // by the wall clock, to get past those
     // Where the state's own row cannot be read.
     LogIndex applied;
     FormatVersion format = oldest_format;

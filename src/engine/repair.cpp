@@ -183,7 +183,8 @@ private:
         end = std::max(end, log_end().index);
         broker::Evidence evidence;
         evidence.has_body = [this](LogIndex index) { return log_->holds(index); };
-        evidence.lost_commands = !exact_;
+        evidence.lost_commands = !exact_ || plan_.log.begins_segment();  // its end may be lost
+        evidence.now = SystemClock().wall();
         evidence.secret = random_bytes(32);
         const auto mended =
             CMQ_TRY(broker::mend(first_group.value, state_.rows, evidence, options_));

@@ -58,8 +58,7 @@ Result<std::string> parting_entry(const broker::State& state, const raft::Start&
         broker::encode({{}, action}, command);
         writer.add(command);
     };
-    const std::chrono::microseconds since_1970 = std::max(now, Stamp{}).time_since_epoch();
-    add(broker::SkipNumbers{static_cast<std::uint64_t>(since_1970.count())});
+    add(broker::SkipNumbers{now});
     for (const auto& member : state.nodes())
         if (member.node.value != self.value) add(broker::DropNode{member.node});
     return std::move(writer).take();

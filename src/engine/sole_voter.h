@@ -5,9 +5,8 @@
 //
 // The others may have gone on after the end of this log. Their message ids and receipt handles must
 // not be given out again: an old handle would delete a new message, and a cluster that messages are
-// pushed to would drop new ones as repetitions (broker/streams.h). So these numbers go on from
-// the microseconds since 1970. No cluster uses a million a second for long, so that is beyond what
-// the original gave out, and also what any copy did that was restored earlier.
+// pushed to would drop new ones as repetitions (broker/streams.h). So the entries also skip
+// those numbers (broker::SkipNumbers).
 #pragma once
 
 #include <cstdint>

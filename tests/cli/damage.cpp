@@ -208,6 +208,28 @@ TEST_SUITE("cli") {
         check_all_there(broker, sent, lost);
     }
 
+    SCENARIO("ids and handles that were lost with the end of the log are not given out again") {
+        Broker broker;
+        send_some(broker);
+        broker.stop();
+        const auto lease_new = [&](const std::string& queue) {
+            REQUIRE(broker.cmq({"queue", "create", queue}).status == 0);
+            REQUIRE(broker.cmq({"send", queue, "new"}).status == 0);
+            const auto received = broker.cmq({"receive", queue, "--no-ack", "-o", "json"});
+            return nlohmann::json::parse(received.out).at("messages").at(0);
+        };
+        broker.restart();
+        const auto lost = lease_new("late");
+        broker.kill();
+        fs::resize_file(broker.data() / "log" / "1.seg-wal", 0);
+        REQUIRE(broker.cmq({"repair", broker.data().string(), "--apply"}).status == 0);
+        broker.restart();
+        const auto leased = lease_new("late");
+        CHECK(leased.at("id") != lost.at("id"));
+        CHECK(broker.cmq({"delete", "late", lost.at("handle")}).status != 0);
+        CHECK(broker.cmq({"delete", "late", leased.at("handle")}).status == 0);
+    }
+
     SCENARIO("a damaged sector costs the messages in it, and they are named") {
         Broker broker;
         const auto sent = send_some(broker);

@@ -71,7 +71,7 @@ std::vector<Command> one_of_each() {
         {Namespace{1}, Publish{"topic", "dedup", {}, {"one", "two"}, {}, DedupBy::id, true}},
         {Namespace{1}, Subscribe{.topic = "topic", .name = "name", .policy = "{}"}},
         {Namespace{1}, SetSubscription{.topic = "topic", .name = "name", .policy_of_body = false}},
-        {{}, SkipNumbers{1ULL << 40}},
+        {{}, SkipNumbers{stamp_of(1LL << 40)}},
         {{}, RaiseFormat{{2}, {}}},
         {{}, RaiseFormat{{300}, {NodeId{65'537}, NodeId{131'073}}}},
     };
@@ -116,7 +116,7 @@ TEST_SUITE("unit/broker") {
         CHECK(encoded({{}, SetTime{stamp_of(5), stamp_of(-3), true}}) ==
               std::string("\x02\0\x11\x0a\x05\x01", 6));
         CHECK(encoded({{}, MoveClock{5, false}}) == std::string("\x07\0\x1e\x0a\x01", 5));
-        CHECK(encoded({{}, SkipNumbers{5}}) == std::string("\x0a\0\x20\x05", 4));
+        CHECK(encoded({{}, SkipNumbers{stamp_of(5)}}) == std::string("\x0a\0\x20\x0a", 4));
         CHECK(encoded({{}, DropNode{NodeId{3}}}) == std::string("\x01\0\x0f\x03", 4));
         CHECK(encoded({{}, RaiseFormat{{2}, {NodeId{1}, NodeId{3}}}}) ==
               std::string("\x01\0\x10\x02\x02\x01\x03", 7));

@@ -303,7 +303,7 @@ TEST_SUITE("unit/broker") {
     SCENARIO("a lease from after a restore stays valid when the row of its queue is lost") {
         Damaged damaged;
         auto& broker = damaged.broker;
-        REQUIRE(broker.apply(SkipNumbers{5 * numbers_skipped}));
+        REQUIRE(broker.apply(SkipNumbers{broker.now}));
         const auto held = broker.take(1);
         broker.flush();
         damaged.rows = {};

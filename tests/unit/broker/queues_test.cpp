@@ -202,7 +202,7 @@ TEST_SUITE("unit/broker") {
             leased = broker->take();
             broker->flush();
         }
-        REQUIRE(copy.apply(SkipNumbers{1'000}));
+        REQUIRE(copy.apply(SkipNumbers{stamp_of(1)}));
         copy.flush();
         REQUIRE(copy.reload());
         CHECK(copy.state->format() == skip_format);
@@ -218,12 +218,15 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("ids rise whatever the clock of a restore says, and are not used up") {
         Broker broker;
         broker.create();
-        for (const auto to : {~0ULL, 0ULL}) {
-            REQUIRE(broker.apply(SkipNumbers{to}));
+        for (const auto now : {Stamp::max(), broker.now, Stamp::min()}) {
+            REQUIRE(broker.apply(SkipNumbers{now}));
             broker.send();
         }
-        CHECK(ids(broker.take()) ==
-              std::vector<std::uint64_t>{1ULL << 52, (1ULL << 52) + 1 + numbers_skipped});
+        const auto given = ids(broker.take());
+        REQUIRE(given.size() == 3);
+        CHECK(given[0] <= 1ULL << 52);
+        CHECK(given[1] == given[0] + 1 + (1ULL << 32));
+        CHECK(given[2] == given[1] + 1 + (1ULL << 32));
     }
 }
 
