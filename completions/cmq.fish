@@ -359,7 +359,7 @@ complete -c cmq -n '__cmq_begins send' -l secret-id -x -d 'id of the key that si
 complete -c cmq -n '__cmq_begins send' -l secret-key-file -rF -d 'file that holds the secret key'
 complete -c cmq -n '__cmq_begins send' -l timeout -x -d 'how long the command may take'
 complete -c cmq -n '__cmq_begins send' -l delay -x -d 'deliver it only after this time, 0s to 1h'
-complete -c cmq -n '__cmq_begins send' -l transaction -d 'hidden from consumers until `cmq transaction commit`; dropped if it is still undecided after 15 days'
+complete -c cmq -n '__cmq_begins send' -l transaction -d 'hidden from consumers until `cmq transaction commit`; dropped if it is still undecided after 15 days; not with --delay, nor to a FIFO queue'
 complete -c cmq -n '__cmq_begins send' -l color -xa 'auto always never' -d 'colours; by default on a terminal, unless NO_COLOR is set'
 complete -c cmq -n '__cmq_begins send' -l help -s h -d 'explain the command'
 complete -c cmq -n '__cmq_begins send' -xa '(__cmq_names queue list)'
