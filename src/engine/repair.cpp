@@ -107,6 +107,11 @@ private:
         return {index, term, chain};
     }
 
+    bool loses_end() const {
+        return plan_.log.begins_segment() &&
+               (plan_.log.end > log_->end() || position() > log_end().index);
+    }
+
     /// A state that is ahead of its log was written when the log was longer.
     Status look_at_end() {
         if (position() <= log_end().index || plan_.log.begins_segment()) return {};
@@ -183,7 +188,7 @@ private:
         end = std::max(end, log_end().index);
         broker::Evidence evidence;
         evidence.has_body = [this](LogIndex index) { return log_->holds(index); };
-        evidence.lost_commands = !exact_ || plan_.log.begins_segment();  // its end may be lost
+        evidence.lost_commands = !exact_ || loses_end();
         evidence.now = SystemClock().wall();
         evidence.secret = random_bytes(32);
         const auto mended =
@@ -193,6 +198,8 @@ private:
         Position stands = head ? head->position : Position{};
         end = std::max(end, stands.index);
         if (end == log_end().index) stands = log_end();
+        // The gap tells a later repair that the state does not follow from the log alone.
+        if (loses_end()) end = raft::next(end);
         stands.index = end;
         if (plan_.log.begins_segment())
             plan_.log.begin_at(first_group, {end, stands.term, stands.chain, voters});
