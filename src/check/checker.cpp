@@ -137,6 +137,9 @@ void Checker::judge_order(const Received& event, Producer& from, const Record& r
     const bool certain =
         event.receives <= 1 && !record.is(Record::retried) && !record.is(Record::unknown);
     if (!overtaker || !certain) return;
+    // The broker gives back, uncounted, what it leased for a receive that it could not answer.
+    if (unsure_until_ > std::max(record.ready, from.order.next_in_line(event.name.sequence)))
+        return;
     const bool may_overtake = options_.sends == Options::Sends::may_overtake;
     const bool was_over =
         record.is(Record::acknowledged) && from.records.find(*overtaker)->ready > record.held;

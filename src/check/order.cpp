@@ -12,19 +12,24 @@ std::optional<std::uint64_t> Order::delivered(std::uint64_t sequence, std::uint6
     const auto before = std::max(highest_before(span.asked), same_answer ? in_answer_ : 0);
     in_answer_ = same_answer ? std::max(in_answer_, sequence) : sequence;
     answer_ = answer;
-    remember(sequence, span.answered);
+    remember(sequence, span);
     if (before > sequence) return before;
     return {};
 }
 
-void Order::remember(std::uint64_t sequence, Moment answered) {
+std::uint32_t Order::next_in_line(std::uint64_t sequence) const {
+    const auto from = std::ranges::lower_bound(highs_, sequence, {}, &High::sequence);
+    return from == highs_.begin() ? 0 : std::prev(from)->asked;
+}
+
+void Order::remember(std::uint64_t sequence, Span span) {
     if (!highs_.empty() && highs_.back().sequence >= sequence) return;
-    const auto by = ms_above(answered);
+    const auto by = ms_above(span.answered);
     if (!highs_.empty() && highs_.back().by >= by) {
         highs_.back().sequence = sequence;
         return;
     }
-    highs_.push_back({by, sequence});
+    highs_.push_back({whole_ms(span.asked), by, sequence});
     if (highs_.size() > highs_max) highs_.pop_front();
 }
 

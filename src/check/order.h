@@ -18,13 +18,16 @@ public:
     /// Records the first delivery of `sequence`. If a higher number was certainly delivered before,
     /// returns the highest one: then this message came too late.
     std::optional<std::uint64_t> delivered(std::uint64_t sequence, std::uint64_t answer, Span span);
+    /// Before this moment, in ms, a lower number was certainly still waiting; 0: not known.
+    std::uint32_t next_in_line(std::uint64_t sequence) const;
 
 private:
     struct High {
-        std::uint32_t by;  // ms: every delivery that it counts was over by then
+        std::uint32_t asked;  // ms: when its receive was sent
+        std::uint32_t by;     // ms: every delivery that it counts was over by then
         std::uint64_t sequence;
     };
-    void remember(std::uint64_t sequence, Moment answered);
+    void remember(std::uint64_t sequence, Span span);
     std::uint64_t highest_before(Moment asked) const;  // 0: none
 
     // The highest number by time; both rise. Only the latest highs_max entries are kept, at most

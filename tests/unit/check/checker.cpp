@@ -284,6 +284,26 @@ TEST_SUITE("unit/check") {
             take(first, 1, 2, {30ms, 31ms});
             CHECK(story.end().good());
         }
+        SUBCASE("a receive without an answer may have had the earlier one, and given it back") {
+            story.checker.add(ReceiveUnknown{{15ms, 18ms}});
+            take(second, 2, 1, {20ms, 21ms});
+            take(first, 1, 1, {30ms, 31ms});
+            CHECK(story.end().good());
+        }
+        SUBCASE("but not one that was over before that message was sent") {
+            story.checker.add(ReceiveUnknown{{5ms, 9ms}});
+            take(second, 2, 1, {20ms, 21ms});
+            take(first, 1, 1, {30ms, 31ms});
+            check_only(story.end(), Violation::out_of_order);
+        }
+        SUBCASE("nor one that was over before that message was next in line") {
+            story.send({0, 2}, 13ms);
+            story.checker.add(ReceiveUnknown{{15ms, 18ms}});
+            take(first, 1, 1, {20ms, 21ms});
+            take({0, 2}, 3, 1, {22ms, 23ms});
+            take(second, 2, 1, {30ms, 31ms});
+            check_only(story.end(), Violation::out_of_order);
+        }
         SUBCASE("other producers are not in its way") {
             story.send({1, 0}, 13ms);
             take(second, 2, 1, {20ms, 21ms});
