@@ -9,6 +9,7 @@
 namespace cmq::check {
 namespace {
 
+constexpr std::size_t unanswered_max = 65'536;
 constexpr std::uint32_t producers_max = 65'536;
 constexpr auto moment_max = std::chrono::milliseconds{std::numeric_limits<std::uint32_t>::max()};
 // A broker may end a long poll a little early.
@@ -137,9 +138,7 @@ void Checker::judge_order(const Received& event, Producer& from, const Record& r
     const bool certain =
         event.receives <= 1 && !record.is(Record::retried) && !record.is(Record::unknown);
     if (!overtaker || !certain) return;
-    // The broker gives back, uncounted, what it leased for a receive that it could not answer.
-    if (unsure_until_ > std::max(record.ready, from.order.next_in_line(event.name.sequence)))
-        return;
+    if (may_have_been_given_back(from.order.next_in_line(event.name.sequence), record)) return;
     const bool may_overtake = options_.sends == Options::Sends::may_overtake;
     const bool was_over =
         record.is(Record::acknowledged) && from.records.find(*overtaker)->ready > record.held;
@@ -149,6 +148,14 @@ void Checker::judge_order(const Received& event, Producer& from, const Record& r
     accuse(Violation::out_of_order, words(event.name) + ": first received at " +
                                         at(event.span.answered) + ", after message " +
                                         std::to_string(*overtaker) + " of the same producer");
+}
+
+/// The broker gives back, uncounted, what it leased for a receive that it could not answer.
+bool Checker::may_have_been_given_back(Span next_in_line, const Record& record) const {
+    const auto from = std::max<Moment>(next_in_line.asked, std::chrono::milliseconds{record.ready});
+    for (auto at = unanswered_.rbegin(); at != unanswered_.rend() && at->answered >= from; ++at)
+        if (at->asked <= next_in_line.answered) return true;
+    return false;
 }
 
 void Checker::judge_again(const Received& event, Record& record) {
@@ -218,6 +225,8 @@ void Checker::add(const ReceivedNothing& event) {
 
 void Checker::add(const ReceiveUnknown& event) {
     unsure_until_ = std::max(unsure_until_, ms_above(event.span.answered));
+    unanswered_.push_back(event.span);
+    if (unanswered_.size() > unanswered_max) unanswered_.pop_front();
 }
 
 void Checker::add(const DeleteStarted& event) {

@@ -92,6 +92,7 @@ private:
     bool is_old(const Record& record, Moment now) const;
     void judge_lost(Name name, const Record& record, Moment now, Verdict& verdict) const;
     void judge_vanished(Name name, const Record& record, Moment now, Verdict& verdict) const;
+    bool may_have_been_given_back(Span next_in_line, const Record& record) const;
     bool may_be_purged(const Record& record) const;
     void accuse(Violation violation, std::string sentence);
     static void note(const Options& options, Verdict& verdict, Violation violation,
@@ -103,6 +104,7 @@ private:
     std::optional<std::uint32_t> purged_until_;  // ms: later messages were not purged
     Empties empties_;
     std::uint32_t unsure_until_ = 0;  // ms: the latest receive without an answer
+    std::deque<Span> unanswered_;     // the latest of those, in the order in which they ended
     Verdict so_far_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/result.h"
 #include "check/records.h"
 
 namespace cmq::check {
@@ -17,9 +18,12 @@ std::optional<std::uint64_t> Order::delivered(std::uint64_t sequence, std::uint6
     return {};
 }
 
-std::uint32_t Order::next_in_line(std::uint64_t sequence) const {
-    const auto from = std::ranges::lower_bound(highs_, sequence, {}, &High::sequence);
-    return from == highs_.begin() ? 0 : std::prev(from)->asked;
+Span Order::next_in_line(std::uint64_t sequence) const {
+    using std::chrono::milliseconds;
+    const auto higher = std::ranges::lower_bound(highs_, sequence, {}, &High::sequence);
+    CMQ_CHECK(higher != highs_.end());
+    return {milliseconds{higher == highs_.begin() ? 0 : std::prev(higher)->asked},
+            milliseconds{higher->by}};
 }
 
 void Order::remember(std::uint64_t sequence, Span span) {

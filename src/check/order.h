@@ -18,8 +18,9 @@ public:
     /// Records the first delivery of `sequence`. If a higher number was certainly delivered before,
     /// returns the highest one: then this message came too late.
     std::optional<std::uint64_t> delivered(std::uint64_t sequence, std::uint64_t answer, Span span);
-    /// Before this moment, in ms, a lower number was certainly still waiting; 0: not known.
-    std::uint32_t next_in_line(std::uint64_t sequence) const;
+    /// When a message that came too late may have been next in line: from the receive of the number
+    /// before it (0: not known) to the answer that brought a higher one.
+    Span next_in_line(std::uint64_t sequence) const;
 
 private:
     struct High {

@@ -296,6 +296,12 @@ TEST_SUITE("unit/check") {
             take(first, 1, 1, {30ms, 31ms});
             check_only(story.end(), Violation::out_of_order);
         }
+        SUBCASE("nor one that began after that message was overtaken") {
+            take(second, 2, 1, {20ms, 21ms});
+            story.checker.add(ReceiveUnknown{{25ms, 26ms}});
+            take(first, 1, 1, {30ms, 31ms});
+            check_only(story.end(), Violation::out_of_order);
+        }
         SUBCASE("nor one that was over before that message was next in line") {
             story.send({0, 2}, 13ms);
             story.checker.add(ReceiveUnknown{{15ms, 18ms}});
