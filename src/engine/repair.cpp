@@ -107,9 +107,12 @@ private:
         return {index, term, chain};
     }
 
+    /// Whether commits are lost at the end of the log, or may be: without its mark nobody knows.
     bool loses_end() const {
+        const bool lacks_mark =
+            std::ranges::count(plan_.log.steps, log::Remedy::set_mark, &log::RepairStep::what) > 0;
         return plan_.log.begins_segment() &&
-               (plan_.log.end > log_->end() || position() > log_end().index);
+               (plan_.log.end > log_->end() || position() > log_end().index || lacks_mark);
     }
 
     /// A state that is ahead of its log was written when the log was longer.
@@ -177,10 +180,9 @@ private:
         exact_ = state_.whole() || state_.rows.all().empty();
         if (!exact_ && loses_entries())
             plan_.forgotten.push_back("messages of which both the state and the log are damaged");
-        if (plan_.log.end > log_->end()) {
+        if (plan_.log.end > log_->end())
             plan_.lost_entries += plan_.log.end.value - log_->end().value;
-            plan_.forgotten.push_back("what was sent, received and deleted last");
-        }
+        if (loses_end()) plan_.forgotten.push_back("what was sent, received and deleted last");
         if (!exact_) CMQ_TRY(mend_rows());
         if (!exact_) CMQ_TRY(note_older_rows());
         auto end = std::max(position(), applied_);

@@ -249,6 +249,9 @@ Result<RepairPlan> plan_repair(store::Files& files, const Options& options,
     if (end_missing)
         report.findings.push_back(
             {options.directory, 0, *end_missing, Severity::damage, Remedy::begin_segment});
+    if (end_missing && !found.mark)  // a log without any segment looks like a new one
+        report.findings.push_back(
+            {found.directory.mark(), 0, "is missing", Severity::damage, Remedy::set_mark});
     return Planner(files, found, options).run(report);
 }
 

@@ -128,8 +128,11 @@ private:
     /// If the log ends before its mark, the finding names the place where it ends.
     void check_mark() {
         const auto& directory = survey_.directory;
-        if (!survey_.mark && !survey_.segments.empty())
+        if (!survey_.mark && !(survey_.segments.empty() && survey_.bodies.empty())) {
             add(directory.mark(), "is missing or damaged in both slots", Remedy::set_mark, 0);
+            if (survey_.segments.empty())
+                add(directory.root, "has body files, but no segment", Remedy::begin_segment, 0);
+        }
         if (!ends_early()) return;
         Finding finding{directory.root, 0,
                         "the log was durable up to row " +

@@ -208,6 +208,31 @@ TEST_SUITE("cli") {
         check_all_there(broker, sent, lost);
     }
 
+    SCENARIO("a log that has lost its only segment and its mark is not taken for a new one") {
+        Broker broker;
+        const auto sent = send_some(broker);
+        broker.stop();
+        const auto log = broker.data() / "log";
+        const auto lose = [&](const char* wal) {
+            fs::resize_file(log / wal, 0);
+            fs::remove(log / "mark");
+        };
+        SUBCASE("the state tells") {
+            lose("1.seg-wal");
+            CHECK(repair(broker) == sent);
+        }
+        SUBCASE("only a body file tells") {
+            flip_bit(log / "1.seg-wal", middle_of_content(log / "1.seg-wal"));
+            REQUIRE(repair(broker).empty());
+            broker.stop();
+            lose("2.seg-wal");
+            fs::remove_all(broker.data() / "state");
+            CHECK(broker.cmq({"serve", "--dev", "--port", "0", "--data", broker.data().string()})
+                      .status != 0);
+            check_all_there(broker, sent, repair(broker));
+        }
+    }
+
     SCENARIO("ids and handles that were lost with the end of the log are not given out again") {
         Broker broker;
         send_some(broker);
