@@ -64,7 +64,9 @@ std::vector<raft::NodeId> Admission::ask(Steady now) {
 
 void Admission::follow(bool has_leader) {
     has_leader_ = has_leader;
-    if (has_leader) strangers_.clear();
+    if (!has_leader) return;
+    strangers_.clear();
+    in_vain_ = 0;
 }
 
 bool Admission::heard(bool answered, Steady now) {
@@ -72,7 +74,7 @@ bool Admission::heard(bool answered, Steady now) {
     answered_ |= answered;
     if (--unheard_ > 0) return false;
     if (answered_) certain_until_ = now + question_pause;
-    const bool tells = answered_ && (has_leader_ || strangers_.size() < several);
+    const bool tells = has_leader_ || (answered_ && strangers_.size() < several);
     in_vain_ = tells ? 0 : in_vain_ + 1;
     return true;
 }

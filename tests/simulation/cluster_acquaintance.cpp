@@ -55,7 +55,7 @@ void Cluster::heard(raft::NodeId asker, std::uint64_t question,
     if (!node || node->questions != question) return;
     const auto* found = answer ? std::get_if<engine::DirectoryFound>(&*answer) : nullptr;
     if (found) (void)node->admission->learn(found->directory);
-    node->admission->follow(node->up() && node->machine->figures().leader != raft::NodeId{});
+    node->tell_leader();
     (void)node->admission->heard(found != nullptr, clock_.ticks);
 }
 

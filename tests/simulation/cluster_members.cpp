@@ -50,6 +50,7 @@ void Cluster::operate() {
     if (change.leaves != raft::NodeId{}) return ask_to_leave();
     if (change.asked && clock_.ticks < change.asked_until) return;
     change.asked = false;
+    for (auto& node : nodes_) node->tell_leader();
     const auto given_up = std::ranges::find_if(nodes_, [](const auto& node) {
         return node->given_up || node->admission->is_lost();  // the log says so
     });

@@ -33,6 +33,8 @@ struct Cluster::Node {
     const std::string& key() const { return settings.group.self.key; }
     bool up() const { return machine && !machine->failed(); }
     bool awake(Steady now) const { return up() && paused_until <= now; }
+    /// A real node does this whenever the leader changes; here, before it matters.
+    void tell_leader() { admission->follow(up() && machine->figures().leader != raft::NodeId{}); }
 };
 
 }  // namespace cmq::simulation

@@ -117,6 +117,29 @@ TEST_SUITE("unit/cluster") {
         CHECK_FALSE(member.admission.is_lost());
     }
 
+    SCENARIO("a node that hears a leader is not lost, though a former member still connects") {
+        Member member;
+        const auto ask_in_vain = [&member](int times) {
+            for (; times > 0; --times, member.now += 1s) {
+                CHECK(member.judge(four, "k4") == Code::unavailable);
+                member.ask({});
+            }
+        };
+        ask_in_vain(10);
+        REQUIRE(member.admission.is_lost());
+        member.admission.follow(true);
+        CHECK_FALSE(member.admission.is_lost());
+        ask_in_vain(10);
+        CHECK_FALSE(member.admission.is_lost());
+        AND_THEN("the count starts again with the next outage") {
+            member.admission.follow(false);
+            ask_in_vain(9);
+            CHECK_FALSE(member.admission.is_lost());
+            ask_in_vain(1);
+            CHECK(member.admission.is_lost());
+        }
+    }
+
     SCENARIO("who knows no other has nobody to ask") {
         Admission founder(one, view(1, {entry(one, "k1")}));
         CHECK(founder.judge(two, "k2", Steady{1h}).error().code == Code::unavailable);
