@@ -262,7 +262,7 @@ void check_page(const Page& page, Findings& findings) {
         findings.push_back(
             {"open-files", page.url + " may open too few files",
              "it cannot take as many clients as it was told to",
-             "ulimit -n 131072   # before it starts; in its unit: LimitNOFILE=131072"});
+             "ulimit -n 524288   # before it starts; in its unit: LimitNOFILE=524288"});
     if (const auto its = page.version(); !its.empty() && its != version())
         findings.push_back(
             {"versions-differ",

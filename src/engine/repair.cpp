@@ -107,12 +107,15 @@ private:
         return {index, term, chain};
     }
 
-    /// Whether commits are lost at the end of the log, or may be: without its mark nobody knows.
-    bool loses_end() const {
-        const bool lacks_mark =
-            std::ranges::count(plan_.log.steps, log::Remedy::set_mark, &log::RepairStep::what) > 0;
+    bool has_lost_end() const {
         return plan_.log.begins_segment() &&
-               (plan_.log.end > log_->end() || position() > log_end().index || lacks_mark);
+               (plan_.log.end > log_->end() || position() > log_end().index);
+    }
+
+    /// Without its mark nobody knows how long the log was.
+    bool may_have_lost_end() const {
+        return has_lost_end() || std::ranges::count(plan_.log.steps, log::Remedy::set_mark,
+                                                    &log::RepairStep::what) > 0;
     }
 
     /// A state that is ahead of its log was written when the log was longer.
@@ -182,7 +185,9 @@ private:
             plan_.forgotten.push_back("messages of which both the state and the log are damaged");
         if (plan_.log.end > log_->end())
             plan_.lost_entries += plan_.log.end.value - log_->end().value;
-        if (loses_end()) plan_.forgotten.push_back("what was sent, received and deleted last");
+        if (may_have_lost_end())
+            plan_.forgotten.push_back(has_lost_end() ? "what was sent, received and deleted last"
+                                                     : "the end of the log, if it was longer");
         if (!exact_) CMQ_TRY(mend_rows());
         if (!exact_) CMQ_TRY(note_older_rows());
         auto end = std::max(position(), applied_);
@@ -190,7 +195,7 @@ private:
         end = std::max(end, log_end().index);
         broker::Evidence evidence;
         evidence.has_body = [this](LogIndex index) { return log_->holds(index); };
-        evidence.lost_commands = !exact_ || loses_end();
+        evidence.lost_commands = !exact_ || may_have_lost_end();
         evidence.now = SystemClock().wall();
         evidence.secret = random_bytes(32);
         const auto mended =
@@ -201,7 +206,7 @@ private:
         end = std::max(end, stands.index);
         if (end == log_end().index) stands = log_end();
         // The gap tells a later repair that the state does not follow from the log alone.
-        if (loses_end()) end = raft::next(end);
+        if (may_have_lost_end()) end = raft::next(end);
         stands.index = end;
         if (plan_.log.begins_segment())
             plan_.log.begin_at(first_group, {end, stands.term, stands.chain, voters});

@@ -44,6 +44,10 @@ struct Listing {
     bool has(std::uint64_t number) const {
         return segments.contains(number) || bodies.contains(number) || gone.contains(number);
     }
+    /// Whether no segment was ever begun. Only such a log may lack its mark, which is made first.
+    bool is_new() const {
+        return segments.empty() && wals.empty() && bodies.empty() && gone.empty();
+    }
 };
 
 Result<Listing> list(store::Files& files, const Directory& directory);

@@ -212,7 +212,7 @@ Status Recovery::check_list() const {
 Status Recovery::check_mark() {
     const auto mark = CMQ_TRY(Mark::read(files_, directory_));
     const auto name = directory_.mark().string();
-    if (!mark && !(segments_.empty() && listing_.bodies.empty()))
+    if (!mark && !(listing_.is_new() && unborn_.empty()))
         return fail(Code::corrupt, name + ": is missing or damaged in both slots");
     const Journal end = segments_.empty() ? Journal{} : segments_.back().end;
     if (!mark || mark->incarnation != options_.incarnation || mark->journal <= end) return {};

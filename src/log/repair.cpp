@@ -31,7 +31,7 @@ public:
     Result<RepairPlan> run(const Report& report) {
         for (const auto& finding : report.findings)
             if (finding.severity == Severity::damage) CMQ_TRY(add(finding));
-        if (plan_.begins_segment() || has(Remedy::set_mark, 0)) CMQ_TRY(look_at_end());
+        if (plan_.begins_segment()) CMQ_TRY(look_at_end());
         std::ranges::stable_sort(plan_.steps, {}, &RepairStep::what);
         return std::move(plan_);
     }
@@ -189,9 +189,9 @@ private:
         return files_.sync_directory(directory_.root);
     }
 
+    /// At the first row of the new segment, which a log without a mark always gets.
     Status set_mark() {
-        const auto end = plan_.begins_segment() ? plan_.end.value + 1 : plan_.end.value;
-        CMQ_TRY(Mark::make(files_, directory_, {plan_.incarnation, {end}}));
+        CMQ_TRY(Mark::make(files_, directory_, {plan_.incarnation, {plan_.end.value + 1}}));
         return {};
     }
 
@@ -249,7 +249,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const Options& options,
     if (end_missing)
         report.findings.push_back(
             {options.directory, 0, *end_missing, Severity::damage, Remedy::begin_segment});
-    if (end_missing && !found.mark)  // a log without any segment looks like a new one
+    if (end_missing && !found.mark)  // a log that has lost all its files looks like a new one
         report.findings.push_back(
             {found.directory.mark(), 0, "is missing", Severity::damage, Remedy::set_mark});
     return Planner(files, found, options).run(report);

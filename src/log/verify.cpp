@@ -125,20 +125,20 @@ private:
 
     bool ends_early() const { return survey_.mark && survey_.mark->journal > survey_.end(); }
 
-    /// If the log ends before its mark, the finding names the place where it ends.
     void check_mark() {
+        if (ends_early())
+            distrust_end("the log was durable up to row " +
+                         std::to_string(survey_.mark->journal.value) + ", but ends with row " +
+                         std::to_string(survey_.end().value));
+        if (survey_.mark || survey_.listing.is_new()) return;
+        add(survey_.directory.mark(), "is missing or damaged in both slots", Remedy::set_mark, 0);
+        distrust_end("without the mark, the log may have been longer");
+    }
+
+    /// The finding names the place where the log ends.
+    void distrust_end(std::string why) {
         const auto& directory = survey_.directory;
-        if (!survey_.mark && !(survey_.segments.empty() && survey_.bodies.empty())) {
-            add(directory.mark(), "is missing or damaged in both slots", Remedy::set_mark, 0);
-            if (survey_.segments.empty())
-                add(directory.root, "has body files, but no segment", Remedy::begin_segment, 0);
-        }
-        if (!ends_early()) return;
-        Finding finding{directory.root, 0,
-                        "the log was durable up to row " +
-                            std::to_string(survey_.mark->journal.value) + ", but ends with row " +
-                            std::to_string(survey_.end().value),
-                        Severity::damage, Remedy::begin_segment};
+        Finding finding{directory.root, 0, std::move(why), Severity::damage, Remedy::begin_segment};
         if (!survey_.segments.empty()) {
             const auto& [number, last] = *survey_.segments.rbegin();
             finding.file = directory.wal(number);

@@ -41,6 +41,13 @@ void damage_sector(const fs::path& file, std::streamoff at) {
     for (std::streamoff byte = 0; byte < 512; ++byte) flip_bit(file, at / 512 * 512 + byte);
 }
 
+void write_zeros(const fs::path& file, std::size_t at, std::size_t count) {
+    std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
+    bytes.seekp(static_cast<std::streamoff>(at));
+    bytes << std::string(count, '\0');
+    REQUIRE(bytes.good());
+}
+
 /// What is behind it was never written to.
 std::streamoff middle_of_content(const fs::path& file) {
     return static_cast<std::streamoff>(read_file(file).find_last_not_of('\0') / 2);
@@ -61,6 +68,15 @@ Ids send_some(const Broker& broker) {
         sent.merge(ids_in(broker.cmq({"send", "orders", "--lines"}, lines(60)).out));
     REQUIRE(sent.size() == 300);
     return sent;
+}
+
+/// In the background, so that a broker that does start fails the test instead of blocking it.
+void check_start_is_refused(const Broker& broker) {
+    const auto data = broker.data().string();
+    const auto start =
+        broker.cmq({"serve", "--dev", "--background", "--port", "0", "--data", data});
+    CHECK_MESSAGE(start.err.find("cmq repair") != std::string::npos, start.err);
+    if (start.status == 0) broker.cmq({"stop", "--data", data});
 }
 
 /// Verify, repair, verify and start, as a person does it. The ids of messages that were named as
@@ -227,10 +243,38 @@ TEST_SUITE("cli") {
             broker.stop();
             lose("2.seg-wal");
             fs::remove_all(broker.data() / "state");
-            CHECK(broker.cmq({"serve", "--dev", "--port", "0", "--data", broker.data().string()})
-                      .status != 0);
+            check_start_is_refused(broker);
             check_all_there(broker, sent, repair(broker));
         }
+        SUBCASE("the segment has lost its beginning, and looks as if it was never used") {
+            write_zeros(log / "1.seg-wal", 0, 4096);
+            fs::remove(log / "mark");
+            SUBCASE("with the state") {}
+            SUBCASE("without it") { fs::remove_all(broker.data() / "state"); }
+            check_start_is_refused(broker);
+            CHECK(repair(broker).empty());
+            check_all_there(broker, sent, {});
+        }
+    }
+
+    SCENARIO("a log without its mark may have lost its end: repair says so, and skips ids") {
+        Broker broker;
+        auto sent = send_some(broker);
+        const auto wal = broker.data() / "log" / "1.seg-wal";
+        const auto lost = broker.cmq({"send", "orders", "the last one"}).out;
+        broker.kill();
+        const auto bytes = read_file(wal);
+        const auto last = bytes.find("the last one");
+        write_zeros(wal, last, bytes.size() - last);
+        fs::remove(broker.data() / "log" / "mark");
+        const auto plan = broker.cmq({"repair", broker.data().string()}).out;
+        CHECK_MESSAGE(plan.find("gives up the end of the log") != std::string::npos, plan);
+        REQUIRE(broker.cmq({"repair", broker.data().string(), "--apply"}).status == 0);
+        broker.restart();
+        const auto next = broker.cmq({"send", "orders", "the next one"}).out;
+        CHECK(next != lost);
+        sent.merge(ids_in(next));
+        check_all_there(broker, sent, {});
     }
 
     SCENARIO("ids and handles that were lost with the end of the log are not given out again") {
