@@ -141,32 +141,37 @@ struct Repair final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         const auto files = store::system_files();
-        const auto plan = CMQ_TRY(with_advice(*files, data, node::plan_repair(*files, data)));
+        const auto plan =
+            CMQ_TRY(with_advice(*files, data, node::plan_repair(*files, data, alone)));
         if (form.format == Format::plain) {
             print_plan(context.out, plan);
         } else {
             print(context.out, json_of(data, plan), form);
         }
         CMQ_TRY(context.flush());
-        if (plan.empty()) return alone ? leave_others(context) : Status{};
+        if (!plan.empty()) CMQ_TRY(mend(context, *files, plan));
+        return alone ? leave_others(context, *files) : Status{};
+    }
+
+    Status mend(Context& context, store::Files& files, const node::RepairPlan& plan) const {
         if (!apply)
             return fail(Code::corrupt,
-                        "nothing was changed. To do what is said above: cmq repair " +
-                            shell_word(data.string()) + " --apply");
-        CMQ_TRY(node::apply_repair(*files, data, plan));
+                        std::string("nothing was changed. To do what is said above") +
+                            (alone ? ", and give up the other members" : "") + ": cmq repair " +
+                            shell_word(data.string()) + (alone ? " --alone" : "") + " --apply");
+        CMQ_TRY(node::apply_repair(files, data, plan));
         context.err << "cmq: repaired; the damaged files are in "
                     << (data / "log" / "damaged").string() << '\n';
         return {};
     }
 
-    Status leave_others(Context& context) const {
+    Status leave_others(Context& context, store::Files& files) const {
         if (!apply)
             return fail(Code::exists,
                         "nothing was changed. To give up the other members, and what only they "
                         "have: cmq repair " +
                             shell_word(data.string()) + " --alone --apply");
-        const auto files = store::system_files();
-        CMQ_TRY(node::begin_own_cluster(*files, data));
+        CMQ_TRY(node::begin_own_cluster(files, data));
         context.err << "cmq: it is a cluster of its own now; never start the other members again\n";
         return {};
     }

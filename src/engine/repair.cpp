@@ -128,8 +128,10 @@ private:
         return {};
     }
 
-    /// The latest configuration that log and state know of.
+    /// The latest configuration that log and state know of. One that goes on alone gets a state
+    /// that no other member has, so it leaves them in the same step.
     Result<raft::Configuration> configuration() {
+        if (patient_.goes_on_alone) return raft::Configuration{{patient_.self}, {}};
         for (auto index = log_end().index; index > position(); index = raft::previous(index)) {
             if (!log_->holds(index)) continue;
             const auto entry = CMQ_TRY(log_->entry(index));
@@ -163,7 +165,8 @@ private:
                         patient_.directory.string() +
                             ": more is damaged than old messages, and this node is one of a "
                             "cluster: it may have forgotten what it promised the others, who have "
-                            "all that it had. Replace it: cmq cluster replace --help");
+                            "all that it had. Replace it: cmq cluster replace --help. If the "
+                            "others are lost for good, add --alone");
         plan_.state_problem = "the others have what its log lacks";
         plan_.bodies_lack = position();
         return {};

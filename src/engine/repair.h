@@ -6,7 +6,8 @@
 // (broker/mend.h), and from the log.
 //
 // A member of a cluster keeps its state, and gets from the others what its old log files lack. If
-// more than these is damaged, it may have forgotten a vote, and must be replaced (D13).
+// more than these is damaged, it may have forgotten a vote, and must be replaced (D13), or go on
+// alone.
 #pragma once
 
 #include <filesystem>
@@ -40,6 +41,7 @@ struct Patient {
     raft::NodeId self;
     std::uint64_t incarnation = 1;
     broker::FormatVersion newest = broker::newest_format();
+    bool goes_on_alone = false;  // the other members are given up, so nothing comes from them
 };
 
 /// Who the group's members are, as far as log and state can be read. errors  io.

@@ -189,7 +189,7 @@ Result<VerifyReport> verify(store::Files& files, const fs::path& data) {
     return examine(files, data);
 }
 
-Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data) {
+Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool goes_on_alone) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     const auto report = CMQ_TRY(examine(files, data));
@@ -207,7 +207,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data) {
         plan.certificates_problem = *report.certificates_problem;
     }
     if (report.log.sound() && !report.state_problem) return plan;
-    engine::Patient patient{data, {}, 1, broker::newest_format()};
+    engine::Patient patient{data, {}, 1, broker::newest_format(), goes_on_alone};
     if (identity) patient.self = identity->node;
     if (identity) patient.incarnation = identity->incarnation;
     plan.engine = CMQ_TRY(engine::plan_repair(files, patient, report.state_problem));

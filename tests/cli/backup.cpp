@@ -326,9 +326,16 @@ TEST_SUITE("cli") {
         }
         const auto data = (place.path() / "data").string();
         const Broker other;
+        std::string lost;
+        SUBCASE("sound") {}
+        SUBCASE("without the mark of its log") { lost = "log/mark"; }
+        SUBCASE("without its state") { lost = "state"; }
+        SUBCASE("with damage that needs no other node") { lost = "log/1.seg"; }
+        if (!lost.empty()) REQUIRE(fs::remove_all(fs::path(data) / lost) > 0);
         const auto told = other.cmq({"repair", data, "--alone"});
-        CHECK(told.status == 7);
+        CHECK(told.status == (lost.empty() ? 7 : 1));
         CHECK_MESSAGE(told.err.find("nothing was changed") != std::string::npos, told.err);
+        CHECK_MESSAGE(told.err.ends_with(" --alone --apply\n"), told.err);
         good(other.cmq({"repair", data, "--alone", "--apply"}));
         const Broker left(data);
         CHECK(members_of(left).size() == 1);
