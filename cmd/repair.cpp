@@ -1,5 +1,7 @@
 // `cmq verify` checks a data directory offline. `cmq repair` lists what a damaged one would have to
 // give up, and repairs it when asked to.
+#include <sys/stat.h>
+
 #include <array>
 #include <nlohmann/json.hpp>
 
@@ -126,6 +128,10 @@ struct Repair final : Command {
             "because this node of a cluster has to be replaced; 3: not a data directory; 9: in "
             "use.");
         arguments.about(
+            "If entries of the log are lost, or may be, new message ids jump ahead, so that none "
+            "is "
+            "given out twice.");
+        arguments.about(
             "A cluster that has lost most of its voters for good serves nobody. With --alone one "
             "node that is left goes on without the others, and gives up what it had not received. "
             "The others can return only by joining as new nodes, so stop them all first.");
@@ -149,6 +155,7 @@ struct Repair final : Command {
             print(context.out, json_of(data, plan), form);
         }
         CMQ_TRY(context.flush());
+        umask(077);
         if (!plan.empty()) CMQ_TRY(mend(context, *files, plan));
         return alone ? leave_others(context, *files) : Status{};
     }

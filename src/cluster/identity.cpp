@@ -61,14 +61,6 @@ Result<store::Database> open_database(store::Files& files, const fs::path& file)
     return database;
 }
 
-Result<bool> has_log(store::Files& files, const fs::path& data) {
-    const auto folder = data / "log";
-    if (!CMQ_TRY(files.exists(folder))) return false;
-    for (const auto& name : CMQ_TRY(files.list(folder)))
-        if (name.ends_with(".seg") || name.ends_with(".body")) return true;
-    return false;
-}
-
 Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& data) {
     std::istringstream lines(CMQ_TRY(file.read(0, 400)));
     DirectoryLock::Holder holder;
@@ -78,6 +70,14 @@ Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& dat
 }
 
 }  // namespace
+
+Result<bool> has_log(store::Files& files, const fs::path& data) {
+    const auto folder = data / "log";
+    if (!CMQ_TRY(files.exists(folder))) return false;
+    for (const auto& name : CMQ_TRY(files.list(folder)))
+        if (name.ends_with(".seg") || name.ends_with(".body")) return true;
+    return false;
+}
 
 Result<Identity> open_identity(store::Files& files, const fs::path& data) {
     const auto file = data / "node.db";
@@ -89,8 +89,7 @@ Result<Identity> open_identity(store::Files& files, const fs::path& data) {
                                        "node that is not known here; put its node.db back");
     auto database = CMQ_TRY(open_database(files, file));
     if (auto identity = CMQ_TRY(read_identity(database))) {
-        const bool has_state = CMQ_TRY(files.exists(data / "state" / "0001.db"));
-        if (!log && !identity->is_new && has_state)
+        if (!log && !identity->is_new)
             return fail(Code::corrupt, (data / "log").string() +
                                            ": the log is gone, but this node has been in use: its "
                                            "votes and messages were there. Put it back, or start "

@@ -8,6 +8,7 @@
 #include "broker/audit.h"
 #include "broker/chunk.h"
 #include "broker/codec.h"
+#include "broker/node_id.h"
 #include "broker/queue.h"
 #include "engine/checkpoint_remains.h"
 #include "engine/entry.h"
@@ -57,8 +58,11 @@ public:
     }
 
     Result<RepairPlan> run(const std::optional<std::string>& state_problem) {
-        plan_.log = CMQ_TRY(log::plan_repair(files_, log_options_));
-        if (plan_.log.steps.empty() && !state_problem) return std::move(plan_);
+        std::optional<std::string> end_missing;
+        if (patient_.has_lost_log) end_missing = "it is gone";
+        plan_.log = CMQ_TRY(log::plan_repair(files_, log_options_, end_missing));
+        if (plan_.log.steps.empty() && !state_problem && !patient_.goes_on_alone)
+            return std::move(plan_);
         CMQ_TRY(read());
         knows_position_ = state_.head || !state_problem;  // a new state has no head
         CMQ_TRY(broker::check_format(state_.rows, patient_.newest));
@@ -92,6 +96,7 @@ private:
     /// log itself cannot name the lost ones.
     bool has_bodies() {
         const auto lack = state_.head ? state_.head->bodies_lack : raft::Index{};
+        if (patient_.goes_on_alone && lack != raft::Index{}) return false;  // they will not come
         const auto has_body = [&](LogIndex index) { return index <= lack || log_->holds(index); };
         return broker::audit(first_group.value, state_.rows, options_, has_body).has_value();
     }
@@ -116,6 +121,13 @@ private:
     bool may_have_lost_end() const {
         return has_lost_end() || std::ranges::count(plan_.log.steps, log::Remedy::set_mark,
                                                     &log::RepairStep::what) > 0;
+    }
+
+    std::string_view what_the_end_held() const {
+        if (patient_.has_lost_log && state_.rows.all().empty()) return "all queues and messages";
+        if (patient_.has_lost_log || has_lost_end())
+            return "what was sent, received and deleted last";
+        return "only what is missing from the end of the log, if anything";
     }
 
     /// A state that is ahead of its log was written when the log was longer.
@@ -146,7 +158,9 @@ private:
         return raft::Configuration{{patient_.self}, {}};
     }
 
+    /// The entries that added the others may be among those that are lost.
     Result<bool> is_alone() {
+        if (patient_.has_others && !patient_.goes_on_alone) return false;
         const auto found = CMQ_TRY(configuration());
         return found.voters.size() + found.learners.size() <= 1;
     }
@@ -188,9 +202,7 @@ private:
             plan_.forgotten.push_back("messages of which both the state and the log are damaged");
         if (plan_.log.end > log_->end())
             plan_.lost_entries += plan_.log.end.value - log_->end().value;
-        if (may_have_lost_end())
-            plan_.forgotten.push_back(has_lost_end() ? "what was sent, received and deleted last"
-                                                     : "the end of the log, if it was longer");
+        if (may_have_lost_end()) plan_.forgotten.emplace_back(what_the_end_held());
         if (!exact_) CMQ_TRY(mend_rows());
         if (!exact_) CMQ_TRY(note_older_rows());
         auto end = std::max(position(), applied_);
@@ -495,7 +507,8 @@ Status replace_state(store::Files& files, const fs::path& directory, const Flush
 }  // namespace
 
 Result<raft::Configuration> members_of(store::Files& files, const fs::path& directory) {
-    return Planner(files, {directory, {}, 1, broker::newest_format()}).members();
+    const raft::NodeId founder{broker::node_id(1, 1).value};
+    return Planner(files, {directory, founder}).members();
 }
 
 Result<RepairPlan> plan_repair(store::Files& files, const Patient& patient,

@@ -41,7 +41,9 @@ struct Patient {
     raft::NodeId self;
     std::uint64_t incarnation = 1;
     broker::FormatVersion newest = broker::newest_format();
+    bool has_others = false;     // it knew other members, whatever is left of log and state
     bool goes_on_alone = false;  // the other members are given up, so nothing comes from them
+    bool has_lost_log = false;   // it had one, of which no file is left
 };
 
 /// Who the group's members are, as far as log and state can be read. errors  io.

@@ -38,6 +38,7 @@ Result<bool> are_equal(store::File& one, store::File& other) {
 
 Result<Listing> list(store::Files& files, const Directory& directory) {
     Listing listing;
+    if (!CMQ_TRY(files.exists(directory.root))) return listing;
     for (const auto& name : CMQ_TRY(files.list(directory.root))) {
         const auto dot = name.find('.');
         const auto number = parse_digits(std::string_view(name).substr(0, dot));

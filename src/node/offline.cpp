@@ -5,6 +5,7 @@
 #include "engine/sole_voter.h"
 #include "log/directory.h"
 #include "net/tls.h"
+#include "node/joined.h"
 #include "node/setup.h"
 
 namespace cmq::node {
@@ -14,7 +15,8 @@ namespace fs = std::filesystem;
 constexpr std::size_t copy_bytes = 1u << 20;
 
 Status check_directory(store::Files& files, const fs::path& data) {
-    if (CMQ_TRY(files.exists(data / "log"))) return {};
+    for (const auto* name : {"log", "node.db"})
+        if (CMQ_TRY(files.exists(data / name))) return {};
     if (!CMQ_TRY(files.exists(data)))
         return fail(Code::not_found, data.string() + " does not exist");
     return fail(
@@ -118,24 +120,45 @@ Result<std::optional<std::string>> problem_of_certificates(store::Files& files,
     return folder.string() + ": " + checked.error().message;
 }
 
+/// Only a node that is known to be new has no log.
+Result<bool> has_lost_log(store::Files& files, const fs::path& data) {
+    if (CMQ_TRY(cluster::has_log(files, data))) return false;
+    if (CMQ_TRY(problem_of_identity(files, data))) return true;
+    const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
+    return identity && !identity->is_new;
+}
+
 Result<VerifyReport> examine(store::Files& files, const fs::path& data) {
     VerifyReport report;
     report.log = CMQ_TRY(log::verify(files, data / "log"));
+    if (CMQ_TRY(has_lost_log(files, data)))
+        report.log.findings.push_back({data / "log", 0, "is gone, but this node has been in use"});
     report.state_problem = CMQ_TRY(problem_of_state(files, data / "state", report));
     report.identity_problem = CMQ_TRY(problem_of_identity(files, data));
     report.certificates_problem = CMQ_TRY(problem_of_certificates(files, data));
     return report;
 }
 
-bool is_alone(const raft::Configuration& members) {
-    return members.voters.size() == 1 && members.learners.empty();
+/// Whether a start would look for other members.
+bool knows_others(store::Files& files, const fs::path& data) {
+    const auto known = read_nodes(files, data);
+    if (known && !known->nodes.empty()) return known->nodes.size() > 1;
+    const auto joined = read_joined(files, data);
+    return !joined || joined->has_value();
+}
+
+/// Returns the id of the node if it is the only member of its cluster.
+Result<std::optional<raft::NodeId>> only_member(store::Files& files, const fs::path& data) {
+    const auto members = CMQ_TRY(engine::members_of(files, data));
+    if (members.voters.size() != 1 || !members.learners.empty() || knows_others(files, data))
+        return std::nullopt;
+    return members.voters.front();
 }
 
 /// Only a broker that is alone can get new certificates: in a cluster, the other nodes have the
 /// same CA, and know this node by its key.
 Status check_replaceable(store::Files& files, const fs::path& data, const std::string& problem) {
-    const auto members = CMQ_TRY(engine::members_of(files, data));
-    if (is_alone(members)) return {};
+    if (CMQ_TRY(only_member(files, data))) return {};
     return fail(Code::unavailable,
                 problem +
                     ". Copy ca.pem and ca_key.pem there from another node; if that is not "
@@ -157,10 +180,8 @@ Status set_certificates_aside(store::Files& files, const fs::path& data) {
 /// A broker that is alone finds its id in its log, as the only member. The cluster gets a new name,
 /// as no other node knows the old one.
 Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& data) {
-    const auto members = CMQ_TRY(engine::members_of(files, data));
-    if (is_alone(members))
-        return cluster::identity_of(broker::NodeId{members.voters.front().value},
-                                    hex_encode(random_bytes(16)));
+    if (const auto self = CMQ_TRY(only_member(files, data)))
+        return cluster::identity_of(broker::NodeId{self->value}, hex_encode(random_bytes(16)));
     return fail(Code::unavailable,
                 (data / "node.db").string() +
                     ": nobody knows which node of its cluster this is. Put the file back, or "
@@ -194,7 +215,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     const auto report = CMQ_TRY(examine(files, data));
     RepairPlan plan;
-    if (report.sound()) return plan;
+    if (report.sound() && !goes_on_alone) return plan;
     std::optional<cluster::Identity> identity;
     if (report.identity_problem) {
         plan.identity = identity = CMQ_TRY(lost_identity(files, data));
@@ -206,8 +227,11 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
         CMQ_TRY(check_replaceable(files, data, *report.certificates_problem));
         plan.certificates_problem = *report.certificates_problem;
     }
-    if (report.log.sound() && !report.state_problem) return plan;
-    engine::Patient patient{data, {}, 1, broker::newest_format(), goes_on_alone};
+    if (report.log.sound() && !report.state_problem && !goes_on_alone) return plan;
+    engine::Patient patient{data, {}};
+    patient.has_others = knows_others(files, data);
+    patient.goes_on_alone = goes_on_alone;
+    patient.has_lost_log = CMQ_TRY(has_lost_log(files, data));
     if (identity) patient.self = identity->node;
     if (identity) patient.incarnation = identity->incarnation;
     plan.engine = CMQ_TRY(engine::plan_repair(files, patient, report.state_problem));

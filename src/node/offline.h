@@ -45,7 +45,7 @@ struct RepairPlan {
 /// Returns what must be given up so that the broker starts again; empty if and only if `verify`
 /// finds the directory sound. Changes nothing. errors  as verify; unavailable: a member of a
 /// cluster that must be replaced instead. `goes_on_alone`: begin_own_cluster will follow, so the
-/// plan does without the other members.
+/// plan also gives up what the node was still to get from the other members.
 Result<RepairPlan> plan_repair(store::Files& files, const std::filesystem::path& data,
                                bool goes_on_alone = false);
 

@@ -12,6 +12,7 @@
 #include "auth/join_token.h"
 #include "client/join.h"
 #include "cluster/join.h"
+#include "engine/checkpoint.h"
 #include "node/joined.h"
 #include "node/node.h"
 #include "node/setup.h"
@@ -331,15 +332,40 @@ TEST_SUITE("cli") {
         SUBCASE("without the mark of its log") { lost = "log/mark"; }
         SUBCASE("without its state") { lost = "state"; }
         SUBCASE("with damage that needs no other node") { lost = "log/1.seg"; }
+        bool waits = false;
+        SUBCASE("waiting for bodies from the others, as after an earlier repair") { waits = true; }
+        if (waits) {
+            const auto files = cmq::store::system_files();
+            auto state =
+                cmq::engine::CheckpointWriter::open(*files, fs::path(data) / "state/0001.db");
+            REQUIRE((state && state->lack_bodies({1})));
+        }
         if (!lost.empty()) REQUIRE(fs::remove_all(fs::path(data) / lost) > 0);
         const auto told = other.cmq({"repair", data, "--alone"});
-        CHECK(told.status == (lost.empty() ? 7 : 1));
+        CHECK(told.status == (lost.empty() && !waits ? 7 : 1));
         CHECK_MESSAGE(told.err.find("nothing was changed") != std::string::npos, told.err);
         CHECK_MESSAGE(told.err.ends_with(" --alone --apply\n"), told.err);
         good(other.cmq({"repair", data, "--alone", "--apply"}));
         const Broker left(data);
         CHECK(members_of(left).size() == 1);
         CHECK(messages_in(left, "orders") == expected);
+    }
+
+    SCENARIO("a member that has lost all word of the others is not repaired into a second leader") {
+        TemporaryDirectory place;
+        const Broker broker;
+        {
+            const Joined second(broker, place.path());
+            await_copies(broker, 2);
+        }
+        const auto data = place.path() / "data";
+        fs::remove_all(data / "state");
+        fs::remove_all(data / "log");
+        SUBCASE("its list of nodes tells") {}
+        SUBCASE("what it got when it joined tells") { fs::remove(data / "nodes"); }
+        const auto refused = broker.cmq({"repair", data.string(), "--apply"});
+        CHECK_MESSAGE(refused.err.find("cmq cluster replace") != std::string::npos, refused.err);
+        CHECK(broker.cmq({"verify", data.string()}).status == 1);
     }
 
     SCENARIO("a backup that is cut short leaves no copy, and no member for long") {

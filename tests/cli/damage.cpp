@@ -97,6 +97,8 @@ Ids repair(Broker& broker) {
     const auto sound = broker.cmq({"verify", data});
     CHECK_MESSAGE(sound.status == 0, sound.out);
     CHECK(broker.cmq({"repair", data}).out == "nothing to repair\n");
+    for (const auto& file : fs::recursive_directory_iterator(broker.data() / "log"))
+        CHECK((file.status().permissions() & fs::perms::others_all) == fs::perms::none);
     broker.restart();
 
     Ids lost;
@@ -268,13 +270,28 @@ TEST_SUITE("cli") {
         write_zeros(wal, last, bytes.size() - last);
         fs::remove(broker.data() / "log" / "mark");
         const auto plan = broker.cmq({"repair", broker.data().string()}).out;
-        CHECK_MESSAGE(plan.find("gives up the end of the log") != std::string::npos, plan);
+        CHECK_MESSAGE(plan.find("missing from the end of the log") != std::string::npos, plan);
         REQUIRE(broker.cmq({"repair", broker.data().string(), "--apply"}).status == 0);
         broker.restart();
         const auto next = broker.cmq({"send", "orders", "the next one"}).out;
         CHECK(next != lost);
         sent.merge(ids_in(next));
         check_all_there(broker, sent, {});
+    }
+
+    SCENARIO("a broker that has lost its log and its state is not taken for a new one") {
+        Broker broker;
+        const auto sent = send_some(broker);
+        broker.stop();
+        fs::remove_all(broker.data() / "log");
+        SUBCASE("the state is gone") { fs::remove_all(broker.data() / "state"); }
+        SUBCASE("the state is empty") { fs::resize_file(broker.data() / "state/0001.db", 0); }
+        SUBCASE("the state is no database") { std::ofstream(broker.data() / "state/0001.db") << 1; }
+        check_start_is_refused(broker);
+        const auto plan = broker.cmq({"repair", broker.data().string()}).out;
+        CHECK_MESSAGE(plan.find("gives up all queues and messages") != std::string::npos, plan);
+        repair(broker);
+        for (const auto& id : send_some(broker)) CHECK_FALSE(sent.contains(id));
     }
 
     SCENARIO("ids and handles that were lost with the end of the log are not given out again") {
