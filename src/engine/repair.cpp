@@ -180,7 +180,7 @@ private:
                             ": more is damaged than old messages, and this node is one of a "
                             "cluster: it may have forgotten what it promised the others, who have "
                             "all that it had. Replace it: cmq cluster replace --help. If the "
-                            "others are lost for good, add --alone");
+                            "others are lost for good, or this is a backup, add --alone");
         plan_.state_problem = "the others have what its log lacks";
         plan_.bodies_lack = position();
         return {};

@@ -243,9 +243,16 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
     if (plan.identity) {
         if (CMQ_TRY(files.exists(data / "node.db")))
             CMQ_TRY(log::copy_aside(files, {data / "log"}, data / "node.db"));
+        if (plan.certificates_problem.empty())
+            CMQ_TRY(issue_own_certificate(files, data / "identity", *plan.identity));
         CMQ_TRY(cluster::restore_identity(files, data, *plan.identity));
     }
     if (!plan.certificates_problem.empty()) CMQ_TRY(set_certificates_aside(files, data));
+    // It may be of a later entry than the new state, and would then never be replaced.
+    if (plan.engine.state && CMQ_TRY(files.exists(data / "nodes"))) {
+        CMQ_TRY(files.remove(data / "nodes"));
+        CMQ_TRY(files.sync_directory(data));
+    }
     CMQ_TRY(engine::apply_repair(files, data, plan.engine));
     const auto report = CMQ_TRY(examine(files, data));
     if (report.sound()) return {};
@@ -263,6 +270,9 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
     auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
     if (!identity)
         return fail(Code::not_found, (data / "node.db").string() + ": no node lives there");
+    if (identity->is_new)
+        return fail(Code::unavailable,
+                    data.string() + ": it has never run, and so has no data; take another node");
     CMQ_TRY(engine::make_sole_voter(files, data, identity->node, identity->incarnation,
                                     SystemClock().wall()));
     identity->cluster = hex_encode(random_bytes(16));

@@ -346,6 +346,10 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(told.err.find("nothing was changed") != std::string::npos, told.err);
         CHECK_MESSAGE(told.err.ends_with(" --alone --apply\n"), told.err);
         good(other.cmq({"repair", data, "--alone", "--apply"}));
+        if (lost.empty() && !waits) {  // a new node.db has a new name, and needs a new certificate
+            fs::remove(fs::path(data) / "node.db");
+            good(other.cmq({"repair", data, "--apply"}));
+        }
         const Broker left(data);
         CHECK(members_of(left).size() == 1);
         CHECK(messages_in(left, "orders") == expected);
@@ -366,6 +370,18 @@ TEST_SUITE("cli") {
         const auto refused = broker.cmq({"repair", data.string(), "--apply"});
         CHECK_MESSAGE(refused.err.find("cmq cluster replace") != std::string::npos, refused.err);
         CHECK(broker.cmq({"verify", data.string()}).status == 1);
+    }
+
+    SCENARIO("a broker whose log begins anew after a repair admits other nodes") {
+        Broker broker;
+        fill(broker);
+        const auto backups = (broker.directory() / "backups").string();
+        good(broker.cmq({"backup", backups}));
+        broker.stop();
+        for (const auto* lost : {"log", "state"}) fs::remove_all(broker.data() / lost);
+        good(broker.cmq({"repair", broker.data().string(), "--apply"}));
+        broker.restart();
+        good(broker.cmq({"backup", backups}));
     }
 
     SCENARIO("a backup that is cut short leaves no copy, and no member for long") {
