@@ -129,8 +129,7 @@ struct Repair final : Command {
             "use.");
         arguments.about(
             "If entries of the log are lost, or may be, new message ids jump ahead, so that none "
-            "is "
-            "given out twice.");
+            "is given out twice.");
         arguments.about(
             "A cluster that has lost most of its voters for good serves nobody. With --alone one "
             "node that is left goes on without the others, and gives up what it had not received. "

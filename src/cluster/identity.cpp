@@ -61,6 +61,14 @@ Result<store::Database> open_database(store::Files& files, const fs::path& file)
     return database;
 }
 
+Result<bool> has_log(store::Files& files, const fs::path& data) {
+    const auto folder = data / "log";
+    if (!CMQ_TRY(files.exists(folder))) return false;
+    for (const auto& name : CMQ_TRY(files.list(folder)))
+        if (name.ends_with(".seg") || name.ends_with(".body")) return true;
+    return false;
+}
+
 Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& data) {
     std::istringstream lines(CMQ_TRY(file.read(0, 400)));
     DirectoryLock::Holder holder;
@@ -70,14 +78,6 @@ Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& dat
 }
 
 }  // namespace
-
-Result<bool> has_log(store::Files& files, const fs::path& data) {
-    const auto folder = data / "log";
-    if (!CMQ_TRY(files.exists(folder))) return false;
-    for (const auto& name : CMQ_TRY(files.list(folder)))
-        if (name.ends_with(".seg") || name.ends_with(".body")) return true;
-    return false;
-}
 
 Result<Identity> open_identity(store::Files& files, const fs::path& data) {
     const auto file = data / "node.db";

@@ -10,8 +10,6 @@ namespace cmq::cluster {
 /// Returns nothing if there is none yet. Changes no file. errors  corrupt: it cannot be read.
 Result<std::optional<Identity>> look_at_identity(store::Files& files,
                                                  const std::filesystem::path& data);
-/// Whether `data` has a segment or a body file.
-Result<bool> has_log(store::Files& files, const std::filesystem::path& data);
 /// Replaces node.db, whatever state it is in.
 Status restore_identity(store::Files& files, const std::filesystem::path& data,
                         const Identity& identity);

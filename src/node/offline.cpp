@@ -122,7 +122,7 @@ Result<std::optional<std::string>> problem_of_certificates(store::Files& files,
 
 /// Only a node that is known to be new has no log.
 Result<bool> has_lost_log(store::Files& files, const fs::path& data) {
-    if (CMQ_TRY(cluster::has_log(files, data))) return false;
+    if (!CMQ_TRY(log::list(files, {data / "log"})).is_new()) return false;
     if (CMQ_TRY(problem_of_identity(files, data))) return true;
     const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
     return identity && !identity->is_new;

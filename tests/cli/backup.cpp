@@ -372,6 +372,20 @@ TEST_SUITE("cli") {
         CHECK(broker.cmq({"verify", data.string()}).status == 1);
     }
 
+    SCENARIO("a member that has lost only the database file of its segment need not be replaced") {
+        TemporaryDirectory place;
+        const Broker broker;
+        {
+            const Joined second(broker, place.path());
+            await_copies(broker, 2);
+        }
+        const auto data = place.path() / "data";
+        REQUIRE(fs::remove(data / "log" / "1.seg"));
+        const auto repaired = broker.cmq({"repair", data.string(), "--apply"});
+        CHECK_MESSAGE(repaired.status == 0, repaired.err);
+        CHECK_MESSAGE(repaired.out.ends_with("no message is given up\n"), repaired.out);
+    }
+
     SCENARIO("a broker whose log begins anew after a repair admits other nodes") {
         Broker broker;
         fill(broker);
