@@ -213,6 +213,13 @@ std::size_t entries_in(const fs::path& directory) {
     return count;
 }
 
+/// Returns the data directory of a node that has joined `broker`, caught up, and stopped.
+fs::path stopped_member(const Broker& broker, const TemporaryDirectory& place) {
+    const Joined member(broker, place.path());
+    await_copies(broker, 2);
+    return place.path() / "data";
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -358,11 +365,7 @@ TEST_SUITE("cli") {
     SCENARIO("a member that has lost all word of the others is not repaired into a second leader") {
         TemporaryDirectory place;
         const Broker broker;
-        {
-            const Joined second(broker, place.path());
-            await_copies(broker, 2);
-        }
-        const auto data = place.path() / "data";
+        const auto data = stopped_member(broker, place);
         fs::remove_all(data / "state");
         fs::remove_all(data / "log");
         SUBCASE("its list of nodes tells") {}
@@ -375,11 +378,7 @@ TEST_SUITE("cli") {
     SCENARIO("a member that has lost only the database file of its segment need not be replaced") {
         TemporaryDirectory place;
         const Broker broker;
-        {
-            const Joined second(broker, place.path());
-            await_copies(broker, 2);
-        }
-        const auto data = place.path() / "data";
+        const auto data = stopped_member(broker, place);
         REQUIRE(fs::remove(data / "log" / "1.seg"));
         const auto repaired = broker.cmq({"repair", data.string(), "--apply"});
         CHECK_MESSAGE(repaired.status == 0, repaired.err);
