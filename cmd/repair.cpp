@@ -124,9 +124,9 @@ struct Repair final : Command {
             "Says what is damaged, what can be done about it, and which messages that gives up: "
             "only those that cannot be read. Changes nothing without --apply. Damaged files are "
             "copied to log/damaged first. Afterwards the broker starts. Exit status 0: nothing is "
-            "damaged, or it was repaired; 1: still damaged, because --apply was not given or "
-            "because this node of a cluster has to be replaced; 3: not a data directory; 9: in "
-            "use.");
+            "damaged, or it was repaired; 1: still damaged, because --apply was not given; 3: not "
+            "a data directory; 7: sound, and --alone was given without --apply; 9: in use; 12: "
+            "this node of a cluster needs the others, and the error says what to do.");
         arguments.about(
             "If entries of the log are lost, or may be, new message ids jump ahead, so that none "
             "is given out twice.");

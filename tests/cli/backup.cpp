@@ -371,6 +371,7 @@ TEST_SUITE("cli") {
         SUBCASE("its list of nodes tells") {}
         SUBCASE("what it got when it joined tells") { fs::remove(data / "nodes"); }
         const auto refused = broker.cmq({"repair", data.string(), "--apply"});
+        CHECK(refused.status == 12);
         CHECK_MESSAGE(refused.err.find("cmq cluster replace") != std::string::npos, refused.err);
         CHECK(broker.cmq({"verify", data.string()}).status == 1);
     }
