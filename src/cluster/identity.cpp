@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "cluster/lost_identity.h"
+#include "log/directory.h"
 #include "net/addresses.h"
 #include "store/database.h"
 
@@ -62,11 +63,14 @@ Result<store::Database> open_database(store::Files& files, const fs::path& file)
 }
 
 Result<bool> has_log(store::Files& files, const fs::path& data) {
-    const auto folder = data / "log";
-    if (!CMQ_TRY(files.exists(folder))) return false;
-    for (const auto& name : CMQ_TRY(files.list(folder)))
-        if (name.ends_with(".seg") || name.ends_with(".body")) return true;
-    return false;
+    return !CMQ_TRY(log::list(files, {data / "log"})).is_new();
+}
+
+/// A crash during the first start leaves a file without its row, but no log beside it.
+Status check_may_be_blank(store::Files& files, const fs::path& data) {
+    if (!CMQ_TRY(has_log(files, data))) return {};
+    return fail(Code::corrupt,
+                (data / "node.db").string() + ": is empty, but there is a log beside it");
 }
 
 Result<DirectoryLock::Holder> read_holder(store::File& file, const fs::path& data) {
@@ -96,6 +100,7 @@ Result<Identity> open_identity(store::Files& files, const fs::path& data) {
                                            "in an empty directory");
         return *std::move(identity);
     }
+    CMQ_TRY(check_may_be_blank(files, data));
     auto identity = draw_identity();
     identity.is_new = true;
     CMQ_TRY(write_identity(database, identity));
@@ -111,12 +116,17 @@ Result<std::optional<Identity>> look_at_identity(store::Files& files, const fs::
     if (CMQ_TRY(files.exists(file.string() + "-journal"))) return std::nullopt;
     const auto opened = CMQ_TRY(files.open(file, store::Open::existing));
     const auto size = CMQ_TRY(opened->size());
-    if (size == 0) return std::nullopt;
-    const auto image = CMQ_TRY(opened->read(0, static_cast<std::size_t>(size)));
-    auto database = CMQ_TRY(store::Database::of_image(image));
-    auto identity = read_identity(database);
+    Result<std::optional<Identity>> identity;
+    if (size > 0) {
+        const auto image = CMQ_TRY(opened->read(0, static_cast<std::size_t>(size)));
+        auto database = CMQ_TRY(store::Database::of_image(image));
+        identity = read_identity(database);
+    }
     if (!identity) return fail(Code::corrupt, file.string() + ": " + identity.error().message);
-    if (!*identity) return identity;
+    if (!*identity) {
+        CMQ_TRY(check_may_be_blank(files, data));
+        return std::nullopt;
+    }
     const auto& [node, incarnation, cluster, is_new] = **identity;
     const broker::NodeId id{node.value};
     if (!broker::is_node_id(id) || broker::incarnation_of(id) != incarnation ||

@@ -194,6 +194,20 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("a broker that cannot tell who it is does not take itself for a new one") {
+        Broker broker;
+        const auto sent = send_some(broker);
+        broker.kill();
+        SUBCASE("node.db is empty") { fs::resize_file(broker.data() / "node.db", 0); }
+        SUBCASE("node.db is gone, and of the log only a WAL is left") {
+            for (const auto* lost : {"node.db", "log/1.seg"}) fs::remove(broker.data() / lost);
+        }
+        check_start_is_refused(broker);
+        const auto verified = broker.cmq({"verify", broker.data().string()});
+        CHECK_MESSAGE(verified.out.find("node.db: ") != std::string::npos, verified.out);
+        check_all_there(broker, sent, repair(broker));
+    }
+
     SCENARIO("whichever file has a flipped bit, the broker starts, if need be after a repair") {
         Broker broker;
         REQUIRE(broker.cmq({"queue", "create", "orders"}).status == 0);
