@@ -124,16 +124,18 @@ struct Repair final : Command {
             "Says what is damaged, what can be done about it, and which messages that gives up: "
             "only those that cannot be read. Changes nothing without --apply. Damaged files are "
             "copied to log/damaged first. Afterwards the broker starts. Exit status 0: nothing is "
-            "damaged, or it was repaired; 1: still damaged, because --apply was not given; 3: not "
-            "a data directory; 7: sound, and --alone was given without --apply; 9: in use; 12: "
-            "this node of a cluster needs the others, and the error says what to do.");
+            "damaged, or it was repaired; 1: still damaged, usually because --apply was not given; "
+            "3: not a data directory; 7: written by a newer release, or sound and --alone was "
+            "given without --apply; 8: the disk is full; 9: in use; 12: this node of a cluster "
+            "cannot be repaired in this way, and the error says what to do.");
         arguments.about(
             "If entries of the log are lost, or may be, new message ids jump ahead, so that none "
             "is given out twice.");
         arguments.about(
             "A cluster that has lost most of its voters for good serves nobody. With --alone one "
             "node that is left goes on without the others, and gives up what it had not received. "
-            "The others can return only by joining as new nodes, so stop them all first.");
+            "The others can return only by joining as new nodes, so stop them all first. If this "
+            "is interrupted, the node does not start until the command has been repeated.");
         arguments.required("dir", data, "data directory of a broker that is not running")
             .offers(Offer::directory);
         arguments.output({Format::plain, Format::json}, keys_of(json_of({}, {})));

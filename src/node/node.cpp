@@ -14,6 +14,7 @@
 #include "node/disk_limits.h"
 #include "node/joined.h"
 #include "node/node_parts.h"
+#include "node/offline.h"
 #include "node/place.h"
 #include "node/setup.h"
 #include "protocol/error_codes.h"
@@ -96,6 +97,7 @@ Status Node::Parts::start_neighbours() {
     CMQ_TRY(files->make_directory(options.data));
     CMQ_TRY(check_disk(*files, options.data));
     lock = CMQ_TRY(cluster::DirectoryLock::take(*files, options.data, getpid()));
+    CMQ_TRY(check_not_leaving(*files, options.data));
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
     if (!options.peer_port) return {};

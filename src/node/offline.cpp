@@ -14,6 +14,32 @@ namespace {
 namespace fs = std::filesystem;
 constexpr std::size_t copy_bytes = 1u << 20;
 
+/// Exists from the first change by which a node leaves its cluster until after the last.
+fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
+
+std::string how_to_finish_leaving(const fs::path& data) {
+    return "this node was interrupted while it left its cluster. To finish: cmq repair " +
+           shell_word(data.string()) + " --alone --apply";
+}
+
+Status begin_leaving(store::Files& files, const fs::path& data) {
+    CMQ_TRY(files.open(leaving_file(data), store::Open::create));
+    return files.sync_directory(data);
+}
+
+Status end_leaving(store::Files& files, const fs::path& data) {
+    CMQ_TRY(files.remove(leaving_file(data)));
+    return files.sync_directory(data);
+}
+
+Status check_has_run(const std::optional<cluster::Identity>& identity, const fs::path& data) {
+    if (!identity)
+        return fail(Code::not_found, (data / "node.db").string() + ": no node lives there");
+    if (!identity->is_new) return {};
+    return fail(Code::unavailable,
+                data.string() + ": it has never run, and so has no data; take another node");
+}
+
 Status check_directory(store::Files& files, const fs::path& data) {
     for (const auto* name : {"log", "node.db"})
         if (CMQ_TRY(files.exists(data / name))) return {};
@@ -88,10 +114,14 @@ Result<std::optional<std::string>> problem_of_identity(store::Files& files, cons
     return identity.error().message;
 }
 
-Status check_certificates(store::Files& files, const fs::path& folder) {
+Status check_certificates(store::Files& files, const fs::path& data) {
+    const auto folder = data / "identity";
+    (void)CMQ_TRY(read_joined(files, data));
+    const bool has_joined = CMQ_TRY(files.exists(folder / "node.pem"));
+    const bool has_key = CMQ_TRY(files.exists(folder / "node_key.pem"));
+    if (has_joined && !has_key) return fail(Code::corrupt, "node_key.pem is missing");
     const bool has_authority = CMQ_TRY(files.exists(folder / "ca.pem"));
-    if (CMQ_TRY(files.exists(folder / "ca_key.pem")) ||
-        (has_authority && CMQ_TRY(files.exists(folder / "node_key.pem")))) {
+    if (has_joined || (has_authority && has_key) || CMQ_TRY(files.exists(folder / "ca_key.pem"))) {
         net::Identity authority;
         for (const auto* name : {"ca.pem", "ca_key.pem"})
             if (!CMQ_TRY(files.exists(folder / name)))
@@ -100,11 +130,11 @@ Status check_certificates(store::Files& files, const fs::path& folder) {
         authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
         CMQ_TRY(net::check_authority(authority));
     }
-    if (CMQ_TRY(files.exists(folder / "node_key.pem"))) {
+    if (has_key) {
         const auto key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
         (void)CMQ_TRY(net::make_request(key));
     }
-    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    if (!has_joined) return {};
     const auto chain = CMQ_TRY(read_whole(files, folder / "node.pem"));
     (void)CMQ_TRY(net::validity(chain));
     return {};
@@ -113,11 +143,12 @@ Status check_certificates(store::Files& files, const fs::path& folder) {
 /// Returns nothing if they are intact, or a start will make them.
 Result<std::optional<std::string>> problem_of_certificates(store::Files& files,
                                                            const fs::path& data) {
-    const auto folder = data / "identity";
-    const auto checked = check_certificates(files, folder);
+    const auto checked = check_certificates(files, data);
     if (checked) return std::nullopt;
     if (checked.error().code == Code::io) return tl::unexpected(checked.error());
-    return folder.string() + ": " + checked.error().message;
+    const auto folder = (data / "identity").string();
+    const auto& what = checked.error().message;
+    return what.starts_with(folder) ? what : folder + ": " + what;
 }
 
 /// Only a node that is known to be new has no log.
@@ -167,8 +198,8 @@ Status check_replaceable(store::Files& files, const fs::path& data, const std::s
 
 /// Removes them, after a copy, so that the next start makes new ones.
 Status set_certificates_aside(store::Files& files, const fs::path& data) {
-    for (const auto* name :
-         {"ca.pem", "ca_key.pem", "certificate.pem", "key.pem", "node.pem", "node_key.pem"}) {
+    for (const auto* name : {"ca.pem", "ca_key.pem", "certificate.pem", "key.pem", "node.pem",
+                             "node_key.pem", "cluster.json"}) {
         const auto file = data / "identity" / name;
         if (!CMQ_TRY(files.exists(file))) continue;
         CMQ_TRY(log::copy_aside(files, {data / "log"}, file));
@@ -202,19 +233,34 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
     return files.sync_directory(folder);
 }
 
+/// The list of nodes may be of a later entry than a new state, and would then never be replaced.
+Status outdate_nodes(store::Files& files, const fs::path& data) {
+    auto known = read_nodes(files, data);
+    if (!known && known.error().code != Code::corrupt) return tl::unexpected(known.error());
+    if (!known || known->nodes.empty()) return {};  // a start does without it
+    known->as_of = {};
+    CMQ_TRY(write_nodes(files, data, *known));
+    return files.sync_directory(data);
+}
+
 }  // namespace
 
 Result<VerifyReport> verify(store::Files& files, const fs::path& data) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    return examine(files, data);
+    auto report = CMQ_TRY(examine(files, data));
+    if (CMQ_TRY(files.exists(leaving_file(data))))
+        report.log.findings.push_back({leaving_file(data), 0, how_to_finish_leaving(data)});
+    return report;
 }
 
 Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool goes_on_alone) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    if (!goes_on_alone) CMQ_TRY(check_not_leaving(files, data));
     const auto report = CMQ_TRY(examine(files, data));
     RepairPlan plan;
+    plan.goes_on_alone = goes_on_alone;
     if (report.sound() && !goes_on_alone) return plan;
     std::optional<cluster::Identity> identity;
     if (report.identity_problem) {
@@ -223,6 +269,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     } else {
         identity = CMQ_TRY(cluster::look_at_identity(files, data));
     }
+    if (goes_on_alone) CMQ_TRY(check_has_run(identity, data));
     if (report.certificates_problem) {
         CMQ_TRY(check_replaceable(files, data, *report.certificates_problem));
         plan.certificates_problem = *report.certificates_problem;
@@ -240,6 +287,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
 
 Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan& plan) {
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    if (plan.goes_on_alone) CMQ_TRY(begin_leaving(files, data));
     if (plan.identity) {
         if (CMQ_TRY(files.exists(data / "node.db")))
             CMQ_TRY(log::copy_aside(files, {data / "log"}, data / "node.db"));
@@ -248,11 +296,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
         CMQ_TRY(cluster::restore_identity(files, data, *plan.identity));
     }
     if (!plan.certificates_problem.empty()) CMQ_TRY(set_certificates_aside(files, data));
-    // It may be of a later entry than the new state, and would then never be replaced.
-    if (plan.engine.state && CMQ_TRY(files.exists(data / "nodes"))) {
-        CMQ_TRY(files.remove(data / "nodes"));
-        CMQ_TRY(files.sync_directory(data));
-    }
+    if (plan.engine.state) CMQ_TRY(outdate_nodes(files, data));
     CMQ_TRY(engine::apply_repair(files, data, plan.engine));
     const auto report = CMQ_TRY(examine(files, data));
     if (report.sound()) return {};
@@ -262,24 +306,32 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
                                    data.string());
 }
 
-/// Writes the new name last: until then the node is a member of the old cluster, and this can be
-/// repeated after a crash.
 Status begin_own_cluster(store::Files& files, const fs::path& data) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
-    if (!identity)
-        return fail(Code::not_found, (data / "node.db").string() + ": no node lives there");
-    if (identity->is_new)
-        return fail(Code::unavailable,
-                    data.string() + ": it has never run, and so has no data; take another node");
-    CMQ_TRY(engine::make_sole_voter(files, data, identity->node, identity->incarnation,
-                                    SystemClock().wall()));
+    CMQ_TRY(check_has_run(identity, data));
+    const bool was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
+    CMQ_TRY(begin_leaving(files, data));
+    const auto voted = engine::make_sole_voter(files, data, identity->node, identity->incarnation,
+                                               SystemClock().wall());
+    const bool is_unchanged = !was_leaving && !voted && voted.error().code == Code::unavailable;
+    if (is_unchanged) CMQ_TRY(end_leaving(files, data));
+    CMQ_TRY(voted);
     identity->cluster = hex_encode(random_bytes(16));
     CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
-    for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"})
-        if (CMQ_TRY(files.exists(of_others))) CMQ_TRY(files.remove(of_others));
-    return cluster::restore_identity(files, data, *identity);
+    for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"}) {
+        if (!CMQ_TRY(files.exists(of_others))) continue;
+        CMQ_TRY(files.remove(of_others));
+        CMQ_TRY(files.sync_directory(of_others.parent_path()));
+    }
+    CMQ_TRY(cluster::restore_identity(files, data, *identity));
+    return end_leaving(files, data);
+}
+
+Status check_not_leaving(store::Files& files, const fs::path& data) {
+    if (!CMQ_TRY(files.exists(leaving_file(data)))) return {};
+    return fail(Code::unavailable, data.string() + ": " + how_to_finish_leaving(data));
 }
 
 }  // namespace cmq::node

@@ -38,6 +38,7 @@ struct RepairPlan {
     std::string identity_problem;
     std::string certificates_problem;  // not empty: a start makes new ones
     engine::RepairPlan engine;
+    bool goes_on_alone = false;
 
     bool empty() const { return !identity && certificates_problem.empty() && engine.empty(); }
 };
@@ -55,8 +56,14 @@ Status apply_repair(store::Files& files, const std::filesystem::path& data, cons
 /// Makes the node there the only member of a new cluster, with all its data. The new cluster has
 /// another name, so the old members and this node never talk to each other again (D13). The
 /// clients' keys and the CA stay.
+/// If this is interrupted, the node does not start until it has been repeated; the same holds from
+/// the moment that a plan with `goes_on_alone` is applied.
 /// errors  unavailable: it has no whole copy; corrupt, not_found: no node lives there; busy;
 ///         exists: of a newer format than this program knows; io, disk_full.
 Status begin_own_cluster(store::Files& files, const std::filesystem::path& data);
+
+/// A node that is half way out of its cluster would lead beside the others, under the same name,
+/// and give out their ids. errors  unavailable: it is, and the error says how to finish; io.
+Status check_not_leaving(store::Files& files, const std::filesystem::path& data);
 
 }  // namespace cmq::node

@@ -12,6 +12,7 @@
 #include "auth/join_token.h"
 #include "client/join.h"
 #include "cluster/join.h"
+#include "cluster/lost_identity.h"
 #include "engine/checkpoint.h"
 #include "node/joined.h"
 #include "node/node.h"
@@ -220,6 +221,47 @@ fs::path stopped_member(const Broker& broker, const TemporaryDirectory& place) {
     return place.path() / "data";
 }
 
+/// Kills `cmq repair --alone --apply` at its `nth` use of a system call. Returns false if it ended
+/// before that.
+bool is_killed_leaving(const Broker& broker, const fs::path& data, const std::string& call,
+                       int nth) {
+    auto options = broker.options();
+    options.environment["ASAN_OPTIONS"] = "detect_leaks=0";       // which strace does not allow
+    options.environment["TMPDIR"] = data.parent_path().string();  // for what it leaves behind
+    const auto done = run({"/usr/bin/strace", "-fqq", "-o/dev/null", "-etrace=" + call,
+                           "-einject=" + call + ":signal=KILL:when=" + std::to_string(nth),
+                           cmq_binary(), "repair", data.string(), "--alone", "--apply"},
+                          options);
+    REQUIRE_MESSAGE((done.status == 0 || done.status == killed_status), done.err);
+    return done.status == killed_status;
+}
+
+void check_is_told_to_finish_leaving(const Broker& broker, const std::string& data) {
+    const auto verified = broker.cmq({"verify", data});
+    const auto repaired = broker.cmq({"repair", data, "--apply"});
+    const auto start =
+        broker.cmq({"serve", "--dev", "--background", "--port", "0", "--data", data});
+    if (start.status == 0) broker.cmq({"stop", "--data", data});
+    CHECK(verified.status == 1);
+    CHECK(repaired.status == 12);
+    for (const auto& said : {verified.out, repaired.err, start.err})
+        CHECK_MESSAGE(said.find(data + " --alone --apply") != std::string::npos, said);
+}
+
+std::map<fs::path, std::string> contents_of(const fs::path& folder) {
+    std::map<fs::path, std::string> contents;
+    for (const auto& file : fs::recursive_directory_iterator(folder))
+        if (file.is_regular_file())
+            contents[file.path().lexically_relative(folder)] = read_file(file.path());
+    return contents;
+}
+
+std::string cluster_of(const fs::path& data) {
+    const auto identity = cmq::cluster::look_at_identity(*cmq::store::system_files(), data);
+    REQUIRE((identity && *identity));
+    return (*identity)->cluster;
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -360,6 +402,70 @@ TEST_SUITE("cli") {
         const Broker left(data);
         CHECK(members_of(left).size() == 1);
         CHECK(messages_in(left, "orders") == expected);
+    }
+
+    SCENARIO("a member that was interrupted while it left its cluster only lets that be finished") {
+        TemporaryDirectory place;
+        const Broker broker;
+        fill(broker);
+        const auto member = stopped_member(broker, place);
+        SUBCASE("sound") {}
+        SUBCASE("without its state") { fs::remove_all(member / "state"); }
+        const auto data = place.path() / "copy";
+        const auto before = contents_of(member);
+        int interruptions = 0;
+        for (const auto* call : {"fsync", "fdatasync"})
+            for (int nth = 1;; ++nth) {
+                CAPTURE(call);
+                CAPTURE(nth);
+                fs::remove_all(data);
+                fs::copy(member, data, fs::copy_options::recursive);
+                if (!is_killed_leaving(broker, data, call, nth)) break;
+                if (contents_of(data) == before) continue;
+                ++interruptions;
+                if (cluster_of(data) == cluster_of(member))
+                    check_is_told_to_finish_leaving(broker, data.string());
+                good(broker.cmq({"repair", data.string(), "--alone", "--apply"}));
+                good(broker.cmq({"verify", data.string()}));
+            }
+        CHECK(interruptions > 10);
+        CHECK(messages_in(Broker(data), "orders") == messages_in(broker, "orders"));
+    }
+
+    SCENARIO("a node that joined is not called sound without what it got then") {
+        TemporaryDirectory place;
+        const Broker broker;
+        const auto data = stopped_member(broker, place);
+        const auto identity = data / "identity";
+        SUBCASE("its key") { fs::remove(identity / "node_key.pem"); }
+        SUBCASE("the CA") {
+            for (const auto* name : {"ca.pem", "ca_key.pem"}) fs::remove(identity / name);
+        }
+        SUBCASE("what it was told of the cluster") {
+            std::ofstream(identity / "cluster.json") << 'x';
+        }
+        CHECK(broker.cmq({"verify", data.string()}).status == 1);
+        CHECK(broker.cmq({"repair", data.string(), "--apply"}).status == 12);
+    }
+
+    SCENARIO("the last node of a cluster can be repaired more than once") {
+        TemporaryDirectory place;
+        {
+            const Broker founder;
+            const Joined member(founder, place.path());
+            await_copies(founder, 2);
+            good(founder.cmq({"cluster", "remove", "1"}));
+            const auto files = cmq::store::system_files();
+            while (cmq::node::read_nodes(*files, place.path() / "data").value().nodes.size() != 1)
+                std::this_thread::sleep_for(10ms);
+        }
+        const Broker other;
+        const auto data = place.path() / "data";
+        for (const auto* lost : {"state", "node.db", "identity/node_key.pem"}) {
+            fs::remove_all(data / lost);
+            good(other.cmq({"repair", data.string(), "--apply"}));
+        }
+        CHECK(members_of(Broker(data)).size() == 1);
     }
 
     SCENARIO("a member that has lost all word of the others is not repaired into a second leader") {
