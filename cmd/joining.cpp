@@ -63,7 +63,15 @@ Status check_typed(store::Files& files, const Joining& joining) {
         return fail(Code::invalid, "--data is missing: the directory that the node will live in");
     if (CMQ_TRY(cluster::has_identity(files, joining.data)))
         return fail(Code::exists,
-                    joining.data.string() + ": a node lives here already; nothing was done");
+                    joining.data.string() +
+                        ": a node lives here already; nothing was done. Choose an empty directory");
+    // A join would replace its keys, and its cmq.yaml would go on starting the other broker.
+    if (CMQ_TRY(files.exists(joining.data / "cmq.yaml")) &&
+        CMQ_TRY(files.exists(joining.data / "data")))
+        return fail(
+            Code::exists,
+            joining.data.string() +
+                ": cmq init has set up a broker here; nothing was done. Choose an empty directory");
     return {};
 }
 
