@@ -49,10 +49,7 @@ Status write_identity(store::Database& database, const Identity& identity) {
     return database.run("COMMIT");
 }
 
-/// The first node of a cluster has number 1; the cluster numbers all others.
-Identity draw_identity() {
-    return identity_of(broker::node_id(1, 1), hex_encode(random_bytes(16)));
-}
+Identity draw_identity() { return identity_of(founder, hex_encode(random_bytes(16))); }
 
 Result<store::Database> open_database(store::Files& files, const fs::path& file) {
     CMQ_TRY(files.open(file, store::Open::create));  // its error says why; SQLite's does not

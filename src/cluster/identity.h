@@ -17,6 +17,10 @@
 
 namespace cmq::cluster {
 
+/// The first node of a cluster, and the only one that votes without having been told to. The
+/// cluster numbers all others.
+inline constexpr broker::NodeId founder = broker::node_id(1, 1);
+
 struct Identity {
     raft::NodeId node;  // node << 16 | incarnation
     std::uint64_t incarnation = 1;

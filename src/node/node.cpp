@@ -144,7 +144,7 @@ Status Node::Parts::start_engine() {
     fit_into(CMQ_TRY(usable_bytes(*files, options.data)),
              options.dev ? std::nullopt : std::optional(options.disk_reserve_bytes),
              engine_options);
-    engine_options.founder = !CMQ_TRY(read_joined(*files, options.data)).has_value();
+    engine_options.founder = identity.node.value == cluster::founder.value;
     engine_options.fatal = [data = options.data](const Error& error) { stop_loudly(error, data); };
     engine_options.send = [this](raft::Group, const raft::Message& message,
                                  const engine::JournalNote& note) {  // there is one group

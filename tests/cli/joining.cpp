@@ -67,6 +67,32 @@ TEST_SUITE("cli") {
         CHECK(cluster.nodes() == 1);
     }
 
+    SCENARIO("a join leaves the keys of a broker that cmq init has set up alone") {
+        const Cluster cluster;
+        const auto folder = cluster.broker.directory() / "other";
+        REQUIRE(cluster.broker.cmq({"init", folder.string()}).status == 0);
+        const auto key = read_file(folder / "identity" / "ca_key.pem");
+        const auto joined =
+            cluster.broker.cmq({"cluster", "join", cluster.broker.https(), "--token", cluster.token,
+                                "--data", folder.string(), "--port", "0"});
+        CHECK_MESSAGE(joined.status == 7, joined.err);
+        CHECK(read_file(folder / "identity" / "ca_key.pem") == key);
+        CHECK(cluster.nodes() == 1);
+    }
+
+    SCENARIO("a node that joined and lost the record of it does not lead a cluster of its own") {
+        const Cluster cluster;
+        const auto data = cluster.broker.directory() / "second";
+        const auto joined =
+            cluster.broker.cmq({"cluster", "join", cluster.broker.https(), "--token", cluster.token,
+                                "--data", data.string(), "--port", "0"});
+        REQUIRE_MESSAGE(joined.status == 0, joined.err);
+        REQUIRE(std::filesystem::remove(data / "identity" / "cluster.json"));
+        const Broker second(data);
+        const auto refused = second.cmq({"queue", "create", "orders"});
+        CHECK_MESSAGE(refused.status == 12, refused.err);
+    }
+
     SCENARIO("a node whose first start was cut short is started again, and goes on") {
         for (const auto lived : {30ms, 70ms, 110ms, 150ms, 200ms, 300ms}) {
             CAPTURE(lived.count());
