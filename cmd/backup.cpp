@@ -63,8 +63,10 @@ std::string problem_in(const node::VerifyReport& report) {
         if (finding.severity == log::Severity::damage)
             return finding.file.string() + " at byte " + std::to_string(finding.position) + ": " +
                    finding.what;
-    return report.state_problem.value_or(
-        report.identity_problem.value_or(report.certificates_problem.value_or("")));
+    for (const auto& problem :
+         {report.state_problem, report.identity_problem, report.certificates_problem})
+        if (problem) return *problem;
+    return report.membership_problem.value_or("");
 }
 
 /// Removes the records of messages whose bodies no node could send, so that the copy is sound.
@@ -390,7 +392,7 @@ struct Restore final : Command {
         CMQ_TRY(copy(files, backup, place, progress));
         progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
         auto report = CMQ_TRY(node::verify(files, place));
-        if (!report.sound())
+        if (!report.sound_alone())
             return fail(Code::corrupt,
                         backup.string() +
                             " is damaged, and was not restored: " + problem_in(report) +

@@ -508,10 +508,10 @@ private:
         const auto deadline = options.deadline;
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
         if (const auto ready = client.admin().ready(); !ready)
-            findings.push_back({"not-ready", ready.error().message,
-                                "messages are refused meanwhile",
-                                "cmq health --wait 30s   # start the other nodes; if all have new "
-                                "addresses: cmq serve --peer"});
+            findings.push_back(
+                {"not-ready", ready.error().message, "messages are refused meanwhile",
+                 "cmq health --wait 30s   # start the other nodes; if all have new "
+                 "addresses: cmq serve --peer; if they are lost for good: cmq repair --alone"});
         auto cluster = CMQ_TRY(client.admin().cluster());
         std::erase_if(cluster.nodes, [](const client::ClusterNode& node) {
             return node.endpoint == engine::copier_endpoint;

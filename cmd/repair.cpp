@@ -14,10 +14,16 @@
 namespace cmq::cmd {
 namespace {
 
-/// Adds advice if `data` is where `cmq backup` puts its copies: one of them must be named.
+constexpr auto lost_by_leaving = "what only the other members have";
+
+/// Adds advice if the data directory lies below `data`, as after `cmq init` and `cmq backup`.
 template <class T>
 Result<T> with_advice(store::Files& files, const std::filesystem::path& data, Result<T> result) {
     if (result || result.error().code != Code::not_found) return result;
+    if (files.exists(data / "data" / "node.db").value_or(false))
+        return fail(Code::not_found, data.string() +
+                                         " holds the settings of a broker; its data directory is " +
+                                         (data / "data").string());
     const auto latest = backup_in(files, data, Stamp::max());
     if (!latest || *latest == data) return result;
     return fail(
@@ -61,9 +67,10 @@ struct Verify final : Command {
     }
 
     /// The problems outside the log.
-    static std::array<const std::optional<std::string>*, 3> problems_of(
+    static std::array<const std::optional<std::string>*, 4> problems_of(
         const node::VerifyReport& report) {
-        return {&report.state_problem, &report.identity_problem, &report.certificates_problem};
+        return {&report.state_problem, &report.identity_problem, &report.certificates_problem,
+                &report.membership_problem};
     }
 
     static void print_findings(std::ostream& out, const node::VerifyReport& report, Color color) {
@@ -124,10 +131,10 @@ struct Repair final : Command {
             "Says what is damaged, what can be done about it, and which messages that gives up: "
             "only those that cannot be read. Changes nothing without --apply. Damaged files are "
             "copied to log/damaged first. Afterwards the broker starts. Exit status 0: nothing is "
-            "damaged, or it was repaired; 1: still damaged, usually because --apply was not given; "
-            "3: not a data directory; 7: written by a newer release, or sound and --alone was "
-            "given without --apply; 8: the disk is full; 9: in use; 12: this node of a cluster "
-            "cannot be repaired in this way, and the error says what to do.");
+            "damaged, or it was repaired; 1: still damaged, because --apply was not given or the "
+            "repair failed; 3: not a data directory; 7: written by a newer release, or sound and "
+            "--alone was given without --apply; 9: in use; 12: this node of a cluster cannot be "
+            "repaired in this way, and the error says what to do.");
         arguments.about(
             "If entries of the log are lost, or may be, new message ids jump ahead, so that none "
             "is given out twice.");
@@ -157,8 +164,11 @@ struct Repair final : Command {
         }
         CMQ_TRY(context.flush());
         umask(077);
-        if (!plan.empty()) CMQ_TRY(mend(context, *files, plan));
-        return alone ? leave_others(context, *files) : Status{};
+        auto done = plan.empty() ? Status{} : mend(context, *files, plan);
+        if (done && alone) done = leave_others(context, *files);
+        if (const auto whole = node::check_not_leaving(*files, data); !done && !whole)
+            context.err << "cmq: " << whole.error().message << '\n';
+        return done;
     }
 
     Status mend(Context& context, store::Files& files, const node::RepairPlan& plan) const {
@@ -180,13 +190,15 @@ struct Repair final : Command {
                         "have: cmq repair " +
                             shell_word(data.string()) + " --alone --apply");
         CMQ_TRY(node::begin_own_cluster(files, data));
-        context.err << "cmq: it is a cluster of its own now; never start the other members again\n";
+        context.err << "cmq: it is a cluster of its own now; never start the other members again, "
+                       "and take their addresses out of the endpoints of all clients\n";
         return {};
     }
 
     static void print_plan(std::ostream& out, const node::RepairPlan& plan) {
+        if (plan.goes_on_alone) out << "leave the cluster: " << lost_by_leaving << " is given up\n";
         if (plan.empty()) {
-            out << "nothing to repair\n";
+            if (!plan.goes_on_alone) out << "nothing to repair\n";
             return;
         }
         const auto& engine = plan.engine;
@@ -194,6 +206,8 @@ struct Repair final : Command {
         if (!plan.certificates_problem.empty())
             out << "make new certificates (" << plan.certificates_problem
                 << ")\n    clients that have a copy of the old ca.pem need the new one\n";
+        if (!plan.membership_problem.empty())
+            out << "make a new key for this node (" << plan.membership_problem << ")\n";
         out << engine.log.text();
         if (engine.state) out << "write the state anew (" << engine.state_problem << ")\n";
         if (engine.bodies_lack != raft::Index{})
@@ -210,7 +224,8 @@ struct Repair final : Command {
         if (engine.again > 0)
             out << counted(engine.again, "message") << " may come again, though deleted before\n";
         if (engine.given_up.empty() && engine.lost_entries == 0 && engine.forgotten.empty())
-            out << "no message is given up\n";
+            out << (plan.goes_on_alone ? "no message of this node" : "no message")
+                << " is given up\n";
     }
 
     static nlohmann::ordered_json json_of(const std::filesystem::path& data,
@@ -235,6 +250,14 @@ struct Repair final : Command {
             json["steps"].push_back({{"file", (data / "identity").string()},
                                      {"reason", plan.certificates_problem},
                                      {"given_up", {"the CA that clients know"}}});
+        if (!plan.membership_problem.empty())
+            json["steps"].push_back({{"file", (data / "identity").string()},
+                                     {"reason", plan.membership_problem},
+                                     {"given_up", nlohmann::ordered_json::array()}});
+        if (plan.goes_on_alone)
+            json["steps"].push_back({{"file", (data / "node.db").string()},
+                                     {"reason", "it leaves its cluster"},
+                                     {"given_up", {lost_by_leaving}}});
         json["given_up"] = nlohmann::ordered_json::array();
         for (const auto& [queue, messages] : plan.engine.given_up) {
             auto ids = nlohmann::ordered_json::array();

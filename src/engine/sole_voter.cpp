@@ -1,6 +1,7 @@
 #include "engine/sole_voter.h"
 
 #include <algorithm>
+#include <set>
 
 #include "broker/codec.h"
 #include "engine/context.h"
@@ -47,8 +48,21 @@ Result<Stamp> last_stamp(const broker::State& state, const raft::Start& start) {
     return last;
 }
 
-/// Returns an entry that skips numbers, and removes the other nodes that the state knows. Those
-/// added after it leave later (engine/membership.h).
+/// Returns the nodes that the state knows, and those that became members after it. A node whose
+/// join was not finished is removed later (engine/membership.h).
+Result<std::set<std::uint64_t>> known_nodes(const broker::State& state, const raft::Start& start) {
+    std::set<std::uint64_t> nodes;
+    for (const auto& member : state.nodes()) nodes.insert(member.node.value);
+    for (const auto& entry : start.entries) {
+        if (entry.kind != raft::Kind::configuration) continue;
+        const auto members = CMQ_TRY(raft::decode_configuration(*entry.payload));
+        for (const auto* some : {&members.voters, &members.learners})
+            for (const auto node : *some) nodes.insert(node.value);
+    }
+    return nodes;
+}
+
+/// Returns an entry that skips numbers, and removes the other nodes.
 Result<std::string> parting_entry(const broker::State& state, const raft::Start& start,
                                   raft::NodeId self, Stamp now) {
     EntryWriter writer(CMQ_TRY(last_stamp(state, start)),
@@ -59,8 +73,8 @@ Result<std::string> parting_entry(const broker::State& state, const raft::Start&
         writer.add(command);
     };
     add(broker::SkipNumbers{now});
-    for (const auto& member : state.nodes())
-        if (member.node.value != self.value) add(broker::DropNode{member.node});
+    for (const auto node : CMQ_TRY(known_nodes(state, start)))
+        if (node != self.value) add(broker::DropNode{broker::NodeId{node}});
     return std::move(writer).take();
 }
 

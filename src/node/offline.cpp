@@ -22,13 +22,14 @@ std::string how_to_finish_leaving(const fs::path& data) {
            shell_word(data.string()) + " --alone --apply";
 }
 
-Status begin_leaving(store::Files& files, const fs::path& data) {
-    CMQ_TRY(files.open(leaving_file(data), store::Open::create));
-    return files.sync_directory(data);
+Status remove_durably(store::Files& files, const fs::path& file) {
+    if (!CMQ_TRY(files.exists(file))) return {};
+    CMQ_TRY(files.remove(file));
+    return files.sync_directory(file.parent_path());
 }
 
-Status end_leaving(store::Files& files, const fs::path& data) {
-    CMQ_TRY(files.remove(leaving_file(data)));
+Status begin_leaving(store::Files& files, const fs::path& data) {
+    CMQ_TRY(files.open(leaving_file(data), store::Open::create));
     return files.sync_directory(data);
 }
 
@@ -114,36 +115,41 @@ Result<std::optional<std::string>> problem_of_identity(store::Files& files, cons
     return identity.error().message;
 }
 
-Status check_certificates(store::Files& files, const fs::path& data) {
+/// A founder may have its CA elsewhere, or none yet.
+Status check_authority(store::Files& files, const fs::path& data) {
+    const auto folder = data / "identity";
+    const bool is_in_use =
+        CMQ_TRY(files.exists(folder / "ca.pem")) && CMQ_TRY(files.exists(folder / "node_key.pem"));
+    if (!is_in_use && !CMQ_TRY(files.exists(folder / "node.pem")) &&
+        !CMQ_TRY(files.exists(folder / "ca_key.pem")))
+        return {};
+    for (const auto* name : {"ca.pem", "ca_key.pem"})
+        if (!CMQ_TRY(files.exists(folder / name)))
+            return fail(Code::corrupt, std::string(name) + " is missing");
+    net::Identity authority;
+    authority.certificate = CMQ_TRY(read_whole(files, folder / "ca.pem"));
+    authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
+    return net::check_authority(authority);
+}
+
+/// What this node needs only to talk to other members.
+Status check_membership(store::Files& files, const fs::path& data) {
     const auto folder = data / "identity";
     (void)CMQ_TRY(read_joined(files, data));
-    const bool has_joined = CMQ_TRY(files.exists(folder / "node.pem"));
     const bool has_key = CMQ_TRY(files.exists(folder / "node_key.pem"));
-    if (has_joined && !has_key) return fail(Code::corrupt, "node_key.pem is missing");
-    const bool has_authority = CMQ_TRY(files.exists(folder / "ca.pem"));
-    if (has_joined || (has_authority && has_key) || CMQ_TRY(files.exists(folder / "ca_key.pem"))) {
-        net::Identity authority;
-        for (const auto* name : {"ca.pem", "ca_key.pem"})
-            if (!CMQ_TRY(files.exists(folder / name)))
-                return fail(Code::corrupt, std::string(name) + " is missing");
-        authority.certificate = CMQ_TRY(read_whole(files, folder / "ca.pem"));
-        authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
-        CMQ_TRY(net::check_authority(authority));
-    }
     if (has_key) {
         const auto key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
         (void)CMQ_TRY(net::make_request(key));
     }
-    if (!has_joined) return {};
+    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    if (!has_key) return fail(Code::corrupt, "node_key.pem is missing");
     const auto chain = CMQ_TRY(read_whole(files, folder / "node.pem"));
     (void)CMQ_TRY(net::validity(chain));
     return {};
 }
 
-/// Returns nothing if they are intact, or a start will make them.
-Result<std::optional<std::string>> problem_of_certificates(store::Files& files,
-                                                           const fs::path& data) {
-    const auto checked = check_certificates(files, data);
+/// Returns what a check of files in identity/ has found.
+Result<std::optional<std::string>> problem_of(const Status& checked, const fs::path& data) {
     if (checked) return std::nullopt;
     if (checked.error().code == Code::io) return tl::unexpected(checked.error());
     const auto folder = (data / "identity").string();
@@ -166,7 +172,8 @@ Result<VerifyReport> examine(store::Files& files, const fs::path& data) {
         report.log.findings.push_back({data / "log", 0, "is gone, but this node has been in use"});
     report.state_problem = CMQ_TRY(problem_of_state(files, data / "state", report));
     report.identity_problem = CMQ_TRY(problem_of_identity(files, data));
-    report.certificates_problem = CMQ_TRY(problem_of_certificates(files, data));
+    report.certificates_problem = CMQ_TRY(problem_of(check_authority(files, data), data));
+    report.membership_problem = CMQ_TRY(problem_of(check_membership(files, data), data));
     return report;
 }
 
@@ -233,6 +240,18 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
     return files.sync_directory(folder);
 }
 
+/// For a node that has no others, or gives them up. The CA stays, so its clients notice nothing.
+Status renew_membership(store::Files& files, const fs::path& data) {
+    const auto folder = data / "identity";
+    for (const auto* name : {"node_key.pem", "cluster.json"}) {
+        if (CMQ_TRY(files.exists(folder / name)))
+            CMQ_TRY(log::copy_aside(files, {data / "log"}, folder / name));
+        CMQ_TRY(remove_durably(files, folder / name));
+    }
+    const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
+    return identity ? issue_own_certificate(files, folder, *identity) : Status{};
+}
+
 /// The list of nodes may be of a later entry than a new state, and would then never be replaced.
 Status outdate_nodes(store::Files& files, const fs::path& data) {
     auto known = read_nodes(files, data);
@@ -274,6 +293,14 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
         CMQ_TRY(check_replaceable(files, data, *report.certificates_problem));
         plan.certificates_problem = *report.certificates_problem;
     }
+    if (report.membership_problem && !report.certificates_problem) {
+        if (!goes_on_alone && !CMQ_TRY(only_member(files, data)))
+            return fail(Code::unavailable,
+                        *report.membership_problem +
+                            ". Replace this node: cmq cluster replace --help. If the others are "
+                            "lost for good, or this is a backup, add --alone");
+        plan.membership_problem = *report.membership_problem;
+    }
     if (report.log.sound() && !report.state_problem && !goes_on_alone) return plan;
     engine::Patient patient{data, {}};
     patient.has_others = knows_others(files, data);
@@ -296,6 +323,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
         CMQ_TRY(cluster::restore_identity(files, data, *plan.identity));
     }
     if (!plan.certificates_problem.empty()) CMQ_TRY(set_certificates_aside(files, data));
+    if (!plan.membership_problem.empty()) CMQ_TRY(renew_membership(files, data));
     if (plan.engine.state) CMQ_TRY(outdate_nodes(files, data));
     CMQ_TRY(engine::apply_repair(files, data, plan.engine));
     const auto report = CMQ_TRY(examine(files, data));
@@ -316,17 +344,14 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
     const auto voted = engine::make_sole_voter(files, data, identity->node, identity->incarnation,
                                                SystemClock().wall());
     const bool is_unchanged = !was_leaving && !voted && voted.error().code == Code::unavailable;
-    if (is_unchanged) CMQ_TRY(end_leaving(files, data));
+    if (is_unchanged) CMQ_TRY(remove_durably(files, leaving_file(data)));
     CMQ_TRY(voted);
     identity->cluster = hex_encode(random_bytes(16));
     CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
-    for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"}) {
-        if (!CMQ_TRY(files.exists(of_others))) continue;
-        CMQ_TRY(files.remove(of_others));
-        CMQ_TRY(files.sync_directory(of_others.parent_path()));
-    }
+    for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"})
+        CMQ_TRY(remove_durably(files, of_others));
     CMQ_TRY(cluster::restore_identity(files, data, *identity));
-    return end_leaving(files, data);
+    return remove_durably(files, leaving_file(data));
 }
 
 Status check_not_leaving(store::Files& files, const fs::path& data) {

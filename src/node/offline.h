@@ -18,11 +18,15 @@ namespace cmq::node {
 struct VerifyReport {
     log::Report log;
     engine::StateReport state;
-    std::optional<std::string> state_problem;     // "file: what"
-    std::optional<std::string> identity_problem;  // the same of node.db
-    std::optional<std::string> certificates_problem;
+    std::optional<std::string> state_problem;         // "file: what"
+    std::optional<std::string> identity_problem;      // the same of node.db
+    std::optional<std::string> certificates_problem;  // of the CA
+    /// Of this node's key and certificate, or of what it was told when it joined.
+    std::optional<std::string> membership_problem;
 
-    bool sound() const {
+    bool sound() const { return sound_alone() && !membership_problem; }
+    /// Whether it is sound once `begin_own_cluster` has been called.
+    bool sound_alone() const {
         return log.sound() && !state_problem && !identity_problem && !certificates_problem;
     }
 };
@@ -37,10 +41,14 @@ struct RepairPlan {
     std::optional<cluster::Identity> identity;  // set: node.db is written anew
     std::string identity_problem;
     std::string certificates_problem;  // not empty: a start makes new ones
+    std::string membership_problem;    // not empty: the node gets a new key
     engine::RepairPlan engine;
     bool goes_on_alone = false;
 
-    bool empty() const { return !identity && certificates_problem.empty() && engine.empty(); }
+    bool empty() const {
+        return !identity && certificates_problem.empty() && membership_problem.empty() &&
+               engine.empty();
+    }
 };
 
 /// Returns what must be given up so that the broker starts again; empty if and only if `verify`

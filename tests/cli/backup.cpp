@@ -448,6 +448,32 @@ TEST_SUITE("cli") {
         CHECK(broker.cmq({"repair", data.string(), "--apply"}).status == 12);
     }
 
+    SCENARIO("a copy goes on alone without what it needed only for the other members") {
+        const Broker broker;
+        fill(broker);
+        const fs::path copy = backup(broker, broker.directory() / "backups");
+        SUBCASE("its key") { fs::remove(copy / "identity" / "node_key.pem"); }
+        SUBCASE("what it was told of the cluster") {
+            std::ofstream(copy / "identity" / "cluster.json") << 'x';
+        }
+        const auto restored = restore(broker, copy, "restored");
+        good(broker.cmq({"repair", copy.string(), "--alone", "--apply"}));
+        for (const auto& data : {restored, copy})
+            CHECK(messages_in(Broker(data), "orders") == messages_in(broker, "orders"));
+    }
+
+    SCENARIO("a node that goes on alone forgets members that only its log knew of") {
+        Broker broker;
+        TemporaryDirectory place;
+        stopped_member(broker, place);
+        broker.kill();
+        const auto left =
+            good(broker.cmq({"repair", broker.data().string(), "--alone", "--apply"}));
+        CHECK_MESSAGE(left.out.starts_with("leave the cluster: "), left.out);
+        broker.restart();
+        CHECK(members_of(broker).size() == 1);
+    }
+
     SCENARIO("the last node of a cluster can be repaired more than once") {
         TemporaryDirectory place;
         {
@@ -461,10 +487,12 @@ TEST_SUITE("cli") {
         }
         const Broker other;
         const auto data = place.path() / "data";
+        const auto authority = read_file(data / "identity" / "ca.pem");
         for (const auto* lost : {"state", "node.db", "identity/node_key.pem"}) {
             fs::remove_all(data / lost);
             good(other.cmq({"repair", data.string(), "--apply"}));
         }
+        CHECK(read_file(data / "identity" / "ca.pem") == authority);
         CHECK(members_of(Broker(data)).size() == 1);
     }
 
