@@ -386,8 +386,12 @@ struct Restore final : Command {
         return {};
     }
 
-    static Result<node::VerifyReport> restore(const Context& context, store::Files& files,
-                                              const fs::path& backup, const fs::path& place) {
+    Result<node::VerifyReport> restore(const Context& context, store::Files& files,
+                                       const fs::path& backup, const fs::path& place) const {
+        auto there = joining;
+        there.data = place;
+        CMQ_TRY(files.make_directory(place));
+        CMQ_TRY(check_configuration(files, there));
         Progress progress(context.err, context.progress(), "MiB copied");
         CMQ_TRY(copy(files, backup, place, progress));
         progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
@@ -410,7 +414,6 @@ struct Restore final : Command {
         const auto all = bytes_in(from);
         std::uint64_t done = 0;
         std::error_code failed;
-        CMQ_TRY(files.make_directory(to));
         for (fs::recursive_directory_iterator at(from, failed), end; !failed && at != end;
              at.increment(failed)) {
             const auto target = to / at->path().lexically_relative(from);

@@ -13,6 +13,8 @@
 #include "config/server.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
+#include "net/certificates.h"
+#include "node/place.h"
 #include "node/setup.h"
 
 namespace cmq::cmd {
@@ -85,6 +87,8 @@ struct Init final : Command {
             return fail(Code::invalid,
                         "--port must be 1 to 65531: the four above are for other listeners");
         CMQ_TRY(net::listen_addresses(listen));
+        CMQ_TRY(net::check_names(names));
+        CMQ_TRY(node::check_place({{}, {}, zone}));
         umask(077);
         const auto files = store::system_files();
         CMQ_TRY(files->make_directory(directory));

@@ -44,6 +44,8 @@ struct Addresses {
 /// Returns the addresses to advertise. errors  invalid: a wildcard address, which nobody can reach.
 Result<Addresses> addresses_of(store::Files& files, const Joining& joining) {
     Addresses told{joining.peer_address, joining.advertise};
+    CMQ_TRY(net::listen_addresses(joining.listen));
+    CMQ_TRY(node::check_place({told.peer, told.endpoint, joining.zone}));
     if (!told.peer.empty() && !told.endpoint.empty()) return told;
     if (net::is_wildcard(joining.listen))
         return fail(Code::invalid, "the other nodes cannot reach " + joining.listen +
@@ -79,6 +81,7 @@ Result<std::vector<std::string>> names_for(const Joining& joining) {
     auto more = joining.names;
     if (!joining.advertise.empty())
         more.push_back(CMQ_TRY(client::parse_endpoint(joining.advertise)).host);
+    CMQ_TRY(net::check_names(more));
     return node::certificate_names(joining.listen, more);
 }
 
@@ -172,7 +175,6 @@ Result<broker::NodeId> join_cluster(store::Files& files, const Joining& joining)
     const auto token = CMQ_TRY(auth::read_token(joining.token));
     CMQ_TRY(files.make_directory(joining.data));
     const auto told = CMQ_TRY(addresses_of(files, joining));
-    CMQ_TRY(node::check_place({told.peer, told.endpoint, joining.zone}));
     const auto key = CMQ_TRY(node::joining_key(files, joining.data, joining.token));
     const auto wish = CMQ_TRY(net::make_request(key));
     const cluster::JoinRequest request{joining.token, wish,         told.peer,
@@ -211,6 +213,13 @@ void Joining::describe_place(Arguments& arguments) {
     name.is_repeated = true;
 }
 
+Status check_configuration(store::Files& files, const Joining& joining) {
+    CMQ_TRY(names_for(joining));
+    CMQ_TRY(addresses_of(files, joining));
+    CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    return {};
+}
+
 Result<Configured> write_configuration(store::Files& files, const Joining& joining) {
     const auto names = CMQ_TRY(names_for(joining));
     const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
@@ -223,7 +232,9 @@ Status Joining::run(Context& context) const {
     umask(077);
     const auto form = CMQ_TRY(context.form());
     const auto files = store::system_files();
-    (void)CMQ_TRY(names_for(*this));  // finds typing errors before it joins
+    CMQ_TRY(check_typed(*files, *this));
+    CMQ_TRY(files->make_directory(data));
+    CMQ_TRY(check_configuration(*files, *this));  // before the token is used up
     const auto id = CMQ_TRY(join_cluster(*files, *this));
     const auto file = CMQ_TRY(write_configuration(*files, *this)).file;
     print(context.out, std::to_string(id.value), joining_record(id), form);

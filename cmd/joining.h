@@ -44,6 +44,9 @@ struct Configured {
     std::filesystem::path file;  // cmq.yaml
     Access access;
 };
+/// Finds the options that write_configuration or a start would refuse. Stores the ports that it
+/// chooses in `data`, which must exist. errors  invalid, io.
+Status check_configuration(store::Files& files, const Joining& joining);
 /// For a node that has its identity: makes the certificate for its clients, and a cmq.yaml, unless
 /// there is one.
 Result<Configured> write_configuration(store::Files& files, const Joining& joining);

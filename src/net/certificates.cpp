@@ -64,6 +64,25 @@ std::string text_of(const MemoryBio& memory) {
     return {data, static_cast<std::size_t>(size)};
 }
 
+std::string_view text_of(const ASN1_STRING* text) {
+    return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
+            static_cast<std::size_t>(ASN1_STRING_length(text))};
+}
+
+/// Empty if `bytes` are not an address.
+std::string address_of(std::string_view bytes) {
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    if (bytes.size() == sizeof(in_addr) || bytes.size() == sizeof(in6_addr))
+        ::inet_ntop(bytes.size() == sizeof(in_addr) ? AF_INET : AF_INET6, bytes.data(), text.data(),
+                    text.size());
+    return text.data();
+}
+
+AlternativeNames alternative_names_in(const X509* certificate) {
+    return AlternativeNames(static_cast<GENERAL_NAMES*>(
+        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+}
+
 /// ECDSA P-256.
 Key draw_key() {
     Key key(EVP_EC_gen("P-256"));
@@ -261,15 +280,12 @@ Result<std::vector<Certificate>> read_certificates(const std::string& pem) {
 }
 
 Result<Peer> peer_of(const X509* certificate) {
-    const AlternativeNames names(static_cast<GENERAL_NAMES*>(
-        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+    const auto names = alternative_names_in(certificate);
     std::string found;
     for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
         const auto* name = sk_GENERAL_NAME_value(names.get(), at);
         if (name->type != GEN_URI) continue;
-        const auto* uri = name->d.uniformResourceIdentifier;
-        const std::string_view text(reinterpret_cast<const char*>(ASN1_STRING_get0_data(uri)),
-                                    static_cast<std::size_t>(ASN1_STRING_length(uri)));
+        const auto text = text_of(name->d.uniformResourceIdentifier);
         if (!text.starts_with(scheme)) continue;
         if (!found.empty()) return fail(Code::invalid, "a certificate that names two nodes");
         found = text;
@@ -334,6 +350,21 @@ bool is_for(const std::string& chain, const std::vector<std::string>& names) {
     });
 }
 
+std::vector<std::string> names_in(const std::string& chain) {
+    const auto certificates = read_certificates(chain);
+    if (!certificates) return {};
+    const auto names = alternative_names_in(certificates->front().get());
+    ERR_clear_error();
+    std::vector<std::string> found;
+    for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
+        const auto* name = sk_GENERAL_NAME_value(names.get(), at);
+        if (name->type == GEN_DNS) found.emplace_back(text_of(name->d.dNSName));
+        if (name->type == GEN_IPADD) found.push_back(address_of(text_of(name->d.iPAddress)));
+    }
+    std::erase_if(found, [](const auto& name) { return !is_address(name) && !is_name(name); });
+    return found;
+}
+
 Status check_authority(const Identity& authority) {
     const auto issuer = CMQ_TRY(read_issuer(authority));
     const auto chain = CMQ_TRY(read_certificates(authority.certificate));
@@ -344,12 +375,17 @@ Status check_authority(const Identity& authority) {
     return fail(Code::invalid, "the CA's certificate is not what was signed");
 }
 
-Result<Identity> issue_certificate(const Identity& authority, const std::vector<std::string>& names,
-                                   Stamp now) {
-    if (names.empty()) return fail(Code::invalid, "certificate: no name to issue it for");
+Status check_names(const std::vector<std::string>& names) {
     for (const auto& name : names)
         if (!is_address(name) && !is_name(name))
             return fail(Code::invalid, "certificate: not a DNS name or IP address: " + name);
+    return {};
+}
+
+Result<Identity> issue_certificate(const Identity& authority, const std::vector<std::string>& names,
+                                   Stamp now) {
+    if (names.empty()) return fail(Code::invalid, "certificate: no name to issue it for");
+    CMQ_TRY(check_names(names));
     const auto issuer = CMQ_TRY(read_issuer(authority));
     const auto key = draw_key();
     const auto leaf =

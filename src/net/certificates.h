@@ -46,6 +46,8 @@ struct Identity {
 Result<Identity> make_authority(const std::string& name, Stamp now);
 /// errors  invalid: not a certificate and its key, or certificates signed by it cannot be verified.
 Status check_authority(const Identity& authority);
+/// errors  invalid: one is neither a DNS name nor an IP address.
+Status check_names(const std::vector<std::string>& names);
 /// A server certificate. `names` are DNS names or IP addresses; valid for 825 days. The chain
 /// includes the CA.
 /// errors  invalid: no name, or not a name; `authority` is not a certificate and its key.
@@ -57,6 +59,8 @@ bool has_issued(const std::string& authority, const Identity& issued);
 bool is_of_another(const std::string& authority, const std::string& chain);
 /// Whether the first certificate in `chain` is for all of `names`.
 bool is_for(const std::string& chain, const std::vector<std::string>& names);
+/// The DNS names and IP addresses in the first certificate of `chain`; none if it is damaged.
+std::vector<std::string> names_in(const std::string& chain);
 /// For one node of one cluster, both ends of a connection; 825 days. The chain includes the CA.
 /// errors  invalid: not a name; `authority` is not a certificate and its key.
 Result<Identity> issue_node_certificate(const Identity& authority, const PeerName& name, Stamp now);
