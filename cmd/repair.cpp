@@ -232,7 +232,7 @@ struct Repair final : Command {
                                           const node::RepairPlan& plan) {
         nlohmann::ordered_json json;
         json["version"] = output_version;
-        json["sound"] = plan.empty();
+        json["sound"] = plan.empty() && !plan.was_leaving;
         json["steps"] = nlohmann::ordered_json::array();
         for (const auto& step : plan.engine.log.steps)
             json["steps"].push_back({{"file", step.file.string()},

@@ -13,6 +13,10 @@ namespace {
 
 namespace fs = std::filesystem;
 constexpr std::size_t copy_bytes = 1u << 20;
+/// Follows the advice to replace a node.
+constexpr auto other_remedies =
+    ": cmq cluster replace --help. If the others are lost for good, or this is a backup, add "
+    "--alone";
 
 /// Exists from the first change by which a node leaves its cluster until after the last.
 fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
@@ -115,6 +119,13 @@ Result<std::optional<std::string>> problem_of_identity(store::Files& files, cons
     return identity.error().message;
 }
 
+Result<net::Identity> read_authority(store::Files& files, const fs::path& folder) {
+    net::Identity authority;
+    authority.certificate = CMQ_TRY(read_whole(files, folder / "ca.pem"));
+    authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
+    return authority;
+}
+
 /// A founder may have its CA elsewhere, or none yet.
 Status check_authority(store::Files& files, const fs::path& data) {
     const auto folder = data / "identity";
@@ -126,16 +137,16 @@ Status check_authority(store::Files& files, const fs::path& data) {
     for (const auto* name : {"ca.pem", "ca_key.pem"})
         if (!CMQ_TRY(files.exists(folder / name)))
             return fail(Code::corrupt, std::string(name) + " is missing");
-    net::Identity authority;
-    authority.certificate = CMQ_TRY(read_whole(files, folder / "ca.pem"));
-    authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
-    return net::check_authority(authority);
+    return net::check_authority(CMQ_TRY(read_authority(files, folder)));
 }
 
 /// What this node needs only to talk to other members.
 Status check_membership(store::Files& files, const fs::path& data) {
     const auto folder = data / "identity";
-    (void)CMQ_TRY(read_joined(files, data));
+    const auto joined = CMQ_TRY(read_joined(files, data));
+    const auto identity = cluster::look_at_identity(files, data).value_or(std::nullopt);
+    if (!joined && identity && identity->is_new && identity->node.value != cluster::founder.value)
+        return fail(Code::corrupt, "cluster.json is missing");  // it would wait for ever
     const bool has_key = CMQ_TRY(files.exists(folder / "node_key.pem"));
     if (has_key) {
         const auto key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
@@ -190,65 +201,111 @@ Result<std::optional<raft::NodeId>> only_member(store::Files& files, const fs::p
     const auto members = CMQ_TRY(engine::members_of(files, data));
     if (members.voters.size() != 1 || !members.learners.empty() || knows_others(files, data))
         return std::nullopt;
+    // A log without entries is taken for a founder's, but only a node that joined has this file.
+    const bool has_joined = CMQ_TRY(files.exists(data / "identity" / "node.pem"));
+    if (has_joined && members.voters.front().value == cluster::founder.value) return std::nullopt;
     return members.voters.front();
 }
 
 /// Only a broker that is alone can get new certificates: in a cluster, the other nodes have the
-/// same CA, and know this node by its key.
-Status check_replaceable(store::Files& files, const fs::path& data, const std::string& problem) {
+/// same CA, and know this node by its key. `remedy` is what helps there.
+Status check_is_alone(store::Files& files, const fs::path& data, const std::string& problem,
+                      const std::string& remedy) {
     if (CMQ_TRY(only_member(files, data))) return {};
-    return fail(Code::unavailable,
-                problem +
-                    ". Copy ca.pem and ca_key.pem there from another node; if that is not "
-                    "enough, replace this one: cmq cluster replace --help");
+    return fail(Code::unavailable, problem + ". " + remedy + other_remedies);
 }
 
-/// Removes them, after a copy, so that the next start makes new ones.
-Status set_certificates_aside(store::Files& files, const fs::path& data) {
-    for (const auto* name : {"ca.pem", "ca_key.pem", "certificate.pem", "key.pem", "node.pem",
-                             "node_key.pem", "cluster.json"}) {
-        const auto file = data / "identity" / name;
-        if (!CMQ_TRY(files.exists(file))) continue;
-        CMQ_TRY(log::copy_aside(files, {data / "log"}, file));
-        CMQ_TRY(files.remove(file));
-    }
-    return files.sync_directory(data / "identity");
+/// Returns the digest by which the cluster knows this node's key.
+Result<std::string> own_key_digest(store::Files& files, const fs::path& data) {
+    const auto key = CMQ_TRY(read_whole(files, data / "identity" / "node_key.pem"));
+    return net::key_digest(CMQ_TRY(net::make_request(key)));
 }
 
-/// A broker that is alone finds its id in its log, as the only member. The cluster gets a new name,
-/// as no other node knows the old one.
-Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& data) {
-    if (const auto self = CMQ_TRY(only_member(files, data)))
+/// Returns the member that has this node's key, if the key and a list of members can be read.
+std::optional<raft::NodeId> member_with_own_key(store::Files& files, const fs::path& data) {
+    const auto key = own_key_digest(files, data);
+    if (!key) return std::nullopt;
+    auto nodes = read_nodes(files, data).value_or(broker::DirectoryView{}).nodes;
+    if (const auto joined = read_joined(files, data); joined && *joined)
+        nodes.insert(nodes.end(), (*joined)->nodes.begin(), (*joined)->nodes.end());
+    const auto own = std::ranges::find(nodes, *key, &broker::NodeEntry::key);
+    return own == nodes.end() ? std::nullopt : std::optional(raft::NodeId{own->node.value});
+}
+
+/// The cluster gets a new name, which is right only if no other node is to know it.
+Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& data,
+                                        bool goes_on_alone) {
+    auto self = CMQ_TRY(only_member(files, data));
+    if (!self && goes_on_alone) self = member_with_own_key(files, data);
+    if (self)
         return cluster::identity_of(broker::NodeId{self->value}, hex_encode(random_bytes(16)));
     return fail(Code::unavailable,
                 (data / "node.db").string() +
-                    ": nobody knows which node of its cluster this is. Put the file back, or "
-                    "replace the node: cmq cluster replace --help");
+                    ": nobody knows which node of its cluster this is. Put the file back, or " +
+                    (goes_on_alone ? "take another node"
+                                   : std::string("replace this node") + other_remedies));
 }
 
-/// Only for a node that joined: a founder's is issued at each start (node/node_certificate.h).
+Status copy_aside(store::Files& files, const fs::path& data, const fs::path& file) {
+    if (CMQ_TRY(files.exists(file))) CMQ_TRY(log::copy_aside(files, {data / "log"}, file));
+    return {};
+}
+
+/// Only for a node that joined: a founder's is issued at each start (node/node_certificate.h). The
+/// key stays if it can be read, so that an interrupted repair still finds out who this node is.
+Status issue_own_certificate(store::Files& files, const fs::path& folder,
+                             const net::Identity& authority, const cluster::Identity& identity) {
+    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    auto key = read_whole(files, folder / "node_key.pem").value_or("");
+    if (!net::make_request(key)) {
+        key = net::make_key();
+        CMQ_TRY(write_whole(files, folder / "node_key.pem", key));
+    }
+    const auto request = CMQ_TRY(net::make_request(key));
+    const auto chain = CMQ_TRY(net::sign_request(
+        authority, request, {identity.cluster, identity.node.value}, SystemClock().wall()));
+    CMQ_TRY(write_whole(files, folder / "node.pem", chain));
+    return files.sync_directory(folder);
+}
+
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const cluster::Identity& identity) {
     if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
-    net::Identity authority;
-    authority.certificate = CMQ_TRY(read_whole(files, folder / "ca.pem"));
-    authority.key = CMQ_TRY(read_whole(files, folder / "ca_key.pem"));
-    const auto own = CMQ_TRY(net::issue_node_certificate(
-        authority, {identity.cluster, identity.node.value}, SystemClock().wall()));
-    CMQ_TRY(write_whole(files, folder / "node_key.pem", own.key));
-    CMQ_TRY(write_whole(files, folder / "node.pem", own.certificate));
+    return issue_own_certificate(files, folder, CMQ_TRY(read_authority(files, folder)), identity);
+}
+
+/// Makes a new CA, and issues again what the old one had issued. Its key is written last: until
+/// then the CA is found damaged, and an interrupted repair can be repeated.
+Status renew_authority(store::Files& files, const fs::path& data,
+                       const std::optional<cluster::Identity>& identity) {
+    const auto folder = data / "identity";
+    for (const auto* name : {"ca.pem", "ca_key.pem", "certificate.pem", "key.pem", "node.pem"})
+        CMQ_TRY(copy_aside(files, data, folder / name));
+    const auto now = SystemClock().wall();
+    const auto authority = CMQ_TRY(net::make_authority(authority_name, now));
+    CMQ_TRY(write_whole(files, folder / "ca.pem", authority.certificate));
+    CMQ_TRY(files.sync_directory(folder));
+    if (CMQ_TRY(files.exists(folder / "certificate.pem"))) {
+        const auto old = CMQ_TRY(read_whole(files, folder / "certificate.pem"));
+        const auto issued = CMQ_TRY(net::issue_certificate(
+            authority, certificate_names("localhost", net::names_in(old)), now));
+        CMQ_TRY(write_whole(files, folder / "key.pem", issued.key));
+        CMQ_TRY(write_whole(files, folder / "certificate.pem", issued.certificate));
+    }
+    if (identity) CMQ_TRY(issue_own_certificate(files, folder, authority, *identity));
+    CMQ_TRY(files.sync_directory(folder));
+    CMQ_TRY(write_whole(files, folder / "ca_key.pem", authority.key));
     return files.sync_directory(folder);
 }
 
 /// For a node that has no others, or gives them up. The CA stays, so its clients notice nothing.
-Status renew_membership(store::Files& files, const fs::path& data) {
+Status renew_membership(store::Files& files, const fs::path& data,
+                        const std::optional<cluster::Identity>& identity) {
     const auto folder = data / "identity";
     for (const auto* name : {"node_key.pem", "cluster.json"}) {
-        if (CMQ_TRY(files.exists(folder / name)))
-            CMQ_TRY(log::copy_aside(files, {data / "log"}, folder / name));
+        CMQ_TRY(copy_aside(files, data, folder / name));
         CMQ_TRY(remove_durably(files, folder / name));
     }
-    const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
     return identity ? issue_own_certificate(files, folder, *identity) : Status{};
 }
 
@@ -280,27 +337,24 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     const auto report = CMQ_TRY(examine(files, data));
     RepairPlan plan;
     plan.goes_on_alone = goes_on_alone;
+    plan.was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
     if (report.sound() && !goes_on_alone) return plan;
     std::optional<cluster::Identity> identity;
     if (report.identity_problem) {
-        plan.identity = identity = CMQ_TRY(lost_identity(files, data));
+        plan.identity = identity = CMQ_TRY(lost_identity(files, data, goes_on_alone));
         plan.identity_problem = *report.identity_problem;
     } else {
         identity = CMQ_TRY(cluster::look_at_identity(files, data));
     }
     if (goes_on_alone) CMQ_TRY(check_has_run(identity, data));
-    if (report.certificates_problem) {
-        CMQ_TRY(check_replaceable(files, data, *report.certificates_problem));
-        plan.certificates_problem = *report.certificates_problem;
-    }
-    if (report.membership_problem && !report.certificates_problem) {
-        if (!goes_on_alone && !CMQ_TRY(only_member(files, data)))
-            return fail(Code::unavailable,
-                        *report.membership_problem +
-                            ". Replace this node: cmq cluster replace --help. If the others are "
-                            "lost for good, or this is a backup, add --alone");
-        plan.membership_problem = *report.membership_problem;
-    }
+    if (report.certificates_problem && !goes_on_alone)
+        CMQ_TRY(check_is_alone(files, data, *report.certificates_problem,
+                               "Copy ca.pem and ca_key.pem there from another node, or replace "
+                               "this one"));
+    if (report.membership_problem && !goes_on_alone)
+        CMQ_TRY(check_is_alone(files, data, *report.membership_problem, "Replace this node"));
+    plan.certificates_problem = report.certificates_problem.value_or("");
+    plan.membership_problem = report.membership_problem.value_or("");
     if (report.log.sound() && !report.state_problem && !goes_on_alone) return plan;
     engine::Patient patient{data, {}};
     patient.has_others = knows_others(files, data);
@@ -315,15 +369,15 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
 Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan& plan) {
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     if (plan.goes_on_alone) CMQ_TRY(begin_leaving(files, data));
+    const auto identity =
+        plan.identity ? plan.identity : CMQ_TRY(cluster::look_at_identity(files, data));
+    if (!plan.certificates_problem.empty()) CMQ_TRY(renew_authority(files, data, identity));
     if (plan.identity) {
-        if (CMQ_TRY(files.exists(data / "node.db")))
-            CMQ_TRY(log::copy_aside(files, {data / "log"}, data / "node.db"));
-        if (plan.certificates_problem.empty())
-            CMQ_TRY(issue_own_certificate(files, data / "identity", *plan.identity));
-        CMQ_TRY(cluster::restore_identity(files, data, *plan.identity));
+        CMQ_TRY(copy_aside(files, data, data / "node.db"));
+        CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
+        CMQ_TRY(cluster::restore_identity(files, data, *identity));
     }
-    if (!plan.certificates_problem.empty()) CMQ_TRY(set_certificates_aside(files, data));
-    if (!plan.membership_problem.empty()) CMQ_TRY(renew_membership(files, data));
+    if (!plan.membership_problem.empty()) CMQ_TRY(renew_membership(files, data, identity));
     if (plan.engine.state) CMQ_TRY(outdate_nodes(files, data));
     CMQ_TRY(engine::apply_repair(files, data, plan.engine));
     const auto report = CMQ_TRY(examine(files, data));
@@ -331,7 +385,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
     return fail(Code::corrupt, data.string() +
                                    ": it was repaired, and is damaged still. See: cmq "
                                    "verify " +
-                                   data.string());
+                                   shell_word(data.string()));
 }
 
 Status begin_own_cluster(store::Files& files, const fs::path& data) {

@@ -40,10 +40,11 @@ Result<VerifyReport> verify(store::Files& files, const std::filesystem::path& da
 struct RepairPlan {
     std::optional<cluster::Identity> identity;  // set: node.db is written anew
     std::string identity_problem;
-    std::string certificates_problem;  // not empty: a start makes new ones
+    std::string certificates_problem;  // not empty: a new CA issues new ones
     std::string membership_problem;    // not empty: the node gets a new key
     engine::RepairPlan engine;
     bool goes_on_alone = false;
+    bool was_leaving = false;  // an earlier attempt to go on alone was interrupted
 
     bool empty() const {
         return !identity && certificates_problem.empty() && membership_problem.empty() &&

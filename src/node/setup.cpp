@@ -65,7 +65,7 @@ Status make_certificates(store::Files& files, const Setup& setup, const fs::path
         authority.certificate = CMQ_TRY(read_whole(files, setup.ca_file));
         authority.key = CMQ_TRY(read_whole(files, ca_key));
     } else {
-        authority = CMQ_TRY(net::make_authority("cmq private CA", now));
+        authority = CMQ_TRY(net::make_authority(authority_name, now));
         CMQ_TRY(write_whole(files, setup.ca_file, authority.certificate));
         CMQ_TRY(write_whole(files, ca_key, authority.key));
     }

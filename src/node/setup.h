@@ -24,6 +24,8 @@ struct Setup {
     std::string secret_key;
 };
 
+inline constexpr auto authority_name = "cmq private CA";
+
 /// A certificate is replaced this long before it expires.
 inline constexpr std::chrono::days renew_before{30};
 

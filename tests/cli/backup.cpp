@@ -244,6 +244,7 @@ void check_is_told_to_finish_leaving(const Broker& broker, const std::string& da
     if (start.status == 0) broker.cmq({"stop", "--data", data});
     CHECK(verified.status == 1);
     CHECK(repaired.status == 12);
+    CHECK(Json::parse(broker.cmq({"repair", data, "--alone", "-o", "json"}).out)["sound"] == false);
     for (const auto& said : {verified.out, repaired.err, start.err})
         CHECK_MESSAGE(said.find(data + " --alone --apply") != std::string::npos, said);
 }
@@ -411,6 +412,7 @@ TEST_SUITE("cli") {
         const auto member = stopped_member(broker, place);
         SUBCASE("sound") {}
         SUBCASE("without its state") { fs::remove_all(member / "state"); }
+        SUBCASE("without its CA") { fs::remove(member / "identity" / "ca_key.pem"); }
         const auto data = place.path() / "copy";
         const auto before = contents_of(member);
         int interruptions = 0;
@@ -460,6 +462,65 @@ TEST_SUITE("cli") {
         good(broker.cmq({"repair", copy.string(), "--alone", "--apply"}));
         for (const auto& data : {restored, copy})
             CHECK(messages_in(Broker(data), "orders") == messages_in(broker, "orders"));
+    }
+
+    SCENARIO("the last node goes on alone without its node.db or its CA") {
+        TemporaryDirectory place;
+        Broker broker;
+        fill(broker);
+        auto data = stopped_member(broker, place);
+        const auto expected = messages_in(broker, "orders");
+        const Broker other;
+        SUBCASE("one that joined") {}
+        SUBCASE("the founder") {
+            broker.stop();
+            data = place.path() / "founder";
+            fs::copy(broker.data(), data, fs::copy_options::recursive);
+        }
+        for (const auto* lost : {"node.db", "identity/ca.pem", "identity/ca_key.pem"}) {
+            CAPTURE(lost);
+            const auto copy = place.path() / "copy";
+            fs::remove_all(copy);
+            fs::copy(data, copy, fs::copy_options::recursive);
+            fs::remove(copy / lost);
+            const auto refused = other.cmq({"repair", copy.string(), "--apply"});
+            CHECK(refused.status == 12);
+            CHECK_MESSAGE(refused.err.find("add --alone") != std::string::npos, refused.err);
+            good(other.cmq({"repair", copy.string(), "--alone", "--apply"}));
+            const Broker left(copy);
+            CHECK(messages_in(left, "orders") == expected);
+            const Joined next(left);
+            await_copies(left, 2);
+        }
+    }
+
+    SCENARIO("a new CA issues a certificate with the old names, and a configured broker starts") {
+        const Broker broker;
+        const auto data = broker.directory() / "restored";
+        const auto identity = data / "identity";
+        good(broker.cmq({"restore", backup(broker, broker.directory() / "backups"), "--data",
+                         data.string(), "--port=0", "--name=cmq.example", "--name=192.0.2.1",
+                         "--name=2001:db8::1"}));
+        fs::remove(identity / "ca_key.pem");
+        good(broker.cmq({"repair", data.string(), "--apply"}));
+        cmq::net::Identity own;
+        own.certificate = read_file(identity / "certificate.pem");
+        own.key = read_file(identity / "key.pem");
+        CHECK(cmq::net::has_issued(read_file(identity / "ca.pem"), own));
+        CHECK(cmq::net::is_for(own.certificate, {"cmq.example", "192.0.2.1", "2001:db8::1"}));
+        good(broker.cmq({"serve", "--config", (data / "cmq.yaml").string(), "--background"}));
+        good(broker.cmq({"stop", "--data", data.string()}));
+    }
+
+    SCENARIO("a node that never ran is not called sound if it cannot find its cluster") {
+        const Broker broker;
+        const auto data = broker.directory() / "new";
+        good(broker.cmq({"cluster", "join", broker.https(), "--token", join_token(broker), "--data",
+                         data.string()}));
+        good(broker.cmq({"verify", data.string()}));
+        fs::remove(data / "identity" / "cluster.json");
+        CHECK(broker.cmq({"verify", data.string()}).status == 1);
+        CHECK(broker.cmq({"repair", data.string(), "--apply"}).status == 12);
     }
 
     SCENARIO("a node that goes on alone forgets members that only its log knew of") {
@@ -611,6 +672,25 @@ TEST_SUITE("cli") {
         CHECK(none.status == 3);
         CHECK_MESSAGE(none.err.find("the first backup there is later") != std::string::npos,
                       none.err);
+    }
+
+    SCENARIO("a wrong option is found before anything is restored, set up or joined") {
+        const Broker broker;
+        const auto copy = backup(broker, broker.directory() / "backups");
+        const auto token = join_token(broker);
+        std::vector<std::string> words;
+        SUBCASE("restore") { words = {"restore", copy, "--data", "new"}; }
+        SUBCASE("init") { words = {"init", "new"}; }
+        SUBCASE("join") {
+            words = {"cluster", "join", broker.https(), "--token", token, "--data", "new"};
+        }
+        for (const auto* wrong : {"--name=a b", "--zone=a b", "--port=65535", "--listen=a b"}) {
+            CAPTURE(wrong);
+            words.push_back(wrong);
+            CHECK(broker.cmq(words).status == 2);
+            words.pop_back();
+        }
+        good(broker.cmq(words));
     }
 
     TEST_CASE("backup and restore say what is missing") {
