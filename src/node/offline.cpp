@@ -271,7 +271,8 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const cluster::Identity& identity) {
     if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
-    return issue_own_certificate(files, folder, CMQ_TRY(read_authority(files, folder)), identity);
+    const auto authority = CMQ_TRY(read_authority(files, folder));
+    return issue_own_certificate(files, folder, authority, identity);
 }
 
 /// Makes a new CA, and issues again what the old one had issued. Its key is written last: until
