@@ -126,37 +126,57 @@ Result<net::Identity> read_authority(store::Files& files, const fs::path& folder
     return authority;
 }
 
+/// The founder keeps no certificate: its own is issued at each start (node/node_certificate.h).
+bool is_founder(const cluster::Identity& identity) {
+    return identity.node.value == cluster::founder.value;
+}
+
 /// A founder may have its CA elsewhere, or none yet.
 Status check_authority(store::Files& files, const fs::path& data) {
     const auto folder = data / "identity";
-    const bool is_in_use =
-        CMQ_TRY(files.exists(folder / "ca.pem")) && CMQ_TRY(files.exists(folder / "node_key.pem"));
-    if (!is_in_use && !CMQ_TRY(files.exists(folder / "node.pem")) &&
-        !CMQ_TRY(files.exists(folder / "ca_key.pem")))
-        return {};
+    const auto identity = cluster::look_at_identity(files, data).value_or(std::nullopt);
+    const auto has = [&](const char* name) { return files.exists(folder / name); };
+    const bool is_in_use = CMQ_TRY(has("ca.pem")) && CMQ_TRY(has("node_key.pem"));
+    const bool has_joined = CMQ_TRY(has("node.pem")) || (identity && !is_founder(*identity));
+    if (!is_in_use && !has_joined && !CMQ_TRY(has("ca_key.pem"))) return {};
     for (const auto* name : {"ca.pem", "ca_key.pem"})
         if (!CMQ_TRY(files.exists(folder / name)))
             return fail(Code::corrupt, std::string(name) + " is missing");
     return net::check_authority(CMQ_TRY(read_authority(files, folder)));
 }
 
+/// Checks node.pem as a start does.
+Status check_own_certificate(store::Files& files, const fs::path& data,
+                             const std::optional<cluster::Identity>& identity) {
+    const auto folder = data / "identity";
+    net::PeerCredentials own;
+    own.certificate = CMQ_TRY(read_whole(files, folder / "node.pem"));
+    (void)CMQ_TRY(net::validity(own.certificate));
+    if (!check_authority(files, data)) return {};  // which is reported by itself
+    own.authority = CMQ_TRY(read_whole(files, folder / "ca.pem"));
+    own.key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
+    const auto name = CMQ_TRY(net::PeerTls::make(own))->name();
+    if (!identity || name == net::PeerName{identity->cluster, identity->node.value}) return {};
+    return fail(Code::corrupt, "node.pem is of another node than node.db");
+}
+
 /// What this node needs only to talk to other members.
 Status check_membership(store::Files& files, const fs::path& data) {
     const auto folder = data / "identity";
-    const auto joined = CMQ_TRY(read_joined(files, data));
+    const auto told = CMQ_TRY(read_joined(files, data));
     const auto identity = cluster::look_at_identity(files, data).value_or(std::nullopt);
-    if (!joined && identity && identity->is_new && identity->node.value != cluster::founder.value)
+    const bool has_joined = identity && !is_founder(*identity);
+    if (has_joined && identity->is_new && !told)
         return fail(Code::corrupt, "cluster.json is missing");  // it would wait for ever
     const bool has_key = CMQ_TRY(files.exists(folder / "node_key.pem"));
     if (has_key) {
         const auto key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
         (void)CMQ_TRY(net::make_request(key));
     }
-    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    if (!CMQ_TRY(files.exists(folder / "node.pem")))
+        return has_joined ? fail(Code::corrupt, "node.pem is missing") : Status{};
     if (!has_key) return fail(Code::corrupt, "node_key.pem is missing");
-    const auto chain = CMQ_TRY(read_whole(files, folder / "node.pem"));
-    (void)CMQ_TRY(net::validity(chain));
-    return {};
+    return check_own_certificate(files, data, identity);
 }
 
 /// Returns what a check of files in identity/ has found.
@@ -251,11 +271,10 @@ Status copy_aside(store::Files& files, const fs::path& data, const fs::path& fil
     return {};
 }
 
-/// Only for a node that joined: a founder's is issued at each start (node/node_certificate.h). The
-/// key stays if it can be read, so that an interrupted repair still finds out who this node is.
+/// The key stays if it can be read, so that an interrupted repair still finds out who this node is.
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const net::Identity& authority, const cluster::Identity& identity) {
-    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    if (is_founder(identity)) return {};
     auto key = read_whole(files, folder / "node_key.pem").value_or("");
     if (!net::make_request(key)) {
         key = net::make_key();
@@ -270,7 +289,7 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
 
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const cluster::Identity& identity) {
-    if (!CMQ_TRY(files.exists(folder / "node.pem"))) return {};
+    if (is_founder(identity)) return {};
     const auto authority = CMQ_TRY(read_authority(files, folder));
     return issue_own_certificate(files, folder, authority, identity);
 }
@@ -286,13 +305,11 @@ Status renew_authority(store::Files& files, const fs::path& data,
     const auto authority = CMQ_TRY(net::make_authority(authority_name, now));
     CMQ_TRY(write_whole(files, folder / "ca.pem", authority.certificate));
     CMQ_TRY(files.sync_directory(folder));
-    if (CMQ_TRY(files.exists(folder / "certificate.pem"))) {
-        const auto old = CMQ_TRY(read_whole(files, folder / "certificate.pem"));
-        const auto issued = CMQ_TRY(net::issue_certificate(
-            authority, certificate_names("localhost", net::names_in(old)), now));
-        CMQ_TRY(write_whole(files, folder / "key.pem", issued.key));
-        CMQ_TRY(write_whole(files, folder / "certificate.pem", issued.certificate));
-    }
+    const auto names = net::names_in(read_whole(files, folder / "certificate.pem").value_or(""));
+    const auto issued =
+        CMQ_TRY(net::issue_certificate(authority, certificate_names("localhost", names), now));
+    CMQ_TRY(write_whole(files, folder / "key.pem", issued.key));
+    CMQ_TRY(write_whole(files, folder / "certificate.pem", issued.certificate));
     if (identity) CMQ_TRY(issue_own_certificate(files, folder, authority, *identity));
     CMQ_TRY(files.sync_directory(folder));
     CMQ_TRY(write_whole(files, folder / "ca_key.pem", authority.key));

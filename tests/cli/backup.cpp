@@ -512,6 +512,26 @@ TEST_SUITE("cli") {
         good(broker.cmq({"stop", "--data", data.string()}));
     }
 
+    SCENARIO("a configured broker starts after a repair of its certificates") {
+        const Broker broker;
+        const auto data = broker.directory() / "restored";
+        const auto identity = data / "identity";
+        good(broker.cmq({"restore", backup(broker, broker.directory() / "backups"), "--data",
+                         data.string(), "--port=0"}));
+        SUBCASE("its own is lost") { fs::remove(identity / "node.pem"); }
+        SUBCASE("its key is another") {
+            std::ofstream(identity / "node_key.pem") << cmq::net::make_key();
+        }
+        SUBCASE("all are lost") {
+            for (const auto* name : {"ca.pem", "ca_key.pem", "certificate.pem", "node.pem"})
+                fs::remove(identity / name);
+        }
+        CHECK(broker.cmq({"verify", data.string()}).status == 1);
+        good(broker.cmq({"repair", data.string(), "--apply"}));
+        good(broker.cmq({"serve", "--config", (data / "cmq.yaml").string(), "--background"}));
+        good(broker.cmq({"stop", "--data", data.string()}));
+    }
+
     SCENARIO("a node that never ran is not called sound if it cannot find its cluster") {
         const Broker broker;
         const auto data = broker.directory() / "new";
