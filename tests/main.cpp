@@ -48,8 +48,14 @@ private:
         const std::lock_guard lock(mutex);
         if (std::exchange(told, name) != name) failures << "failed: " << name << '\n';
         failures << "  " << file << ':' << line << ": " << what << '\n';
+        for (int at = 0; at < get_num_active_contexts(); ++at) {  // of INFO and CHECK_MESSAGE
+            std::ostringstream context;
+            get_active_contexts()[at]->stringify(&context);
+            failures << "    " << context.view().substr(0, context_bytes) << '\n';
+        }
     }
 
+    static constexpr std::size_t context_bytes = 400;
     std::mutex mutex;
     const char *name = "", *told = "";
 };
