@@ -108,8 +108,8 @@ net::FrameSink Links::welcome(const net::FrameStream& stream) {
 
 net::FrameSink Links::serve(const net::FrameStream& stream) {
     const raft::NodeId from{stream.peer().node};
-    const auto& on_request =
-        stream_of(stream.protocol()) == Stream::calls ? handlers_.on_call : handlers_.on_bulk;
+    const bool is_for_clients = stream_of(stream.protocol()) == Stream::calls;
+    const auto& on_request = is_for_clients ? handlers_.on_call : handlers_.on_bulk;
     const auto served = std::make_shared<Served>(
         stream, Served::Options{options_.calls_max, options_.limits.frame_bytes},
         [&on_request, from](std::string request, Responder reply) {
@@ -118,8 +118,11 @@ net::FrameSink Links::serve(const net::FrameStream& stream) {
     // A callback given to on_gone may hold the Responder of its request, which holds `served`. This
     // breaks the cycle when the stream ends.
     const std::shared_ptr<void> end(nullptr, [served](void*) { served->forget(); });
-    return {[served, end](std::string_view bytes) { served->on_frame(bytes); },
-            [served](const std::string&) { served->on_down(); }};
+    net::FrameSink sink{[served, end](std::string_view bytes) { served->on_frame(bytes); },
+                        [served](const std::string&) { served->on_down(); }};
+    if (is_for_clients)
+        sink.on_late_frame = [served](std::string_view bytes) { served->on_late_frame(bytes); };
+    return sink;
 }
 
 void Links::set_peers(const std::map<raft::NodeId, net::PeerAddress>& wanted) {

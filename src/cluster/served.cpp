@@ -50,6 +50,12 @@ void Served::on_frame(std::string_view bytes) {
     stream_.close("it sent what is neither a request nor a cancel");
 }
 
+void Served::on_late_frame(std::string_view bytes) {
+    const auto frame = decode_call_frame(bytes);
+    if (!frame || frame->kind != CallFrameKind::request) return on_frame(bytes);
+    write_failure(frame->number, {Code::unreachable, "the caller is no longer a member"});
+}
+
 void Served::begin(std::uint64_t number, std::string_view request) {
     bool fresh = false, full = false;
     {

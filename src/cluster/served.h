@@ -57,6 +57,9 @@ public:
 
     /// Closes the stream if the peer breaks the protocol.
     void on_frame(std::string_view bytes);
+    /// The peer is no longer a member: its new requests fail with `unreachable`, so that their
+    /// clients try another node. Open ones are still answered, such as the one that removed it.
+    void on_late_frame(std::string_view bytes);
     void on_down();  // runs the `gone` callbacks of all open requests
     void forget();   // drops these callbacks without running them
 

@@ -142,7 +142,8 @@ void FrameConnection::take(std::string_view frame) {
     if (frame.empty()) return;
     counters_->frames_in += 1;
     const auto owner = owner_.lock();
-    if (owner && sink_.on_frame) owner->gate.pass([&] { sink_.on_frame(frame); });
+    const auto& on_frame = expelled_ ? sink_.on_late_frame : sink_.on_frame;
+    if (owner && on_frame) owner->gate.pass([&] { on_frame(frame); });
 }
 
 bool FrameConnection::send(Pieces pieces, Room room) {
@@ -251,6 +252,7 @@ void FrameConnection::tick_later() {
 void FrameConnection::tick() {
     watch(heard_, silent_, "it is silent");
     watch(wrote_.exchange(false) || all_is_sent(), stuck_, "it does not read");
+    watch(!expelled_, overdue_, "it is no longer admitted");
     heard_ = false;
     if (closed_) return;
     if (all_is_sent()) push({}, Room::reserve);
@@ -272,6 +274,13 @@ void FrameConnection::close(std::string why) {
     ending_ = true;
     queue_.close();
     asio::post(io_, [self = shared_from_this(), why = std::move(why)] { self->shut(why); });
+}
+
+void FrameConnection::expel(std::string why) {
+    expelled_ = true;
+    asio::post(io_, [self = shared_from_this(), why = std::move(why)] {
+        if (!self->sink_.on_late_frame) self->shut(why);
+    });
 }
 
 void FrameConnection::shut(const std::string& why) {

@@ -64,6 +64,7 @@ public:
 
     bool send(Pieces pieces, Room room);    // any thread
     void close(std::string why);            // any thread; no frame is delivered after this one
+    void expel(std::string why);            // any thread; as close, but see on_late_frame
     void post(std::function<void()> work);  // any thread; runs on the loop
     void reconsider();                      // any thread; the owner is asked once more
 
@@ -115,14 +116,14 @@ private:
     FrameQueue queue_;
     FrameSink sink_;
     boost::asio::steady_timer timer_;
-    std::atomic<bool> ending_ = false;
+    std::atomic<bool> ending_ = false, expelled_ = false;
     bool blocked_ = false;  // under mutex_: the socket is full, and flush waits for it
     bool closed_ = false;   // under mutex_, for all but the loop
     bool shaken_ = false, admitted_ = false, up_ = false;
-    bool heard_ = false;               // since the last tick
-    std::atomic<bool> wrote_ = false;  // the same
-    unsigned silent_ = 0, stuck_ = 0;  // ticks
-    std::uint64_t key_records_ = 0;    // written with the present key
+    bool heard_ = false;                             // since the last tick
+    std::atomic<bool> wrote_ = false;                // the same
+    unsigned silent_ = 0, stuck_ = 0, overdue_ = 0;  // ticks
+    std::uint64_t key_records_ = 0;                  // written with the present key
 };
 
 }  // namespace cmq::net

@@ -205,7 +205,7 @@ void FrameServer::Parts::expel(const Peer& peer, const std::string& why) {
     std::erase_if(seats, [&](const auto& entry) {
         const auto& [name, seat] = entry;
         if (Peer{name.first, seat.key} != peer) return false;
-        if (seat.connection) seat.connection->close(why);
+        if (seat.connection) seat.connection->expel(why);
         return true;
     });
 }

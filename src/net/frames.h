@@ -60,6 +60,9 @@ using Admit = std::function<Status(const Peer&)>;
 struct FrameSink {
     std::function<void(std::string_view bytes)> on_frame;  // `bytes` are valid until it returns
     std::function<void(const std::string& why)> on_down;   // once, as the last call
+    /// If set, a peer that `FrameServer::recheck` refuses stays connected for up to `idle_time`, so
+    /// that it gets the answers that it waits for. Its frames come here meanwhile, not to on_frame.
+    std::function<void(std::string_view bytes)> on_late_frame = {};
 };
 
 class FrameConnection;

@@ -152,6 +152,19 @@ TEST_SUITE("unit/cluster") {
         CHECK(eventually([&] { return failure_of(here.two, 1).starts_with("not welcomed"); }));
     }
 
+    SCENARIO("who is left out gets the answers that it waits for, but nothing new is done") {
+        Links::Options options;
+        options.limits.idle_time = 1h;
+        Pair here(options);
+        Asked before(here.two.links(), node(1), "park before");
+        CHECK(here.one.diary.next() == "2 parks before");
+        here.one.links().set_peers({});
+        CHECK(here.two.diary.next() == "1 gone");
+        CHECK(code_of({here.two.links(), node(1), "echo x"}) == "unreachable");
+        CHECK(here.one.parked("before").send("removed"));
+        CHECK(before.get() == "removed");
+    }
+
     SCENARIO("a peer that moves is found at its new address") {
         Pair here;
         Node moved(here.loops, here.certificates, 3);
