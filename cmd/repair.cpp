@@ -38,7 +38,8 @@ struct Verify final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Reads every checksum, chain and invariant of the log and of the state, whether the "
-            "log has each body that the state points at, and the private CA. Exit status 0: "
+            "log has each body that the state points at, and the private CA if it is in that "
+            "directory. Exit status 0: "
             "sound, a broker starts on it; 1: damaged, with file and position of each finding; 3: "
             "not a data directory; 7: written by a newer release, which must check it; 9: in use.");
         arguments.about(
@@ -178,8 +179,11 @@ struct Repair final : Command {
                             (alone ? ", and give up the other members" : "") + ": cmq repair " +
                             shell_word(data.string()) + (alone ? " --alone" : "") + " --apply");
         CMQ_TRY(node::apply_repair(files, data, plan));
-        context.err << "cmq: repaired; the damaged files are in "
+        context.err << "cmq: repaired; the files as they were before are in "
                     << (data / "log" / "damaged").string() << '\n';
+        if (!plan.certificates_problem.empty())
+            context.err << "cmq: give all clients the new CA: "
+                        << (data / "identity" / "ca.pem").string() << '\n';
         return {};
     }
 

@@ -98,6 +98,7 @@ Status Node::Parts::start_neighbours() {
     CMQ_TRY(check_disk(*files, options.data));
     lock = CMQ_TRY(cluster::DirectoryLock::take(*files, options.data, getpid()));
     CMQ_TRY(check_not_leaving(*files, options.data));
+    CMQ_TRY(with_remedy(check_may_found(*files, options.data), options.data));
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
     if (!options.peer_port) return {};

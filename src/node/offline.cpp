@@ -131,52 +131,62 @@ bool is_founder(const cluster::Identity& identity) {
     return identity.node.value == cluster::founder.value;
 }
 
-/// A founder may have its CA elsewhere, or none yet.
-Status check_authority(store::Files& files, const fs::path& data) {
+/// Who a node is, and what it proves that with. Each part is nothing if its file is missing.
+struct Papers {
+    std::optional<cluster::Identity> identity;  // also if node.db is damaged
+    std::optional<std::string> ca, ca_key, certificate, key;
+
+    bool has_joined() const { return identity ? !is_founder(*identity) : certificate.has_value(); }
+};
+
+Result<Papers> read_papers(store::Files& files, const fs::path& data) {
+    Papers papers;
+    const auto identity = cluster::look_at_identity(files, data);
+    if (!identity && identity.error().code != Code::corrupt)
+        return tl::unexpected(identity.error());
+    if (identity) papers.identity = *identity;
     const auto folder = data / "identity";
-    const auto identity = cluster::look_at_identity(files, data).value_or(std::nullopt);
-    const auto has = [&](const char* name) { return files.exists(folder / name); };
-    const bool is_in_use = CMQ_TRY(has("ca.pem")) && CMQ_TRY(has("node_key.pem"));
-    const bool has_joined = CMQ_TRY(has("node.pem")) || (identity && !is_founder(*identity));
-    if (!is_in_use && !has_joined && !CMQ_TRY(has("ca_key.pem"))) return {};
-    for (const auto* name : {"ca.pem", "ca_key.pem"})
-        if (!CMQ_TRY(files.exists(folder / name)))
-            return fail(Code::corrupt, std::string(name) + " is missing");
-    return net::check_authority(CMQ_TRY(read_authority(files, folder)));
+    papers.ca = CMQ_TRY(read_if_there(files, folder / "ca.pem"));
+    papers.ca_key = CMQ_TRY(read_if_there(files, folder / "ca_key.pem"));
+    papers.certificate = CMQ_TRY(read_if_there(files, folder / "node.pem"));
+    papers.key = CMQ_TRY(read_if_there(files, folder / "node_key.pem"));
+    return papers;
+}
+
+/// A founder may have its CA elsewhere, or none yet.
+Status check_authority(const Papers& papers) {
+    const bool is_in_use = papers.ca && papers.key;
+    if (!is_in_use && !papers.has_joined() && !papers.ca_key) return {};
+    if (!papers.ca) return fail(Code::corrupt, "ca.pem is missing");
+    if (!papers.ca_key) return fail(Code::corrupt, "ca_key.pem is missing");
+    net::Identity authority;
+    authority.certificate = *papers.ca;
+    authority.key = *papers.ca_key;
+    return net::check_authority(authority);
 }
 
 /// Checks node.pem as a start does.
-Status check_own_certificate(store::Files& files, const fs::path& data,
-                             const std::optional<cluster::Identity>& identity) {
-    const auto folder = data / "identity";
-    net::PeerCredentials own;
-    own.certificate = CMQ_TRY(read_whole(files, folder / "node.pem"));
-    (void)CMQ_TRY(net::validity(own.certificate));
-    if (!check_authority(files, data)) return {};  // which is reported by itself
-    own.authority = CMQ_TRY(read_whole(files, folder / "ca.pem"));
-    own.key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
+Status check_own_certificate(const Papers& papers) {
+    constexpr auto foreign = "node.pem is of another node than node.db";
+    if (!papers.has_joined()) return papers.certificate ? fail(Code::corrupt, foreign) : Status{};
+    if (!papers.certificate) return fail(Code::corrupt, "node.pem is missing");
+    if (!papers.key) return fail(Code::corrupt, "node_key.pem is missing");
+    (void)CMQ_TRY(net::validity(*papers.certificate));
+    if (!check_authority(papers)) return {};  // which is reported by itself
+    const net::PeerCredentials own{*papers.ca, *papers.certificate, *papers.key};
     const auto name = CMQ_TRY(net::PeerTls::make(own))->name();
+    const auto& identity = papers.identity;
     if (!identity || name == net::PeerName{identity->cluster, identity->node.value}) return {};
-    return fail(Code::corrupt, "node.pem is of another node than node.db");
+    return fail(Code::corrupt, foreign);
 }
 
 /// What this node needs only to talk to other members.
-Status check_membership(store::Files& files, const fs::path& data) {
-    const auto folder = data / "identity";
+Status check_membership(store::Files& files, const fs::path& data, const Papers& papers) {
     const auto told = CMQ_TRY(read_joined(files, data));
-    const auto identity = cluster::look_at_identity(files, data).value_or(std::nullopt);
-    const bool has_joined = identity && !is_founder(*identity);
-    if (has_joined && identity->is_new && !told)
+    if (papers.has_joined() && papers.identity && papers.identity->is_new && !told)
         return fail(Code::corrupt, "cluster.json is missing");  // it would wait for ever
-    const bool has_key = CMQ_TRY(files.exists(folder / "node_key.pem"));
-    if (has_key) {
-        const auto key = CMQ_TRY(read_whole(files, folder / "node_key.pem"));
-        (void)CMQ_TRY(net::make_request(key));
-    }
-    if (!CMQ_TRY(files.exists(folder / "node.pem")))
-        return has_joined ? fail(Code::corrupt, "node.pem is missing") : Status{};
-    if (!has_key) return fail(Code::corrupt, "node_key.pem is missing");
-    return check_own_certificate(files, data, identity);
+    if (papers.key) (void)CMQ_TRY(net::make_request(*papers.key));
+    return check_own_certificate(papers);
 }
 
 /// Returns what a check of files in identity/ has found.
@@ -203,8 +213,9 @@ Result<VerifyReport> examine(store::Files& files, const fs::path& data) {
         report.log.findings.push_back({data / "log", 0, "is gone, but this node has been in use"});
     report.state_problem = CMQ_TRY(problem_of_state(files, data / "state", report));
     report.identity_problem = CMQ_TRY(problem_of_identity(files, data));
-    report.certificates_problem = CMQ_TRY(problem_of(check_authority(files, data), data));
-    report.membership_problem = CMQ_TRY(problem_of(check_membership(files, data), data));
+    const auto papers = CMQ_TRY(read_papers(files, data));
+    report.certificates_problem = CMQ_TRY(problem_of(check_authority(papers), data));
+    report.membership_problem = CMQ_TRY(problem_of(check_membership(files, data, papers), data));
     return report;
 }
 
@@ -229,9 +240,11 @@ Result<std::optional<raft::NodeId>> only_member(store::Files& files, const fs::p
 
 /// Only a broker that is alone can get new certificates: in a cluster, the other nodes have the
 /// same CA, and know this node by its key. `remedy` is what helps there.
-Status check_is_alone(store::Files& files, const fs::path& data, const std::string& problem,
+Status check_is_alone(store::Files& files, const fs::path& data,
+                      const std::optional<cluster::Identity>& identity, const std::string& problem,
                       const std::string& remedy) {
-    if (CMQ_TRY(only_member(files, data))) return {};
+    const auto member = CMQ_TRY(only_member(files, data));
+    if (member && (!identity || identity->node == *member)) return {};
     return fail(Code::unavailable, problem + ". " + remedy + other_remedies);
 }
 
@@ -275,7 +288,7 @@ Status copy_aside(store::Files& files, const fs::path& data, const fs::path& fil
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const net::Identity& authority, const cluster::Identity& identity) {
     if (is_founder(identity)) return {};
-    auto key = read_whole(files, folder / "node_key.pem").value_or("");
+    auto key = CMQ_TRY(read_if_there(files, folder / "node_key.pem")).value_or("");
     if (!net::make_request(key)) {
         key = net::make_key();
         CMQ_TRY(write_whole(files, folder / "node_key.pem", key));
@@ -305,7 +318,8 @@ Status renew_authority(store::Files& files, const fs::path& data,
     const auto authority = CMQ_TRY(net::make_authority(authority_name, now));
     CMQ_TRY(write_whole(files, folder / "ca.pem", authority.certificate));
     CMQ_TRY(files.sync_directory(folder));
-    const auto names = net::names_in(read_whole(files, folder / "certificate.pem").value_or(""));
+    const auto old = CMQ_TRY(read_if_there(files, folder / "certificate.pem"));
+    const auto names = net::names_in(old.value_or(""));
     const auto issued =
         CMQ_TRY(net::issue_certificate(authority, certificate_names("localhost", names), now));
     CMQ_TRY(write_whole(files, folder / "key.pem", issued.key));
@@ -320,7 +334,7 @@ Status renew_authority(store::Files& files, const fs::path& data,
 Status renew_membership(store::Files& files, const fs::path& data,
                         const std::optional<cluster::Identity>& identity) {
     const auto folder = data / "identity";
-    for (const auto* name : {"node_key.pem", "cluster.json"}) {
+    for (const auto* name : {"node.pem", "node_key.pem", "cluster.json"}) {
         CMQ_TRY(copy_aside(files, data, folder / name));
         CMQ_TRY(remove_durably(files, folder / name));
     }
@@ -366,11 +380,12 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     }
     if (goes_on_alone) CMQ_TRY(check_has_run(identity, data));
     if (report.certificates_problem && !goes_on_alone)
-        CMQ_TRY(check_is_alone(files, data, *report.certificates_problem,
+        CMQ_TRY(check_is_alone(files, data, identity, *report.certificates_problem,
                                "Copy ca.pem and ca_key.pem there from another node, or replace "
                                "this one"));
     if (report.membership_problem && !goes_on_alone)
-        CMQ_TRY(check_is_alone(files, data, *report.membership_problem, "Replace this node"));
+        CMQ_TRY(
+            check_is_alone(files, data, identity, *report.membership_problem, "Replace this node"));
     plan.certificates_problem = report.certificates_problem.value_or("");
     plan.membership_problem = report.membership_problem.value_or("");
     if (report.log.sound() && !report.state_problem && !goes_on_alone) return plan;
@@ -429,6 +444,18 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
 Status check_not_leaving(store::Files& files, const fs::path& data) {
     if (!CMQ_TRY(files.exists(leaving_file(data)))) return {};
     return fail(Code::unavailable, data.string() + ": " + how_to_finish_leaving(data));
+}
+
+Status check_may_found(store::Files& files, const fs::path& data) {
+    if (CMQ_TRY(cluster::has_identity(files, data))) return {};
+    if (!CMQ_TRY(files.exists(data / "identity" / "node.pem")) && !knows_others(files, data))
+        return {};
+    return fail(Code::unavailable,
+                data.string() +
+                    ": this node has been in a cluster, but its node.db and its log are gone; it "
+                    "would begin another cluster, without any queues. Put them back, or replace "
+                    "this node: cmq cluster replace --help. For a new broker, choose an empty "
+                    "directory");
 }
 
 }  // namespace cmq::node

@@ -75,4 +75,8 @@ Status begin_own_cluster(store::Files& files, const std::filesystem::path& data)
 /// and give out their ids. errors  unavailable: it is, and the error says how to finish; io.
 Status check_not_leaving(store::Files& files, const std::filesystem::path& data);
 
+/// A start in a directory without node.db founds a cluster. Clients of a member that has lost its
+/// data would then be served by an empty one. errors  unavailable: it was a member; io.
+Status check_may_found(store::Files& files, const std::filesystem::path& data);
+
 }  // namespace cmq::node

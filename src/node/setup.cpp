@@ -74,20 +74,15 @@ Status make_certificates(store::Files& files, const Setup& setup, const fs::path
     return write_whole(files, setup.certificate, issued.certificate);
 }
 
-Result<std::string> read_if_there(store::Files& files, const fs::path& file) {
-    if (!CMQ_TRY(files.exists(file))) return std::string();
-    return read_whole(files, file);
-}
-
 /// Returns false if a new one must be issued.
 Result<bool> certificate_stays(store::Files& files, const Setup& setup, const fs::path& ca_key,
                                const std::vector<std::string>& names, Stamp now) {
     if (!CMQ_TRY(files.exists(setup.certificate))) return false;
     net::Identity authority, own;
-    authority.certificate = CMQ_TRY(read_if_there(files, setup.ca_file));
-    authority.key = CMQ_TRY(read_if_there(files, ca_key));
+    authority.certificate = CMQ_TRY(read_if_there(files, setup.ca_file)).value_or("");
+    authority.key = CMQ_TRY(read_if_there(files, ca_key)).value_or("");
     own.certificate = CMQ_TRY(read_whole(files, setup.certificate));
-    own.key = CMQ_TRY(read_if_there(files, setup.key));
+    own.key = CMQ_TRY(read_if_there(files, setup.key)).value_or("");
     if (net::is_of_another(authority.certificate, own.certificate)) return true;
     if (!net::has_issued(authority.certificate, own)) return false;
     const auto validity = CMQ_TRY(net::validity(own.certificate));
@@ -228,6 +223,11 @@ Result<std::string> read_whole(store::Files& files, const fs::path& file) {
     const auto open = CMQ_TRY(files.open(file, store::Open::reading));
     const auto size = CMQ_TRY(open->size());
     return open->read(0, std::min<std::size_t>(size, text_max));
+}
+
+Result<std::optional<std::string>> read_if_there(store::Files& files, const fs::path& file) {
+    if (!CMQ_TRY(files.exists(file))) return std::nullopt;
+    return CMQ_TRY(read_whole(files, file));
 }
 
 }  // namespace cmq::node

@@ -72,5 +72,8 @@ Result<broker::DirectoryView> read_nodes(store::Files& files,
 /// Whole or not at all: a temporary name, then a rename.
 Status write_whole(store::Files& files, const std::filesystem::path& file, std::string_view text);
 Result<std::string> read_whole(store::Files& files, const std::filesystem::path& file);
+/// Returns nothing if the file does not exist.
+Result<std::optional<std::string>> read_if_there(store::Files& files,
+                                                 const std::filesystem::path& file);
 
 }  // namespace cmq::node

@@ -502,7 +502,8 @@ TEST_SUITE("cli") {
                          data.string(), "--port=0", "--name=cmq.example", "--name=192.0.2.1",
                          "--name=2001:db8::1"}));
         fs::remove(identity / "ca_key.pem");
-        good(broker.cmq({"repair", data.string(), "--apply"}));
+        const auto said = good(broker.cmq({"repair", data.string(), "--apply"})).err;
+        CHECK_MESSAGE(said.find((identity / "ca.pem").string()) != std::string::npos, said);
         cmq::net::Identity own;
         own.certificate = read_file(identity / "certificate.pem");
         own.key = read_file(identity / "key.pem");
@@ -575,6 +576,48 @@ TEST_SUITE("cli") {
         }
         CHECK(read_file(data / "identity" / "ca.pem") == authority);
         CHECK(members_of(Broker(data)).size() == 1);
+    }
+
+    SCENARIO("a member that has lost all its data does not begin an empty cluster") {
+        TemporaryDirectory place;
+        Broker broker;
+        auto data = stopped_member(broker, place);
+        SUBCASE("one that joined") { fs::remove(data / "nodes"); }
+        SUBCASE("the founder") {
+            broker.stop();
+            data = broker.data();
+        }
+        for (const auto* lost : {"node.db", "log", "state"}) fs::remove_all(data / lost);
+        const auto refused =
+            broker.cmq({"serve", "--dev", "--data", data.string(), "--port=0", "--background"});
+        if (refused.status == 0) broker.cmq({"stop", "--data", data.string()});
+        CHECK(refused.status == 12);
+        CHECK_MESSAGE(refused.err.find("cmq cluster replace") != std::string::npos, refused.err);
+        CHECK_FALSE(fs::exists(data / "node.db"));
+    }
+
+    SCENARIO("a broker with a file of another node is not called sound, and can go on alone") {
+        TemporaryDirectory place;
+        const Broker other;
+        const auto member = stopped_member(other, place);
+        Broker broker;
+        fill(broker);
+        const auto expected = messages_in(broker, "orders");
+        auto data = restore(broker, backup(broker, place.path() / "backups"), "restored");
+        broker.stop();
+        const auto take = [&data](const fs::path& from, const char* file) {
+            fs::copy_file(from / file, data / file, fs::copy_options::overwrite_existing);
+        };
+        SUBCASE("the node.db of a founder") { take(broker.data(), "node.db"); }
+        SUBCASE("a node.pem, which a founder never has") {
+            data = broker.data();
+            take(member, "identity/node.pem");
+        }
+        const auto found = other.cmq({"verify", data.string()}).out;
+        CHECK_MESSAGE(found.find("of another node than node.db") != std::string::npos, found);
+        CHECK(other.cmq({"repair", data.string(), "--apply"}).status == 12);
+        good(other.cmq({"repair", data.string(), "--alone", "--apply"}));
+        CHECK(messages_in(Broker(data), "orders") == expected);
     }
 
     SCENARIO("a member that has lost all word of the others is not repaired into a second leader") {
