@@ -120,8 +120,7 @@ net::FrameSink Links::serve(const net::FrameStream& stream) {
     const std::shared_ptr<void> end(nullptr, [served](void*) { served->forget(); });
     net::FrameSink sink{[served, end](std::string_view bytes) { served->on_frame(bytes); },
                         [served](const std::string&) { served->on_down(); }};
-    if (is_for_clients)
-        sink.on_late_frame = [served](std::string_view bytes) { served->on_late_frame(bytes); };
+    if (is_for_clients) sink.on_expelled = [served] { served->on_expelled(); };
     return sink;
 }
 

@@ -84,7 +84,8 @@ public:
 
     /// Sets the nodes to connect to; this node itself is ignored. Closes our connections to nodes
     /// that are left out, without calling on_gone, and theirs to us unless `admit` allows them.
-    /// Their open calls can be answered for `limits.idle_time` more. Do not call it from a handler.
+    /// Their open calls can be answered for up to `limits.idle_time` more (Served::on_expelled). Do
+    /// not call it from a handler.
     void set_peers(const std::map<raft::NodeId, net::PeerAddress>& peers);
     /// Goes on finding out which node is at `address`, for on_found; nothing: stops. Do not call it
     /// from a handler.

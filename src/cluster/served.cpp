@@ -2,10 +2,16 @@
 
 #include <atomic>
 #include <utility>
+#include <vector>
 
 #include "cluster/call_frames.h"
 
 namespace cmq::cluster {
+namespace {
+
+constexpr auto not_a_member = "the caller is no longer a member";
+
+}  // namespace
 
 struct Responder::Slot {
     Slot(std::shared_ptr<Served> served_, std::uint64_t number_)
@@ -46,17 +52,12 @@ Served::Served(net::FrameStream stream, Options options, OnRequest on_request)
 void Served::on_frame(std::string_view bytes) {
     const auto frame = decode_call_frame(bytes);
     if (frame && frame->kind == CallFrameKind::request) return begin(frame->number, frame->rest);
-    if (frame && frame->kind == CallFrameKind::cancel) return cancel(frame->number);
+    if (frame && frame->kind == CallFrameKind::cancel) return void(cancel(frame->number));
     stream_.close("it sent what is neither a request nor a cancel");
 }
 
-void Served::on_late_frame(std::string_view bytes) {
-    const auto frame = decode_call_frame(bytes);
-    if (!frame || frame->kind != CallFrameKind::request) return on_frame(bytes);
-    write_failure(frame->number, {Code::unreachable, "the caller is no longer a member"});
-}
-
 void Served::begin(std::uint64_t number, std::string_view request) {
+    if (is_expelled_) return void(write_failure(number, {Code::unreachable, not_a_member}));
     bool fresh = false, full = false;
     {
         const std::lock_guard lock(mutex_);
@@ -73,16 +74,30 @@ void Served::begin(std::uint64_t number, std::string_view request) {
     }
 }
 
-void Served::cancel(std::uint64_t number) {
+/// Returns whether the request was still open.
+bool Served::cancel(std::uint64_t number) {
     Gone gone;
     {
         const std::lock_guard lock(mutex_);
         const auto at = open_.find(number);
-        if (at == open_.end()) return;  // answered meanwhile
+        if (at == open_.end()) return false;  // answered meanwhile
         gone = std::move(at->second);
         open_.erase(at);
     }
     if (gone) gone();
+    return true;
+}
+
+void Served::on_expelled() {
+    is_expelled_ = true;
+    std::vector<std::uint64_t> waiting;
+    {
+        const std::lock_guard lock(mutex_);
+        for (const auto& [number, gone] : open_)
+            if (gone) waiting.push_back(number);
+    }
+    for (const auto number : waiting)
+        if (cancel(number)) write_failure(number, {Code::unknown_outcome, not_a_member});
 }
 
 void Served::on_down() {

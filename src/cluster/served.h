@@ -57,9 +57,10 @@ public:
 
     /// Closes the stream if the peer breaks the protocol.
     void on_frame(std::string_view bytes);
-    /// The peer is no longer a member: its new requests fail with `unreachable`, so that their
-    /// clients try another node. Open ones are still answered, such as the one that removed it.
-    void on_late_frame(std::string_view bytes);
+    /// The peer is no longer a member. Its new requests fail with `unreachable`, so that their
+    /// clients try another node. Those with a `gone` callback end, since they wait for messages
+    /// that it must not get. The others are still answered, such as the one that removed it.
+    void on_expelled();
     void on_down();  // runs the `gone` callbacks of all open requests
     void forget();   // drops these callbacks without running them
 
@@ -68,7 +69,7 @@ private:
     using Gone = std::function<void()>;
 
     void begin(std::uint64_t number, std::string_view request);
-    void cancel(std::uint64_t number);
+    bool cancel(std::uint64_t number);
     bool finish(std::uint64_t number);
     bool answer(std::uint64_t number, net::Pieces pieces);
     bool refuse(std::uint64_t number, const Error& error);
@@ -78,6 +79,7 @@ private:
     const net::FrameStream stream_;
     const Options options_;
     const OnRequest on_request_;
+    bool is_expelled_ = false;  // on the stream's loop only
     std::mutex mutex_;
     std::unordered_map<std::uint64_t, Gone> open_;
 };

@@ -142,8 +142,8 @@ void FrameConnection::take(std::string_view frame) {
     if (frame.empty()) return;
     counters_->frames_in += 1;
     const auto owner = owner_.lock();
-    const auto& on_frame = expelled_ ? sink_.on_late_frame : sink_.on_frame;
-    if (owner && on_frame) owner->gate.pass([&] { on_frame(frame); });
+    if (expelled_ && !sink_.on_expelled) return;
+    if (owner && sink_.on_frame) owner->gate.pass([&] { sink_.on_frame(frame); });
 }
 
 bool FrameConnection::send(Pieces pieces, Room room) {
@@ -278,8 +278,10 @@ void FrameConnection::close(std::string why) {
 
 void FrameConnection::expel(std::string why) {
     expelled_ = true;
-    asio::post(io_, [self = shared_from_this(), why = std::move(why)] {
-        if (!self->sink_.on_late_frame) self->shut(why);
+    asio::post(io_, [this, self = shared_from_this(), why = std::move(why)] {
+        const auto owner = owner_.lock();
+        if (!owner || !sink_.on_expelled) return shut(why);
+        owner->gate.pass(sink_.on_expelled);
     });
 }
 

@@ -64,7 +64,7 @@ public:
 
     bool send(Pieces pieces, Room room);    // any thread
     void close(std::string why);            // any thread; no frame is delivered after this one
-    void expel(std::string why);            // any thread; as close, but see on_late_frame
+    void expel(std::string why);            // any thread; as close, but see on_expelled
     void post(std::function<void()> work);  // any thread; runs on the loop
     void reconsider();                      // any thread; the owner is asked once more
 

@@ -60,9 +60,10 @@ using Admit = std::function<Status(const Peer&)>;
 struct FrameSink {
     std::function<void(std::string_view bytes)> on_frame;  // `bytes` are valid until it returns
     std::function<void(const std::string& why)> on_down;   // once, as the last call
-    /// If set, a peer that `FrameServer::recheck` refuses stays connected for up to `idle_time`, so
-    /// that it gets the answers that it waits for. Its frames come here meanwhile, not to on_frame.
-    std::function<void(std::string_view bytes)> on_late_frame = {};
+    /// If set, a peer that `FrameServer::recheck` refuses is not disconnected at once. This is
+    /// called, and frames pass for up to `idle_time` more, so that it gets the answers it waits
+    /// for.
+    std::function<void()> on_expelled = {};
 };
 
 class FrameConnection;

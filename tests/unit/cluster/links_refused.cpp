@@ -142,7 +142,10 @@ TEST_SUITE("unit/cluster") {
             from(here.two.links(), node(1), "park from");
         CHECK(here.two.diary.next() == "1 parks to");
         CHECK(here.one.diary.next() == "2 parks from");
+        Asked unanswered(here.two.links(), node(1), "keep open");
+        CHECK(here.one.diary.next() == "2 parks open");
         here.one.links().set_peers({});
+        CHECK(unanswered.get().starts_with("unknown_outcome: "));
         CHECK(to.get().starts_with("unknown_outcome: "));
         CHECK(from.get().starts_with("unknown_outcome: "));
         CHECK(here.one.diary.next() == "from gone");
@@ -156,11 +159,16 @@ TEST_SUITE("unit/cluster") {
         Links::Options options;
         options.limits.idle_time = 1h;
         Pair here(options);
-        Asked before(here.two.links(), node(1), "park before");
+        Asked before(here.two.links(), node(1), "keep before");
         CHECK(here.one.diary.next() == "2 parks before");
+        Asked poll(here.two.links(), node(1), "park poll");
+        CHECK(here.one.diary.next() == "2 parks poll");
         here.one.links().set_peers({});
-        CHECK(here.two.diary.next() == "1 gone");
-        CHECK(code_of({here.two.links(), node(1), "echo x"}) == "unreachable");
+        CHECK(poll.get() == "unknown_outcome: the caller is no longer a member");
+        CHECK(here.one.diary.next() == "poll gone");
+        CHECK_FALSE(here.one.parked("poll").send("a message"));
+        CHECK(Asked(here.two.links(), node(1), "echo x").get() ==
+              "unreachable: the caller is no longer a member");
         CHECK(here.one.parked("before").send("removed"));
         CHECK(before.get() == "removed");
     }

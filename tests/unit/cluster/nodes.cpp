@@ -33,12 +33,13 @@ void Node::serve(raft::NodeId from, const std::string& request, const Responder&
         reply.send(rest);
     } else if (request == "refuse") {
         reply.fail({Code::not_found, "no such thing"});
-    } else if (request.starts_with("park ")) {
+    } else if (request.starts_with("park ") || request.starts_with("keep ")) {
         {
             const std::lock_guard lock(mutex_);
             parked_.emplace(rest, reply);
         }
-        reply.on_gone([this, rest] { diary.write(rest + " gone"); });
+        if (request.starts_with("park "))
+            reply.on_gone([this, rest] { diary.write(rest + " gone"); });
         diary.write(std::to_string(from.value) + " parks " + rest);  // now others may go on
     }
 }

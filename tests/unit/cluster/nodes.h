@@ -22,6 +22,7 @@ inline raft::NodeId node(std::uint64_t number) { return raft::NodeId{number}; }
 ///   "refuse"  fails as not_found
 ///   "drop"    is not answered
 ///   "park x"  waits in `parked` with the line "2 parks x", and "x gone" when its caller is gone
+///   "keep x"  the same, but nobody is told when its caller is gone
 class Node {
 public:
     Node(net::Loops& loops, const net::Certificates& certificates, std::uint64_t number,
