@@ -195,7 +195,9 @@ struct ClusterRemove final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Its copies no longer count, and it can return only by joining as a new node: stop its "
-            "process afterwards, not before. Clients are not affected, even if the node leads.\n"
+            "process afterwards, not before. It may be the leader. Take its address out of the "
+            "endpoints of all clients first: afterwards it serves none of them, and only reports "
+            "that it reaches no leader.\n"
             "Refused (exit status 7) while the nodes that would be left have no majority: the "
             "error\n"
             "names those that are down; start them, or remove them first. A removal that would\n"
@@ -217,7 +219,8 @@ struct ClusterRemove final : Command {
             (void)CMQ_TRY(client.admin().remove_node(id, Zones::may_be_one));
         }
         context.out << "removed " << id << '\n';
-        context.err << "cmq: stop that node's process; its data directory is of no use any more\n";
+        context.err << "cmq: stop that node's process, and take its address out of the endpoints "
+                       "of all clients; its data directory is of no use any more\n";
         return {};
     }
 

@@ -147,7 +147,7 @@ struct ClusterReplace final : Command {
             "That\n"
             "may have lost its vote, so it never comes back as itself: it joins anew, under the "
             "same\n"
-            "number and the next incarnation. Wants an empty data directory.\n"
+            "number and the next incarnation. Its directory must have no node.db and no log.\n"
             "\n"
             "Leave the old node running if it is well: it leaves by itself when the new one is in\n"
             "sync. Stop its process once `cmq cluster status` does not show it any more. Even a\n"

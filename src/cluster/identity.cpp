@@ -93,8 +93,7 @@ Result<Identity> open_identity(store::Files& files, const fs::path& data) {
         if (!log && !identity->is_new)
             return fail(Code::corrupt, (data / "log").string() +
                                            ": the log is gone, but this node has been in use: its "
-                                           "votes and messages were there. Put it back, or start "
-                                           "in an empty directory");
+                                           "votes and messages were there. Put it back if you can");
         return *std::move(identity);
     }
     CMQ_TRY(check_may_be_blank(files, data));

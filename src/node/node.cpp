@@ -102,6 +102,7 @@ Status Node::Parts::start_neighbours() {
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
     if (!options.peer_port) return {};
+    CMQ_TRY(with_remedy(check_has_certificates(*files, options.data, identity), options.data));
     Neighbours::Options links;
     links.self = identity.node;
     links.cluster = identity.cluster;
@@ -118,7 +119,7 @@ Status Node::Parts::start_neighbours() {
     } else {  // the others can still reach this node
         log::warn("nodes_not_read", {{"detail", known.error().message}});
     }
-    auto joined = CMQ_TRY(read_joined(*files, options.data));
+    auto joined = CMQ_TRY(with_remedy(read_joined(*files, options.data), options.data));
     if (joined && links.known.nodes.empty()) links.known.nodes = std::move(joined->nodes);
     neighbours = CMQ_TRY(Neighbours::open(*loops, std::move(links), clock));
     return {};

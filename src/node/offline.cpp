@@ -109,14 +109,31 @@ Result<std::optional<std::string>> problem_of_state(store::Files& files, const f
     return std::nullopt;
 }
 
+/// Whether a start would look for other members.
+bool knows_others(store::Files& files, const fs::path& data) {
+    const auto known = read_nodes(files, data);
+    if (known && !known->nodes.empty()) return known->nodes.size() > 1;
+    const auto joined = read_joined(files, data);
+    return !joined || joined->has_value();
+}
+
+/// For a directory without a log: whether there are signs that its node had others beside it.
+Result<bool> was_member(store::Files& files, const fs::path& data) {
+    return CMQ_TRY(files.exists(data / "identity" / "node.pem")) || !read_nodes(files, data) ||
+           knows_others(files, data);
+}
+
 /// Returns nothing if node.db says who this node is, or a start will write it.
 Result<std::optional<std::string>> problem_of_identity(store::Files& files, const fs::path& data) {
     const auto file = data / "node.db";
     if (!CMQ_TRY(files.exists(file))) return file.string() + ": is missing";
     const auto identity = cluster::look_at_identity(files, data);
-    if (identity) return std::nullopt;
-    if (identity.error().code != Code::corrupt) return tl::unexpected(identity.error());
-    return identity.error().message;
+    if (!identity && identity.error().code != Code::corrupt)
+        return tl::unexpected(identity.error());
+    if (!identity) return identity.error().message;
+    const bool would_found = !*identity && CMQ_TRY(log::list(files, {data / "log"})).is_new();
+    if (!would_found || !CMQ_TRY(was_member(files, data))) return std::nullopt;
+    return file.string() + ": is empty, but this node has been in a cluster";
 }
 
 Result<net::Identity> read_authority(store::Files& files, const fs::path& folder) {
@@ -217,14 +234,6 @@ Result<VerifyReport> examine(store::Files& files, const fs::path& data) {
     report.certificates_problem = CMQ_TRY(problem_of(check_authority(papers), data));
     report.membership_problem = CMQ_TRY(problem_of(check_membership(files, data, papers), data));
     return report;
-}
-
-/// Whether a start would look for other members.
-bool knows_others(store::Files& files, const fs::path& data) {
-    const auto known = read_nodes(files, data);
-    if (known && !known->nodes.empty()) return known->nodes.size() > 1;
-    const auto joined = read_joined(files, data);
-    return !joined || joined->has_value();
 }
 
 /// Returns the id of the node if it is the only member of its cluster.
@@ -448,14 +457,22 @@ Status check_not_leaving(store::Files& files, const fs::path& data) {
 
 Status check_may_found(store::Files& files, const fs::path& data) {
     if (CMQ_TRY(cluster::has_identity(files, data))) return {};
-    if (!CMQ_TRY(files.exists(data / "identity" / "node.pem")) && !knows_others(files, data))
-        return {};
+    if (!CMQ_TRY(was_member(files, data))) return {};
     return fail(Code::unavailable,
                 data.string() +
                     ": this node has been in a cluster, but its node.db and its log are gone; it "
                     "would begin another cluster, without any queues. Put them back, or replace "
                     "this node: cmq cluster replace --help. For a new broker, choose an empty "
                     "directory");
+}
+
+Status check_has_certificates(store::Files& files, const fs::path& data,
+                              const cluster::Identity& identity) {
+    if (is_founder(identity)) return {};
+    for (const auto* name : {"node.pem", "node_key.pem", "ca.pem", "ca_key.pem"})
+        if (!CMQ_TRY(files.exists(data / "identity" / name)))
+            return fail(Code::corrupt, (data / "identity" / name).string() + ": is missing");
+    return {};
 }
 
 }  // namespace cmq::node

@@ -79,4 +79,9 @@ Status check_not_leaving(store::Files& files, const std::filesystem::path& data)
 /// data would then be served by an empty one. errors  unavailable: it was a member; io.
 Status check_may_found(store::Files& files, const std::filesystem::path& data);
 
+/// A node that joined is known to the others by the files that it got then: new ones would not do.
+/// errors  corrupt: one is missing; io.
+Status check_has_certificates(store::Files& files, const std::filesystem::path& data,
+                              const cluster::Identity& identity);
+
 }  // namespace cmq::node

@@ -64,6 +64,11 @@ Status make_certificates(store::Files& files, const Setup& setup, const fs::path
     if (CMQ_TRY(files.exists(ca_key))) {
         authority.certificate = CMQ_TRY(read_whole(files, setup.ca_file));
         authority.key = CMQ_TRY(read_whole(files, ca_key));
+    } else if (const auto folder = ca_key.parent_path();
+               CMQ_TRY(files.exists(folder / "node.pem"))) {  // the CA is that of its cluster
+        return fail(Code::corrupt, ca_key.string() +
+                                       ": is missing. See what can be done: cmq repair " +
+                                       shell_word(folder.parent_path().string()));
     } else {
         authority = CMQ_TRY(net::make_authority(authority_name, now));
         CMQ_TRY(write_whole(files, setup.ca_file, authority.certificate));

@@ -37,6 +37,7 @@ std::vector<std::string> certificate_names(const std::string& listen,
 /// Makes what is missing under `directory`/identity, with a certificate for `names`. One that ends
 /// within `renew_before`, is not valid yet or lacks a name is issued again by the same CA. A
 /// certificate of another CA is the user's own, and stays.
+/// errors  corrupt: a node that joined has lost the key of its CA; io.
 Result<Setup> set_up(store::Files& files, const std::filesystem::path& directory,
                      const std::vector<std::string>& names, Stamp now);
 

@@ -138,6 +138,14 @@ void check_restored(const Broker& from, const fs::path& backups, const Json& exp
     CHECK(members_of(broker).size() == 1);
 }
 
+Outcome refused_start(const Broker& broker, const fs::path& data) {
+    const auto start =
+        broker.cmq({"serve", "--dev", "--data", data.string(), "--port=0", "--background"});
+    if (start.status == 0) broker.cmq({"stop", "--data", data.string()});
+    CHECK(start.status != 0);
+    return start;
+}
+
 std::string join_token(const Broker& broker) {
     auto token = good(broker.cmq({"cluster", "token"})).out;
     token.pop_back();
@@ -446,7 +454,10 @@ TEST_SUITE("cli") {
         SUBCASE("what it was told of the cluster") {
             std::ofstream(identity / "cluster.json") << 'x';
         }
+        SUBCASE("all of that") { fs::remove_all(identity); }
         CHECK(broker.cmq({"verify", data.string()}).status == 1);
+        const auto said = refused_start(broker, data).err;
+        CHECK_MESSAGE(said.find("cmq repair") != std::string::npos, said);
         CHECK(broker.cmq({"repair", data.string(), "--apply"}).status == 12);
     }
 
@@ -587,13 +598,18 @@ TEST_SUITE("cli") {
             broker.stop();
             data = broker.data();
         }
+        SUBCASE("the founder, whose list of nodes is damaged") {
+            broker.stop();
+            data = broker.data();
+            std::ofstream(data / "nodes") << "junk";
+        }
         for (const auto* lost : {"node.db", "log", "state"}) fs::remove_all(data / lost);
-        const auto refused =
-            broker.cmq({"serve", "--dev", "--data", data.string(), "--port=0", "--background"});
-        if (refused.status == 0) broker.cmq({"stop", "--data", data.string()});
+        const auto refused = refused_start(broker, data);
         CHECK(refused.status == 12);
         CHECK_MESSAGE(refused.err.find("cmq cluster replace") != std::string::npos, refused.err);
         CHECK_FALSE(fs::exists(data / "node.db"));
+        std::ofstream(data / "node.db").close();
+        CHECK(broker.cmq({"verify", data.string()}).status == 1);
     }
 
     SCENARIO("a broker with a file of another node is not called sound, and can go on alone") {
