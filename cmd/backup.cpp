@@ -260,6 +260,9 @@ struct Backup final : Command {
         while (!with.interrupt.wait_for(glance)) {
             const auto now = clock.steady();
             const auto copied = node.copied();
+            if (copied.is_removed)
+                return fail(Code::unavailable,
+                            "the node of the backup was removed from the cluster; try again");
             if (copied.entries >= entries && copied.has_bodies) return {};
             if (!copied.lacks_room.empty())
                 return fail(Code::disk_full, copied.lacks_room + "; make room there");

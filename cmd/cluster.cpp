@@ -194,10 +194,10 @@ struct ClusterRemove final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Its copies no longer count, and it can return only by joining as a new node: stop its "
-            "process afterwards, not before. It may be the leader. Take its address out of the "
-            "endpoints of all clients first: afterwards it serves none of them, and only reports "
-            "that it reaches no leader.\n"
+            "Its copies no longer count, and it can return only by joining as a new node. It may "
+            "be "
+            "the leader. Do not stop it first: it stops by itself once it is removed, or at its "
+            "next start if it is down. Its clients go on at their other endpoints.\n"
             "Refused (exit status 7) while the nodes that would be left have no majority: the "
             "error\n"
             "names those that are down; start them, or remove them first. A removal that would\n"
@@ -219,8 +219,8 @@ struct ClusterRemove final : Command {
             (void)CMQ_TRY(client.admin().remove_node(id, Zones::may_be_one));
         }
         context.out << "removed " << id << '\n';
-        context.err << "cmq: stop that node's process, and take its address out of the endpoints "
-                       "of all clients; its data directory is of no use any more\n";
+        context.err << "cmq: that node stops by itself; take its address out of the endpoints of "
+                       "all clients. Its data directory is of no use any more\n";
         return {};
     }
 

@@ -149,8 +149,8 @@ struct ClusterReplace final : Command {
             "same\n"
             "number and the next incarnation. Its directory must have no node.db and no log.\n"
             "\n"
-            "Leave the old node running if it is well: it leaves by itself when the new one is in\n"
-            "sync. Stop its process once `cmq cluster status` does not show it any more. Even a\n"
+            "Leave the old node running if it is well: it leaves and stops by itself when the new "
+            "one is in sync. Even a "
             "broker that runs alone moves this way; its clients need the new address.");
         arguments.required("node", node, "id of the old node, as `cmq cluster status` prints it");
         joining.describe(arguments);

@@ -167,7 +167,8 @@ struct Repair final : Command {
         umask(077);
         auto done = plan.empty() ? Status{} : mend(context, *files, plan);
         if (done && alone) done = leave_others(context, *files);
-        if (const auto whole = node::check_not_leaving(*files, data); !done && !whole)
+        const auto whole = node::check_may_start(*files, data);
+        if (!done && !whole && whole.error().code == Code::unavailable)
             context.err << "cmq: " << whole.error().message << '\n';
         return done;
     }

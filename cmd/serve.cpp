@@ -258,6 +258,7 @@ struct Serve final : Command {
                         "cluster join");
         auto options = dev ? CMQ_TRY(dev_options()) : CMQ_TRY(configured_options());
         options.version = version();
+        options.on_removed = [] { ::kill(::getpid(), SIGTERM); };
         if (!listen.empty()) options.listen = listen;
         if (!dev) CMQ_TRY(config::check_reachable(options));
         if (!zone.empty()) options.zone = zone;

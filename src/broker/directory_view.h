@@ -11,6 +11,9 @@ namespace cmq::broker {
 struct DirectoryView {
     LogIndex as_of;
     std::vector<NodeEntry> nodes;  // by id
+    /// All lower node numbers had been given out by then. 0: not known; only a node's own state
+    /// tells it, it is neither sent nor stored.
+    std::uint64_t next_number = 0;
     friend bool operator==(const DirectoryView&, const DirectoryView&) = default;
 };
 

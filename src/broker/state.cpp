@@ -206,6 +206,11 @@ std::string_view State::secret() const { return parts_->core.secret; }
 
 std::vector<NodeEntry> State::nodes() const { return parts_->core.directory.nodes(); }
 
+std::uint64_t State::next_node_number() const {
+    const auto& directory = parts_->core.directory;
+    return directory.is_founded() ? number_of(directory.next_number()) : 0;
+}
+
 std::uint64_t State::node_changes() const { return parts_->core.directory.changes(); }
 
 std::optional<Stamp> State::next_due() const {

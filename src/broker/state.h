@@ -130,6 +130,7 @@ public:
     /// The directory of nodes, by id; and a number that rises whenever it may have changed.
     std::vector<NodeEntry> nodes() const;
     std::uint64_t node_changes() const;
+    std::uint64_t next_node_number() const;  // 0 before the directory is founded
 
     /// When a Tick would next have something to do; nothing: never, as things stand.
     std::optional<Stamp> next_due() const;

@@ -25,10 +25,22 @@ bool contains(const broker::DirectoryView& directory, raft::NodeId node) {
 bool Admission::learn(broker::DirectoryView directory) {
     const bool is_founded = !directory.nodes.empty();
     const bool is_before_us = contains(known_, self_) && !contains(directory, self_);
-    if (!is_founded || is_before_us || directory.as_of < known_.as_of) return false;
+    if (!is_founded || is_before_us) return false;
+    known_.next_number = directory.next_number =
+        std::max(known_.next_number, directory.next_number);
+    if (directory.as_of < known_.as_of) return false;
     const bool is_news = directory.nodes != known_.nodes;
     known_ = std::move(directory);
     return is_news;
+}
+
+/// While an earlier incarnation is listed, `node` may be its successor, which is not known yet.
+bool Admission::was_removed(broker::NodeId node) const {
+    return broker::number_of(node) < known_.next_number &&
+           std::ranges::none_of(known_.nodes, [node](const broker::NodeEntry& entry) {
+               return broker::number_of(entry.node) == broker::number_of(node) &&
+                      entry.node <= node;
+           });
 }
 
 Status Admission::judge(raft::NodeId node, std::string_view key, Steady now) {
@@ -36,6 +48,8 @@ Status Admission::judge(raft::NodeId node, std::string_view key, Steady now) {
         std::ranges::find(known_.nodes, broker::NodeId{node.value}, &broker::NodeEntry::node);
     const bool has_name = entry != known_.nodes.end();
     if (has_name && (entry->key.empty() || entry->key == key)) return {};
+    if (was_removed(broker::NodeId{node.value}))
+        return fail(Code::not_found, "it was removed from the cluster");
     if (now < certain_until_)
         return fail(Code::forbidden, has_name ? "it does not have the key of that node, and may be "
                                                 "somebody else"

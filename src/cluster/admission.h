@@ -8,6 +8,7 @@
 // it asks the members that it knows for theirs:
 //
 //     judge ── in the directory ─────────────────────────────► admitted
+//        ├──── was there once: ids are never reused ─────────► not_found
 //        └──── not there ── a member answered lately ────────► forbidden
 //                       └── none did ────────────────────────► unavailable, until `ask` and `heard`
 //
@@ -38,8 +39,8 @@ public:
     bool learn(broker::DirectoryView directory);
 
     /// Checks that a peer is the member `node`. `key` is the digest of the key that it has proven
-    /// to hold. errors  forbidden: it is not; unavailable: judge again once the members have been
-    /// asked.
+    /// to hold. errors  not_found: that node was removed, for certain; forbidden: it is not a
+    /// member; unavailable: judge again once the members have been asked.
     Status judge(raft::NodeId node, std::string_view key, Steady now);
 
     /// When to ask the members for their directory; nothing: no need to.
@@ -57,6 +58,8 @@ public:
     bool is_lost() const;
 
 private:
+    bool was_removed(broker::NodeId node) const;
+
     const raft::NodeId self_;
     broker::DirectoryView known_;
     bool wanted_ = false;  // an unknown peer waits for a verdict

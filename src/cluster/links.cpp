@@ -200,6 +200,8 @@ net::FrameLink::Handlers Links::handlers_of(const Route& route) {
         handlers.on_up = [this, route] {
             if (handlers_.on_here) handlers_.on_here(route.to);
         };
+        if (handlers_.on_removed)
+            handlers.on_removed = [this, route] { handlers_.on_removed(route.to); };
         handlers.sink.on_down = [this, route](const std::string&) {
             if (handlers_.on_gone) handlers_.on_gone(route.to);
         };

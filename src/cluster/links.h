@@ -69,6 +69,8 @@ public:
         /// A node that is admitted is where another was expected. Repeated at each attempt to
         /// connect.
         std::function<void(raft::NodeId peer, const net::PeerAddress& at)> on_found;
+        /// A peer says that this node was removed from the cluster. Repeated at each attempt.
+        std::function<void(raft::NodeId peer)> on_removed;
         /// Decides whether to talk to a node of this cluster whose key has this digest. Left out:
         /// the nodes in set_peers are admitted, whatever their keys. errors  as net::Admit.
         std::function<Status(raft::NodeId peer, std::string_view key)> admit;

@@ -31,6 +31,7 @@ broker::DirectoryView DirectoryWatch::newest(const broker::State& state) const {
 
 broker::DirectoryView DirectoryWatch::view(const broker::State& state) {
     auto view = newest(state);
+    view.next_number = state.next_node_number();
     const bool is_own = view.as_of == state.applied();
     for (auto& entry : view.nodes) {
         const auto said = said_.find(entry.node);

@@ -18,6 +18,7 @@ constexpr std::size_t written_at_once = 32 << 10;
 /// Silence is counted in ticks, not in time: a process that was suspended for long has missed only
 /// one.
 constexpr unsigned ticks_an_idle_time = 3;
+constexpr std::string_view removal = "removed";  // the frame that is sent instead of the welcome
 
 Session session_of(const PeerTls& tls, FrameConnection::Side side, const PeerName& looks_for,
                    const std::vector<std::string>& protocols) {
@@ -54,7 +55,7 @@ void FrameConnection::wait(Wants what, Next next) {
     });
 }
 
-/// A peer that refuses us closes the connection without giving a reason.
+/// A peer that refuses us usually closes the connection without giving a reason.
 std::string FrameConnection::welcome_missing() const {
     return admitted_ && !up_ ? "not welcomed, the peer's log says why: " : "";
 }
@@ -93,10 +94,26 @@ void FrameConnection::seek_admission() {
     const auto verdict = owner->admit(*this);
     const bool waits = !verdict && verdict.error().code == Code::unavailable;
     if (waits && !up_) return;
-    if (!verdict) return shut(verdict.error().message);
+    if (!verdict) return refuse(verdict.error());
     if (std::exchange(admitted_, true)) return;
     if (side_ == Side::accepting) come_up();
     read();
+}
+
+/// If the frame is lost, the peer connects again.
+void FrameConnection::refuse(const Error& why) {
+    if (side_ == Side::accepting && !up_ && why.code == Code::not_found) {
+        queue_.open();
+        push({make_blob(std::string(removal))}, Room::reserve);
+    }
+    shut(why.message);
+}
+
+void FrameConnection::take_first(std::string_view frame) {
+    if (frame.empty()) return come_up();
+    if (frame != removal) return shut("it talks before it welcomed us");
+    if (const auto owner = owner_.lock()) owner->on_removed();
+    shut("not welcomed: this node was removed from the cluster");
 }
 
 void FrameConnection::come_up() {
@@ -135,10 +152,7 @@ void FrameConnection::deliver() {
 }
 
 void FrameConnection::take(std::string_view frame) {
-    if (!up_) {
-        if (!frame.empty()) return shut("it talks before it welcomed us");
-        return come_up();
-    }
+    if (!up_) return take_first(frame);
     if (frame.empty()) return;
     counters_->frames_in += 1;
     const auto owner = owner_.lock();

@@ -7,7 +7,8 @@
 //
 // If the owner cannot decide yet whether to admit the peer, `reconsider` asks it again. The
 // accepting side is up once it admits the peer, and says so with an empty frame; the other is up
-// when that frame has come. So a link that is up was welcomed, not merely connected.
+// when that frame has come. So a link that is up was welcomed, not merely connected. A peer that
+// was removed gets a frame that says so instead; no other refusal is explained.
 #pragma once
 
 #include <atomic>
@@ -38,6 +39,7 @@ public:
     /// known yet; the connection waits for `reconsider`. All others end it.
     virtual Status admit(FrameConnection& connection) = 0;
     virtual FrameSink on_up(const std::shared_ptr<FrameConnection>& connection) = 0;
+    virtual void on_removed() {}  // the accepting side says that this one was
     /// Once, unless the owner is gone; before the sink is told.
     virtual void on_closed(FrameConnection& connection, const std::string& why) = 0;
 
@@ -84,6 +86,8 @@ private:
     void shake_hands();
     void shaken();
     void seek_admission();
+    void refuse(const Error& why);
+    void take_first(std::string_view frame);
     std::string delay() const;
     void come_up();
     void read();

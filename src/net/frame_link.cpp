@@ -46,6 +46,7 @@ struct FrameLink::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
 
     Status admit(FrameConnection& connection) override;
     FrameSink on_up(const std::shared_ptr<FrameConnection>& connection) override;
+    void on_removed() override;
     void on_closed(FrameConnection& connection, const std::string& why) override;
 
     void connect();
@@ -161,6 +162,10 @@ FrameSink FrameLink::Parts::on_up(const std::shared_ptr<FrameConnection>&) {
     log::info("link_up", {{"node", options.peer.node}, {"stream", options.protocol}});
     if (handlers.on_up) gate.pass(handlers.on_up);
     return handlers.sink;
+}
+
+void FrameLink::Parts::on_removed() {
+    if (handlers.on_removed) gate.pass(handlers.on_removed);
 }
 
 void FrameLink::Parts::on_closed(FrameConnection&, const std::string& why) { not_connected(why); }

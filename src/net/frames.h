@@ -54,7 +54,8 @@ struct FrameCounts {
 
 /// Decides whether a connection with this node is allowed. Its certificate is valid already. The
 /// message of an error is logged. errors  unavailable: not known yet; the connection waits for
-/// `recheck`, at most `connect_time`. All others refuse it.
+/// `recheck`, at most `connect_time`. All others refuse it; not_found: it was removed for good, and
+/// a server tells it so (FrameLink::Handlers::on_removed).
 using Admit = std::function<Status(const Peer&)>;
 
 struct FrameSink {
@@ -152,6 +153,8 @@ public:
         /// Another node is at the address, perhaps of another cluster. Its certificate is valid; it
         /// was not admitted.
         std::function<void(const Peer&)> on_other = {};
+        /// The peer, which was admitted, says that this node was removed. Repeated at each attempt.
+        std::function<void()> on_removed = {};
     };
 
     /// Begins to connect, and logs when it succeeds or fails.

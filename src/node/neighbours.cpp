@@ -27,6 +27,7 @@ Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options 
     std::unique_ptr<Neighbours> neighbours(
         new Neighbours(options.self, std::move(options.known), clock));
     neighbours->remember_ = std::move(options.remember);
+    neighbours->on_removed_ = std::move(options.on_removed);
     neighbours->peer_ = std::move(options.peer);
     cluster::Links::Options links;
     links.self = options.self;
@@ -61,6 +62,7 @@ cluster::Links::Handlers Neighbours::handlers() {
         if (auto* engine = engine_.load()) engine->reached(node);
     };
     handlers.on_found = [this](raft::NodeId node, const net::PeerAddress& at) { found(node, at); };
+    handlers.on_removed = [this](raft::NodeId by) { dismissed(by); };
     handlers.admit = [this](raft::NodeId node, std::string_view key) { return admit(node, key); };
     return handlers;
 }
@@ -137,6 +139,12 @@ Status Neighbours::admit(raft::NodeId node, std::string_view key) {
     return verdict;
 }
 
+void Neighbours::dismissed(raft::NodeId by) {
+    const std::lock_guard lock(mutex_);
+    removed_by_ = by;
+    changed_.notify_one();
+}
+
 /// A node was found where another one was expected. This counts as if the node had reported its new
 /// address itself. If it is connected, it already has.
 void Neighbours::found(raft::NodeId node, const net::PeerAddress& at) {
@@ -188,6 +196,9 @@ void Neighbours::introduce(const std::stop_token& stop) {
             const auto directory = admission_.directory();
             lock.unlock();
             meet(directory);
+        } else if (const auto by = std::exchange(removed_by_, {})) {
+            lock.unlock();
+            if (on_removed_) std::exchange(on_removed_, {})(*by);
         } else if (std::exchange(is_peer_met_, false)) {
             peer_.reset();
             lock.unlock();
@@ -200,7 +211,8 @@ void Neighbours::introduce(const std::stop_token& stop) {
             ask_members();
         } else {
             const auto has_work = [&] {
-                return news_ || all_heard_ || admission_.next_question() != asks_at || is_peer_met_;
+                return news_ || all_heard_ || admission_.next_question() != asks_at ||
+                       is_peer_met_ || removed_by_;
             };
             changed_.wait_until(lock, stop, asks_at.value_or(clock_.steady() + idle_time),
                                 has_work);

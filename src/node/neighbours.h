@@ -32,6 +32,8 @@ public:
         std::uint16_t port = 0;  // 0: any free one
         /// Stores the directory for the next start. Called whenever it has changed.
         std::function<void(const broker::DirectoryView&)> remember;
+        /// Called once, when the member `by` says that this node was removed from the cluster.
+        std::function<void(raft::NodeId by)> on_removed;
         broker::DirectoryView known;  // until the state has a later one
         /// Where some other node is, if all have moved. Used until that is connected.
         std::optional<net::PeerAddress> peer;
@@ -69,6 +71,7 @@ private:
     void on_call(std::string request, const cluster::Responder& reply);
     void on_bulk(raft::NodeId from, const std::string& request, const cluster::Responder& reply);
     Status admit(raft::NodeId node, std::string_view key);
+    void dismissed(raft::NodeId by);
     void found(raft::NodeId node, const net::PeerAddress& at);
     void introduce(const std::stop_token& stop);
     void meet(const broker::DirectoryView& directory);
@@ -78,6 +81,7 @@ private:
     const raft::NodeId self_;
     const Clock& clock_;
     std::function<void(const broker::DirectoryView&)> remember_;
+    std::function<void(raft::NodeId)> on_removed_;  // empty once it has been called
     std::atomic<engine::Engine*> engine_ = nullptr;
     std::atomic<bool> takes_calls_ = true;
     OnCall on_call_;         // set before engine_ is
@@ -90,6 +94,7 @@ private:
     bool all_heard_ = false;  // all members were asked: judge waiting peers again
     std::optional<net::PeerAddress> peer_;  // of the options, until that node is connected
     bool is_peer_met_ = false;
+    std::optional<raft::NodeId> removed_by_;  // the member that said so
 
     std::unique_ptr<cluster::Links> links_;
     std::jthread introducer_;  // calls what must not be called from handlers of the links

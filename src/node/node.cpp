@@ -97,7 +97,7 @@ Status Node::Parts::start_neighbours() {
     CMQ_TRY(files->make_directory(options.data));
     CMQ_TRY(check_disk(*files, options.data));
     lock = CMQ_TRY(cluster::DirectoryLock::take(*files, options.data, getpid()));
-    CMQ_TRY(check_not_leaving(*files, options.data));
+    CMQ_TRY(check_may_start(*files, options.data));
     CMQ_TRY(with_remedy(check_may_found(*files, options.data), options.data));
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
@@ -114,6 +114,7 @@ Status Node::Parts::start_neighbours() {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
     };
+    links.on_removed = [this](raft::NodeId by) { on_removed(by); };
     if (auto known = read_nodes(*files, options.data)) {
         links.known = *std::move(known);
     } else {  // the others can still reach this node
@@ -123,6 +124,15 @@ Status Node::Parts::start_neighbours() {
     if (joined && links.known.nodes.empty()) links.known.nodes = std::move(joined->nodes);
     neighbours = CMQ_TRY(Neighbours::open(*loops, std::move(links), clock));
     return {};
+}
+
+void Node::Parts::on_removed(raft::NodeId by) {
+    is_removed = true;
+    log::warn("node_removed", {{"told_by", by.value}, {"detail", after_removal(options.data)}});
+    // Without the note the next start finds it out in the same way.
+    if (const auto noted = note_removal(*files, options.data); !noted)
+        log::warn("removal_not_noted", {{"detail", noted.error().message}});
+    if (options.on_removed) options.on_removed();
 }
 
 Issuing Node::Parts::issuing() const {
@@ -415,7 +425,7 @@ void Node::Parts::stop() {
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)
         if (listener.server) listener.server->stop();
-    if (engine && led_elsewhere()) drain_listeners(forward_time);
+    if (engine && (led_elsewhere() || is_removed)) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
     if (pushing) pushing->stop();
     if (engine) engine->stop();
@@ -429,7 +439,7 @@ void Node::Parts::stop() {
 /// waits for this disk any more. Then sends clients to other nodes, each with the answer to its
 /// next request; until then requests are forwarded.
 void Node::Parts::leave_cluster() {
-    engine->leave(hand_over_time);
+    if (!is_removed) engine->leave(hand_over_time);
     for (const auto& listener : listeners)
         if (listener.server) listener.server->dismiss();
     drain_listeners(dismissal_time);
@@ -467,8 +477,9 @@ Node::Ports Node::ports() const {
 
 Node::Copied Node::copied() const {
     const auto now = parts_->engine->figures().group;
-    return {now.applied, now.bodies_lack == raft::Index{}, now.bodies_fetched,
-            now.leader != raft::NodeId{}, now.log_waits ? now.disk_low_why : std::string()};
+    return {now.applied,        now.bodies_lack == raft::Index{},
+            now.bodies_fetched, now.leader != raft::NodeId{},
+            parts_->is_removed, now.log_waits ? now.disk_low_why : std::string()};
 }
 
 bool Node::responds(std::chrono::microseconds patience) const {

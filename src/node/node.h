@@ -25,7 +25,8 @@ public:
     };
 
     /// Serves when it returns. errors  busy: data directory or port is held by another process;
-    /// corrupt, io, invalid; exists: the data is of a newer format than this program knows.
+    /// corrupt, io, invalid; exists: the data is of a newer format than this program knows, or the
+    /// node was removed from its cluster.
     static Result<std::unique_ptr<Node>> open(Options options);
     ~Node();  // as stop()
 
@@ -38,6 +39,7 @@ public:
         bool has_bodies = false;    // of all messages in these entries
         std::uint64_t fetched = 0;  // log entries fetched for their bodies since the start
         bool has_leader = false;    // a leader is known, which sends more
+        bool is_removed = false;    // from the cluster: nothing more comes
         std::string lacks_room;     // why it waits for free disk space; empty: it does not
     };
     Copied copied() const;

@@ -42,6 +42,7 @@ struct Node::Parts {
 
     Status start_neighbours();
     Status start_engine();
+    void on_removed(raft::NodeId by);
     Issuing issuing() const;
     Status renew_node_certificate();
     Status reload();
@@ -105,7 +106,8 @@ struct Node::Parts {
                                        {"tcp", &Options::tcp_port, net::Speaks::packets, false}}};
     TcpRoutes tcp_routes{clock};
     std::optional<std::uint16_t> port_of(std::string_view name) const;
-    bool serves = false;  // the start has succeeded
+    bool serves = false;                   // the start has succeeded
+    std::atomic<bool> is_removed = false;  // from its cluster
     bool stopped = false;
 };
 

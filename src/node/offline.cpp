@@ -21,9 +21,23 @@ constexpr auto other_remedies =
 /// Exists from the first change by which a node leaves its cluster until after the last.
 fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
 
-std::string how_to_finish_leaving(const fs::path& data) {
-    return "this node was interrupted while it left its cluster. To finish: cmq repair " +
-           shell_word(data.string()) + " --alone --apply";
+fs::path removed_file(const fs::path& data) { return data / "removed"; }
+
+/// A file that keeps a node from starting, whatever its data is like.
+struct Bar {
+    fs::path file;
+    Error error;
+};
+
+Result<std::optional<Bar>> find_bar(store::Files& files, const fs::path& data) {
+    if (CMQ_TRY(files.exists(leaving_file(data))))
+        return Bar{leaving_file(data),
+                   {Code::unavailable,
+                    "this node was interrupted while it left its cluster. To finish: cmq repair " +
+                        shell_word(data.string()) + " --alone --apply"}};
+    if (CMQ_TRY(files.exists(removed_file(data))))
+        return Bar{removed_file(data), {Code::exists, after_removal(data)}};
+    return std::nullopt;
 }
 
 Status remove_durably(store::Files& files, const fs::path& file) {
@@ -32,9 +46,9 @@ Status remove_durably(store::Files& files, const fs::path& file) {
     return files.sync_directory(file.parent_path());
 }
 
-Status begin_leaving(store::Files& files, const fs::path& data) {
-    CMQ_TRY(files.open(leaving_file(data), store::Open::create));
-    return files.sync_directory(data);
+Status create_durably(store::Files& files, const fs::path& file) {
+    CMQ_TRY(files.open(file, store::Open::create));
+    return files.sync_directory(file.parent_path());
 }
 
 Status check_has_run(const std::optional<cluster::Identity>& identity, const fs::path& data) {
@@ -366,15 +380,15 @@ Result<VerifyReport> verify(store::Files& files, const fs::path& data) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     auto report = CMQ_TRY(examine(files, data));
-    if (CMQ_TRY(files.exists(leaving_file(data))))
-        report.log.findings.push_back({leaving_file(data), 0, how_to_finish_leaving(data)});
+    if (const auto bar = CMQ_TRY(find_bar(files, data)))
+        report.log.findings.push_back({bar->file, 0, bar->error.message});
     return report;
 }
 
 Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool goes_on_alone) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    if (!goes_on_alone) CMQ_TRY(check_not_leaving(files, data));
+    if (!goes_on_alone) CMQ_TRY(check_may_start(files, data));
     const auto report = CMQ_TRY(examine(files, data));
     RepairPlan plan;
     plan.goes_on_alone = goes_on_alone;
@@ -410,7 +424,7 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
 
 Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan& plan) {
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    if (plan.goes_on_alone) CMQ_TRY(begin_leaving(files, data));
+    if (plan.goes_on_alone) CMQ_TRY(create_durably(files, leaving_file(data)));
     const auto identity =
         plan.identity ? plan.identity : CMQ_TRY(cluster::look_at_identity(files, data));
     if (!plan.certificates_problem.empty()) CMQ_TRY(renew_authority(files, data, identity));
@@ -436,7 +450,7 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
     auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
     CMQ_TRY(check_has_run(identity, data));
     const bool was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
-    CMQ_TRY(begin_leaving(files, data));
+    CMQ_TRY(create_durably(files, leaving_file(data)));
     const auto voted = engine::make_sole_voter(files, data, identity->node, identity->incarnation,
                                                SystemClock().wall());
     const bool is_unchanged = !was_leaving && !voted && voted.error().code == Code::unavailable;
@@ -444,15 +458,28 @@ Status begin_own_cluster(store::Files& files, const fs::path& data) {
     CMQ_TRY(voted);
     identity->cluster = hex_encode(random_bytes(16));
     CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
-    for (const auto& of_others : {data / "nodes", data / "identity" / "cluster.json"})
+    for (const auto& of_others :
+         {data / "nodes", data / "identity" / "cluster.json", removed_file(data)})
         CMQ_TRY(remove_durably(files, of_others));
     CMQ_TRY(cluster::restore_identity(files, data, *identity));
     return remove_durably(files, leaving_file(data));
 }
 
-Status check_not_leaving(store::Files& files, const fs::path& data) {
-    if (!CMQ_TRY(files.exists(leaving_file(data)))) return {};
-    return fail(Code::unavailable, data.string() + ": " + how_to_finish_leaving(data));
+Status note_removal(store::Files& files, const fs::path& data) {
+    return create_durably(files, removed_file(data));
+}
+
+std::string after_removal(const fs::path& data) {
+    return "this node was removed from its cluster, or replaced, and cannot return. To add this "
+           "machine again, join with an empty directory: cmq cluster join --help. To make a "
+           "separate broker of its old data: cmq repair " +
+           shell_word(data.string()) + " --alone";
+}
+
+Status check_may_start(store::Files& files, const fs::path& data) {
+    const auto bar = CMQ_TRY(find_bar(files, data));
+    if (!bar) return {};
+    return fail(bar->error.code, data.string() + ": " + bar->error.message);
 }
 
 Status check_may_found(store::Files& files, const fs::path& data) {

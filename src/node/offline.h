@@ -71,9 +71,15 @@ Status apply_repair(store::Files& files, const std::filesystem::path& data, cons
 ///         exists: of a newer format than this program knows; io, disk_full.
 Status begin_own_cluster(store::Files& files, const std::filesystem::path& data);
 
+/// Keeps a node that was removed from its cluster from starting, until `begin_own_cluster`.
+Status note_removal(store::Files& files, const std::filesystem::path& data);
+/// Says that the node was removed, and what can be done with its directory.
+std::string after_removal(const std::filesystem::path& data);
+
 /// A node that is half way out of its cluster would lead beside the others, under the same name,
-/// and give out their ids. errors  unavailable: it is, and the error says how to finish; io.
-Status check_not_leaving(store::Files& files, const std::filesystem::path& data);
+/// and give out their ids. errors  unavailable: it is, and the error says how to finish; exists: it
+/// was removed; io.
+Status check_may_start(store::Files& files, const std::filesystem::path& data);
 
 /// A start in a directory without node.db founds a cluster. Clients of a member that has lost its
 /// data would then be served by an empty one. errors  unavailable: it was a member; io.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,6 +50,9 @@ struct Options {
     cluster::RateLimits rates;
     PushOptions push;
     net::Limits limits;
+    /// Called once, on a thread of the node, when it learns that it was removed from its cluster.
+    /// It can serve nobody any more, and is to be stopped.
+    std::function<void()> on_removed;
 };
 
 }  // namespace cmq::node

@@ -108,6 +108,11 @@ void Nodes::read_port_file(Number node) {
 void Nodes::kill(Number node) { end_by(node, SIGKILL, support::killed_status); }
 void Nodes::stop(Number node) { end_by(node, SIGTERM, 0); }
 
+void Nodes::await_end(Number node) {
+    await(name_of(node) + " ends", [&] { return is_gone(node); });
+    stop(node);
+}
+
 /// One that ended by itself before, or not well, did so for a reason: a check, a sanitizer.
 void Nodes::end_by(Number node, int signal, int status) {
     nodes_[node].process->signal(signal);

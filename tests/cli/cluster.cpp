@@ -211,7 +211,7 @@ TEST_SUITE("cli") {
         cluster.broker.on("RemoveNode", [](const auto&) { return done; });
         const auto removed = cluster.cmq({"remove", "3"});
         CHECK(removed.out == "removed 196609\n");
-        CHECK(removed.err.find("stop that node's process") != std::string::npos);
+        CHECK(removed.err.find("that node stops by itself") != std::string::npos);
         CHECK(cluster.asked().at("node") == "196609");
         CHECK(cluster.asked().at("force") == "false");
         CHECK(cluster.cmq({"remove", "131074"}).status == 0);

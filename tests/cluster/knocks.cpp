@@ -139,7 +139,7 @@ TEST_SUITE("cluster") {
                 .remove_node(nodes.id(2), cmq::client::Admin::Zones::may_be_one)
                 .has_value();
         });
-        nodes.kill(2);
+        nodes.await_end(2);
 
         const Outcast outcast(nodes.data(2));
         const auto own = cmq::net::PeerTls::make(outcast.own());

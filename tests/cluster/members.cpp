@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "tests/chaos/nodes.h"
+#include "tests/support/broker.h"
 #include "tests/support/readiness.h"
 
 using namespace cmq;
@@ -99,7 +100,7 @@ TEST_SUITE("cluster") {
 
         cluster.move(2);
         cluster.await_members("65537 leader, 131073 voter, 196610 voter");
-        cluster.kill(2);
+        cluster.await_end(2);
         cluster.require_service("its successor has the vote");
 
         CHECK(cluster.cmq({"cluster", "remove", "2"}).status == 0);
@@ -112,10 +113,51 @@ TEST_SUITE("cluster") {
         cluster.require_service("to one node");
         cluster.move(0);
         cluster.await_members("65538 leader");
-        cluster.kill(0);
+        cluster.await_end(0);
         cluster.require_service("to its successor");
         const auto received = cluster.cmq({"receive", "orders", "--count", "10"});
         CHECK(received.out == "to one node\nto its successor\n");
+    }
+
+    SCENARIO("a node that was removed stops, and starts again only as a separate broker") {
+        Cluster cluster(3);
+        cluster.require_service("before");
+        const auto gone = cluster.other(cluster.await_leader());
+        const auto remove = [&] {
+            const auto removed = cluster.cmq({"cluster", "remove", cluster.id(gone)});
+            REQUIRE_MESSAGE(removed.status == 0, removed.err);
+        };
+        SUBCASE("while it runs") { remove(); }
+        SUBCASE("while it is down, and all others have been restarted since") {
+            cluster.stop(gone);
+            remove();
+            for (const std::size_t steps : {1, 2}) {
+                cluster.stop(cluster.other(gone, steps));
+                cluster.start(cluster.other(gone, steps));
+            }
+            cluster.start(gone);
+        }
+        cluster.await_end(gone);
+        const auto log = read_file(cluster.directory() / ("node" + std::to_string(gone) + ".log"));
+        CHECK_MESSAGE(log.find("node_removed") != std::string::npos, log);
+        cluster.require_service("after");
+
+        const auto data = cluster.data(gone).string();
+        const auto port_file = (cluster.directory() / "alone.json").string();
+        const std::vector<std::string> serve{"serve", "--dev",       "--data",
+                                             data,    "--port-file", port_file};
+        for (const auto& words : {serve, {"verify", data}, {"repair", data, "--apply"}}) {
+            const auto refused = cluster.cmq(words);
+            CHECK(refused.status != 0);
+            CHECK_MESSAGE((refused.out + refused.err).find("was removed from its cluster") !=
+                              std::string::npos,
+                          refused.err);
+            if (words == serve) CHECK(refused.status == 7);
+        }
+        const auto repaired = cluster.cmq({"repair", data, "--alone", "--apply"});
+        REQUIRE_MESSAGE(repaired.status == 0, repaired.err);
+        const Broker alone(data);
+        CHECK(alone.cmq({"receive", "orders", "--count", "10"}).out == "before\n");
     }
 
     SCENARIO("of two nodes the one that stands by may fail, and either may be stopped") {

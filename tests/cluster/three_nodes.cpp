@@ -190,7 +190,7 @@ TEST_SUITE("cluster") {
             const auto removed =
                 run({cmq_binary(), "cluster", "remove", nodes.id(replaced)}, options);
             REQUIRE_MESSAGE(removed.status == 0, removed.err);
-            nodes.stop(replaced);
+            nodes.await_end(replaced);
         }
         for (const auto node : away) nodes.start(node);
         for (const auto node : away) {

@@ -42,6 +42,29 @@ constexpr auto admitted = Code::empty;
 }  // namespace
 
 TEST_SUITE("unit/cluster") {
+    SCENARIO("a node counts as removed only if it cannot be one that is not known yet") {
+        constexpr raft::NodeId two_again{two.value + 1}, two_later{two.value + 2};
+        Member member;
+        const auto later = view(20, {entry(one, "k1"), entry(two_again, "k")});
+        CHECK(member.admission.learn(later));
+        CHECK(member.judge(three, "") == Code::unavailable);
+        auto own = view(15, {entry(one, "k1"), entry(two, "k2"), entry(three, "")});
+        own.next_number = 4;
+        CHECK_FALSE(member.admission.learn(own));
+        member.ask(later);
+        CHECK(member.judge(three, "") == Code::not_found);
+        CHECK(member.judge(two, "k2") == Code::not_found);
+        CHECK(member.judge(two_again, "forged") == Code::forbidden);
+        CHECK(member.judge(two_later, "k") == Code::forbidden);
+        CHECK(member.judge(four, "k4") == Code::forbidden);
+        THEN("a directory that is ignored proves nothing") {
+            auto without_us = view(30, {entry(four, "k4")});
+            without_us.next_number = 5;
+            CHECK_FALSE(member.admission.learn(without_us));
+            CHECK(member.judge(four, "k4") == Code::forbidden);
+        }
+    }
+
     SCENARIO("a member is known by its key, or by its name until it has told that") {
         Member member;
         CHECK(member.judge(two, "k2") == admitted);
