@@ -425,12 +425,13 @@ void Node::Parts::stop() {
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)
         if (listener.server) listener.server->stop();
-    if (engine && (led_elsewhere() || is_removed)) drain_listeners(forward_time);
+    if (engine && led_elsewhere() && !is_removed) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
     if (pushing) pushing->stop();
     if (engine) engine->stop();
     if (router) router->refuse_polls();  // no new ones are forwarded now
-    drain_listeners(drain_time);
+    // A removed node has no leader for what it holds, but may still get answers that are under way.
+    drain_listeners(is_removed ? forward_time : drain_time);
     if (loops) loops->stop();
     neighbours.reset();  // nothing that uses it runs any more
 }

@@ -21,23 +21,12 @@ constexpr auto other_remedies =
 /// Exists from the first change by which a node leaves its cluster until after the last.
 fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
 
+/// Exists once the node has been told that it was removed.
 fs::path removed_file(const fs::path& data) { return data / "removed"; }
 
-/// A file that keeps a node from starting, whatever its data is like.
-struct Bar {
-    fs::path file;
-    Error error;
-};
-
-Result<std::optional<Bar>> find_bar(store::Files& files, const fs::path& data) {
-    if (CMQ_TRY(files.exists(leaving_file(data))))
-        return Bar{leaving_file(data),
-                   {Code::unavailable,
-                    "this node was interrupted while it left its cluster. To finish: cmq repair " +
-                        shell_word(data.string()) + " --alone --apply"}};
-    if (CMQ_TRY(files.exists(removed_file(data))))
-        return Bar{removed_file(data), {Code::exists, after_removal(data)}};
-    return std::nullopt;
+std::string how_to_finish_leaving(const fs::path& data) {
+    return "this node was interrupted while it left its cluster. To finish: cmq repair " +
+           shell_word(data.string()) + " --alone --apply";
 }
 
 Status remove_durably(store::Files& files, const fs::path& file) {
@@ -380,8 +369,11 @@ Result<VerifyReport> verify(store::Files& files, const fs::path& data) {
     CMQ_TRY(check_directory(files, data));
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
     auto report = CMQ_TRY(examine(files, data));
-    if (const auto bar = CMQ_TRY(find_bar(files, data)))
-        report.log.findings.push_back({bar->file, 0, bar->error.message});
+    if (CMQ_TRY(files.exists(leaving_file(data))))
+        report.log.findings.push_back({leaving_file(data), 0, how_to_finish_leaving(data)});
+    if (CMQ_TRY(files.exists(removed_file(data))))
+        report.log.findings.push_back(
+            {removed_file(data), 0, after_removal(data), log::Severity::note});
     return report;
 }
 
@@ -477,9 +469,11 @@ std::string after_removal(const fs::path& data) {
 }
 
 Status check_may_start(store::Files& files, const fs::path& data) {
-    const auto bar = CMQ_TRY(find_bar(files, data));
-    if (!bar) return {};
-    return fail(bar->error.code, data.string() + ": " + bar->error.message);
+    if (CMQ_TRY(files.exists(leaving_file(data))))
+        return fail(Code::unavailable, data.string() + ": " + how_to_finish_leaving(data));
+    if (CMQ_TRY(files.exists(removed_file(data))))
+        return fail(Code::exists, data.string() + ": " + after_removal(data));
+    return {};
 }
 
 Status check_may_found(store::Files& files, const fs::path& data) {

@@ -32,7 +32,7 @@ struct VerifyReport {
 };
 
 /// Checks every checksum, chain and invariant of log and state, and that the two match. Changes no
-/// file. A broker can start if the report is sound.
+/// file. A broker can start if the report is sound, unless a note says that it was removed.
 /// errors  busy: a broker has it open; not_found: no data directory; io; exists: the state is of a
 ///         newer format than this program knows.
 Result<VerifyReport> verify(store::Files& files, const std::filesystem::path& data);

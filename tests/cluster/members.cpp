@@ -148,11 +148,10 @@ TEST_SUITE("cluster") {
                                              data,    "--port-file", port_file};
         for (const auto& words : {serve, {"verify", data}, {"repair", data, "--apply"}}) {
             const auto refused = cluster.cmq(words);
-            CHECK(refused.status != 0);
+            CHECK(refused.status == (words.front() == "verify" ? 0 : 7));
             CHECK_MESSAGE((refused.out + refused.err).find("was removed from its cluster") !=
                               std::string::npos,
                           refused.err);
-            if (words == serve) CHECK(refused.status == 7);
         }
         const auto repaired = cluster.cmq({"repair", data, "--alone", "--apply"});
         REQUIRE_MESSAGE(repaired.status == 0, repaired.err);
