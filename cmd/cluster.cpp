@@ -195,8 +195,7 @@ struct ClusterRemove final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Its copies no longer count, and it can return only by joining as a new node. It may "
-            "be "
-            "the leader. Do not stop it first: it stops by itself once it is removed, or at its "
+            "be the leader. Do not stop it first: it stops by itself once it is removed, or at its "
             "next start if it is down. Its clients go on at their other endpoints.\n"
             "Refused (exit status 7) while the nodes that would be left have no majority: the "
             "error\n"

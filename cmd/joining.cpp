@@ -150,8 +150,8 @@ struct ClusterReplace final : Command {
             "number and the next incarnation. Its directory must have no node.db and no log.\n"
             "\n"
             "Leave the old node running if it is well: it leaves and stops by itself when the new "
-            "one is in sync. Even a "
-            "broker that runs alone moves this way; its clients need the new address.");
+            "one is in sync. Even a broker that runs alone moves this way; its clients need the "
+            "new address.");
         arguments.required("node", node, "id of the old node, as `cmq cluster status` prints it");
         joining.describe(arguments);
         arguments.example(

@@ -228,7 +228,7 @@ Status Node::Parts::start_listeners() {
     limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
-    serves = true;
+    phase = Phase::serving;
     return {};
 }
 
@@ -419,7 +419,8 @@ Status Node::Parts::renew() {
 /// start that failed halfway, some parts are missing, and the first listener may already have
 /// clients.
 void Node::Parts::stop() {
-    if (std::exchange(stopped, true)) return;
+    if (phase == Phase::stopped) return;
+    const bool serves = std::exchange(phase, Phase::stopped) == Phase::serving;
     recurring.reset();
     if (serves && pushing) pushing->retire(retire_time);
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();

@@ -106,9 +106,9 @@ struct Node::Parts {
                                        {"tcp", &Options::tcp_port, net::Speaks::packets, false}}};
     TcpRoutes tcp_routes{clock};
     std::optional<std::uint16_t> port_of(std::string_view name) const;
-    bool serves = false;                   // the start has succeeded
+    enum class Phase { starting, serving, stopped };
+    Phase phase = Phase::starting;
     std::atomic<bool> is_removed = false;  // from its cluster
-    bool stopped = false;
 };
 
 }  // namespace cmq::node
