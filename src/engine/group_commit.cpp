@@ -11,6 +11,9 @@ constexpr double fade = 7.0 / 8;  // weight of what was measured before
 /// Waiting pays if commands arrive this much faster after answers than during a commit. Those that
 /// do not depend on answers arrive equally fast.
 constexpr double faster = 1.5;
+/// Commands are a stream if on average so many arrive during a commit. One sender and one receiver
+/// that take turns are none.
+constexpr double stream_commands = 1.5;
 
 }  // namespace
 
@@ -51,10 +54,16 @@ std::optional<Steady> GroupCommit::stays_behind_until(Steady now) const {
 
 std::optional<Steady> GroupCommit::waits_until(Steady now) const {
     const bool all_are_back = came_ >= expected_;
+    if (begun_ || all_are_back) return std::nullopt;
     const bool is_trial = commits_at_once_ == trial_interval;
-    if (begun_ || hurries_ || all_are_back || now >= patience_ends() || !(pays() || is_trial))
-        return std::nullopt;
-    return patience_ends();
+    const auto until = !hurries_ && (pays() || is_trial) ? patience_ends() : rest_ends();
+    if (now >= until) return std::nullopt;
+    return until;
+}
+
+Steady GroupCommit::rest_ends() const {
+    const bool is_stream = during_commit_.commands * (1 - fade) >= stream_commands;
+    return is_stream ? std::min(answered_at_ + took_, last_begun_ + pace) : answered_at_;
 }
 
 Steady GroupCommit::patience_ends() const {

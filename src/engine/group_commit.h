@@ -13,6 +13,9 @@
 // next commit: then all share one. It goes on doing so only while they do come back, that is while
 // commands arrive faster after answers than they do during a commit; and not with a message that a
 // receiver is waiting for.
+//
+// A stream of commands that do not depend on answers would keep all nodes writing without a break,
+// however thin it is. So the log then rests after a commit for as long as that took, within `pace`.
 #pragma once
 
 #include <cstddef>
@@ -34,11 +37,13 @@ public:
     /// The limit keeps distant nodes from doubling the time of a command.
     std::optional<Steady> stays_behind_until(Steady now) const;
 
-    /// Until when the next commit should wait for clients to come back; none: it may begin now.
+    /// Until when the next commit should wait for more commands; none: it may begin now.
     std::optional<Steady> waits_until(Steady now) const;
 
     /// The longest of either wait. That for clients ends after twice the time of the last commit.
     static constexpr std::chrono::milliseconds wait_max{5};
+    /// A rest ends this long after the last commit began, at the latest.
+    static constexpr std::chrono::microseconds pace{1'750};
 
 private:
     /// Commands a second; recent ones count most.
@@ -47,6 +52,7 @@ private:
         void add(std::size_t count, Steady::duration time);
     };
     Steady patience_ends() const;
+    Steady rest_ends() const;
     bool pays() const;
 
     std::optional<Steady> begun_;  // none: no commit is under way

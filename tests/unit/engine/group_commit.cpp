@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Clients and a disk: a commit takes a millisecond.
+/// Clients and a disk.
 struct Traffic {
     using Micros = std::chrono::microseconds;
 
@@ -24,7 +24,7 @@ struct Traffic {
             auto now = next_commit();
             if (now >= end) return sent;
             policy.begun(now, true);
-            const auto done = now + 1ms;
+            const auto done = now + commit_takes;
             const auto answered = std::exchange(waiting, {});
             take(done);
             for (const auto client : answered) {
@@ -59,7 +59,7 @@ struct Traffic {
     Steady time{1h};
     std::multimap<Steady, unsigned> sends;
     std::vector<unsigned> waiting;
-    Micros returns_after{0};
+    Micros returns_after{0}, commit_takes{1ms};
     unsigned commits = 0;
 };
 
@@ -84,13 +84,20 @@ TEST_SUITE("unit/engine") {
         CHECK(traffic.run(begin + 110ms) == 100);
     }
 
-    SCENARIO("commands that do not come because of an answer are hardly delayed") {
-        Traffic traffic;
-        const auto begin = traffic.time;
-        for (auto at = begin; at < begin + 1s; at += 250us) traffic.send(0, at);
-        traffic.run(begin + 100ms);
-        traffic.run(begin + 900ms);
-        CHECK(traffic.commits > 700);  // one after the other, but for some trials
+    SCENARIO("under a stream of commands the log rests between commits, unless those are slow") {
+        const auto time_per_commit = [](Traffic::Micros takes, Traffic::Micros between_commands) {
+            Traffic traffic;
+            traffic.commit_takes = takes;
+            const auto begin = traffic.time;
+            for (auto at = begin; at < begin + 2s; at += between_commands) traffic.send(0, at);
+            traffic.run(begin + 500ms);
+            traffic.run(begin + 1500ms);
+            return doctest::Approx(1e6 / traffic.commits).epsilon(0.07);  // some are trials
+        };
+        CHECK(time_per_commit(200us, 50us) == 400);
+        CHECK(time_per_commit(1ms, 250us) == static_cast<double>(GroupCommit::pace.count()));
+        CHECK(time_per_commit(3ms, 250us) == 3'000);
+        THEN("one command per commit is no stream") { CHECK(time_per_commit(1ms, 1ms) == 1'000); }
     }
 
     SCENARIO("a client that went away is waited for once") {
