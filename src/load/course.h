@@ -24,6 +24,7 @@ public:
     /// Starts the clock of the run; called before the first request.
     void begin() { start_ = std::chrono::steady_clock::now(); }
     check::Moment now() const;  // since the run began
+    Steady time_of(check::Moment moment) const { return start_ + moment; }
     std::uint32_t run() const { return run_; }
     std::chrono::milliseconds lease() const { return lease_; }
 

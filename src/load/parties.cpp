@@ -39,6 +39,15 @@ constexpr int no_message = 7000;
 constexpr auto poll_wait = 1s;
 // The same for senders that wait for their turn.
 constexpr auto pause_max = 100ms;
+// Senders at a fixed rate wake up at most this often. A timer for each message would take a core
+// from a broker on the same machine. The delay counts as latency.
+constexpr check::Moment tick = 500us;
+
+/// Returns when to wake up for a request that is due at `due`.
+check::Moment wake_for(check::Moment due, const LoadShape& shape) {
+    const bool is_dense = shape.rate.value_or(0) / shape.batch > std::uint64_t{1s / tick};
+    return is_dense ? (due + tick - 1us) / tick * tick : due;
+}
 
 // The name of messages that another run left behind; they are deleted, too.
 constexpr check::Name foreign{65'535, 0};
@@ -125,8 +134,9 @@ void LoadSender::start() {
 void LoadSender::fill() {
     while (!over_ && outstanding_ < shape_.window) {
         const auto due = next_due();
-        if (const auto left = due - course_.now(); left > 0us && course_.sending())
-            return alarm_.ring_at(Clock::now() + std::min<check::Moment>(left, pause_max));
+        if (const auto now = course_.now(); due > now && course_.sending())
+            return alarm_.ring_at(
+                course_.time_of(std::min(wake_for(due, shape_), now + pause_max)));
         const auto count = course_.take(shape_.batch);
         over_ = count == 0;
         if (!over_) send(count, due);
