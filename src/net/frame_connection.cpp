@@ -129,8 +129,10 @@ void FrameConnection::come_up() {
 
 void FrameConnection::read() {
     for (unsigned count = 0; !closed_ && count < records_a_turn; ++count) {
-        const auto outcome = [this] {
+        const auto outcome = [&] {
             const std::lock_guard lock(mutex_);
+            // Most frames come alone: another system call would find nothing.
+            if (count > 0 && !socket_.has_read_ahead()) return TlsSocket::Outcome{Wants::read};
             return socket_.read(reader_.room());
         }();
         if (outcome.wants != Wants::nothing) return wait(outcome.wants, [this] { read(); });

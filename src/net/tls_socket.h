@@ -31,6 +31,7 @@ public:
 
     Outcome shake_hands();
     Outcome read(std::span<char> room);
+    bool has_read_ahead() const { return SSL_has_pending(session_.get()) == 1; }
     Outcome write(std::string_view bytes);  // encrypts some of them, one record
     Outcome flush();                        // sends what is encrypted
     std::size_t unsent() const { return out_.size() - sent_; }

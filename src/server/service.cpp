@@ -98,7 +98,7 @@ void Exchange::answered(const broker::Answer& answer) {
     std::function<void(bool)> written;
     if (auto leases = leases_in(answer)) written = service.giving_back(*std::move(leases), action);
     send(
-        [self = self(), answer] {
+        [self = self(), answer = answer] {  // not const, so that it is moved from here on
             self->finish(answer.outcome.has_value());
             return self->response(answer);
         },

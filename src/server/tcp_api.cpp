@@ -41,8 +41,8 @@ public:
         auto response = packed(tcp::encode(packet, answer));
         if (answer.bodies.empty()) return response;
         // Sent instead if the client has too many unread answers. The messages then go back.
-        const broker::Refusal too_many{broker::Reason::throttled, {}};
-        response.instead = tcp::encode_error(packet, protocol::wire_error(too_many));
+        static const auto too_many = protocol::wire_error({broker::Reason::throttled, {}});
+        response.instead = tcp::encode_error(packet, too_many);
         return response;
     }
     net::Response refusal(const protocol::WireError& error) const override {
