@@ -28,6 +28,20 @@ public:
         return taken_ ? std::span<T>() : take();
     }
 
+    /// Any thread. Adds work without doing it, so that more can be added first. Returns true if no
+    /// other thread will see to it: then the caller must call `resume` soon.
+    [[nodiscard]] bool put_off(T value) {
+        const std::lock_guard lock(mutex_);
+        inbox_.push_back(std::move(value));
+        return !taken_ && inbox_.size() == 1;
+    }
+
+    /// As `bring`, for work that was put off. Also returns nothing if that is done already.
+    std::span<T> resume() {
+        const std::lock_guard lock(mutex_);
+        return taken_ || inbox_.empty() ? std::span<T>() : take();
+    }
+
     /// Any thread. Adds work that takes too long for the caller, and wakes the state's own thread.
     void queue(T value) {
         {

@@ -28,6 +28,8 @@ struct Engine::Parts {
     Status open();
     void start_threads();
     void bring(GroupEvent event);
+    void bring_soon(GroupEvent event);
+    void take_turn(std::span<GroupEvent> events);
     void tell_all(const Event& event);
     void work(std::span<GroupEvent> events);
     void group_loop();
@@ -145,9 +147,18 @@ void Engine::Parts::start_threads() {
 /// must hold no lock that a `done` needs.
 void Engine::Parts::bring(GroupEvent event) {
     if (has_backlog) return turns.queue(std::move(event));  // an event loop has more to do
-    const auto batch = turns.bring(std::move(event));
-    if (batch.empty()) return;
-    work(batch);
+    take_turn(turns.bring(std::move(event)));
+}
+
+/// As `bring`, but an event loop first reads on: a turn costs more than a request does.
+void Engine::Parts::bring_soon(GroupEvent event) {
+    if (has_backlog) return turns.queue(std::move(event));
+    if (turns.put_off(std::move(event))) options.defer([this] { take_turn(turns.resume()); });
+}
+
+void Engine::Parts::take_turn(std::span<GroupEvent> events) {
+    if (events.empty()) return;
+    work(events);
     turns.end(host->stopped() ? clock.steady() : host->wake_at());  // their own thread sees to it
 }
 
@@ -290,7 +301,7 @@ void Engine::Parts::state_loop() {
 
 Ticket Engine::submit(Request request, Continuation done, raft::NodeId tried, raft::Group group) {
     const Ticket ticket{++parts_->tickets};
-    parts_->bring({group, Submit{ticket, std::move(request), std::move(done), tried}});
+    parts_->bring_soon({group, Submit{ticket, std::move(request), std::move(done), tried}});
     return ticket;
 }
 

@@ -42,6 +42,9 @@ struct Options {
     std::function<void(PushNews)> on_push;
     /// Takes the new leader; 0: unknown. Called in the group's turn, must not block.
     std::function<void(raft::NodeId)> on_leader;
+    /// Runs a task on the calling thread once that has read all requests that are ready, so that
+    /// they share a turn. The task must not run after the engine is destroyed.
+    std::function<void(std::function<void()>)> defer = [](const auto& task) { task(); };
 };
 
 class Engine {

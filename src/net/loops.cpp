@@ -49,6 +49,13 @@ void Loops::post(std::function<void()> task) {
     asio::post(parts_->loops.front()->io, std::move(task));
 }
 
+void Loops::defer(std::function<void()> task) {
+    for (const auto& loop : parts_->loops)
+        if (loop->io.get_executor().running_in_this_thread())
+            return asio::post(loop->io, std::move(task));
+    task();
+}
+
 std::size_t Loops::post_to_each(const std::function<void()>& task) {
     for (const auto& loop : parts_->loops) asio::post(loop->io, task);
     return parts_->loops.size();

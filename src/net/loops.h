@@ -20,6 +20,8 @@ public:
 
     /// Runs `task` on the first loop's thread, after what was posted before it.
     void post(std::function<void()> task);
+    /// On one of the loops, runs `task` there after all work that is ready; elsewhere, at once.
+    void defer(std::function<void()> task);
     /// Runs `task` on each loop's thread; returns how many there are.
     std::size_t post_to_each(const std::function<void()>& task);
     void post_after(std::chrono::milliseconds pause, std::function<void()> task);

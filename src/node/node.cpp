@@ -167,6 +167,7 @@ Status Node::Parts::start_engine() {
                                     engine::BulkAnswered answered) {
             neighbours->ask(to, std::move(request), std::move(answered));
         };
+    engine_options.defer = [this](std::function<void()> task) { loops->defer(std::move(task)); };
     engine_options.on_leader = [this](raft::NodeId leader) {
         if (neighbours) neighbours->follow(leader);
     };

@@ -22,6 +22,26 @@ TEST_SUITE("unit/base") {
         turns.end({});
     }
 
+    SCENARIO("work that was put off is done in one turn, in order, and only once") {
+        Turns<int> turns;
+        const auto copy = [](std::span<int> work) { return std::vector(work.begin(), work.end()); };
+        CHECK(turns.put_off(1));
+        CHECK_FALSE(turns.put_off(2));
+        SUBCASE("by the thread that put it off") {
+            CHECK(copy(turns.resume()) == std::vector{1, 2});
+        }
+        SUBCASE("by a thread that comes first") {
+            CHECK(copy(turns.bring(3)) == std::vector{1, 2, 3});
+        }
+        CHECK_FALSE(turns.put_off(4));
+        CHECK(turns.resume().empty());  // another thread has the turn
+        turns.end({});
+        CHECK(copy(turns.await()) == std::vector{4});
+        turns.end({});
+        CHECK(turns.resume().empty());
+        CHECK(turns.put_off(5));  // so that took no turn
+    }
+
     SCENARIO("no value is lost, none is seen twice, and two never work at once") {
         constexpr int each = 20'000;
         Turns<int> turns;
@@ -46,7 +66,9 @@ TEST_SUITE("unit/base") {
             for (int thread = 0; thread < 3; ++thread)
                 others.emplace_back([&] {
                     for (int value = 1; value <= each; ++value) {
-                        const auto values = turns.bring(value);
+                        const bool is_put_off = value % 2 == 0;
+                        if (is_put_off && !turns.put_off(value)) continue;
+                        const auto values = is_put_off ? turns.resume() : turns.bring(value);
                         if (values.empty()) continue;
                         work(values);
                         turns.end(sum == all ? std::optional(Steady::min()) : std::nullopt);

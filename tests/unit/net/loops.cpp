@@ -16,6 +16,20 @@ using namespace std::chrono_literals;
 }  // namespace
 
 TEST_SUITE("unit/net") {
+    SCENARIO("a deferred task waits for the work of its loop, and runs at once on other threads") {
+        Diary diary;
+        Loops loops{2};
+        loops.defer([&] { diary.write("at once"); });
+        diary.write("afterwards");
+        loops.post([&] {
+            loops.post([&] { diary.write("ready before"); });
+            loops.defer([&] { diary.write("deferred"); });
+            diary.write("under way");
+        });
+        for (const auto* line : {"at once", "afterwards", "under way", "ready before", "deferred"})
+            CHECK(diary.next() == line);
+    }
+
     SCENARIO("an alarm rings for the earliest time, and not before it") {
         Loops loops{1};
         const SystemClock clock;
