@@ -268,7 +268,9 @@ struct Bench final : Command {
         arguments.about(
             "Senders and receivers have connections of their own, with --window requests "
             "outstanding on each. Nothing is sent twice: what gets no answer is counted. The "
-            "latency of a receive includes its wait for a message.");
+            "latency of a receive includes its wait for a message; \"delivery\" is the time from "
+            "send to receive. With a --rate of more than 2000 requests a second, a request may "
+            "leave up to 0.5 ms after it was due, which counts as latency.");
         arguments.about(
             "Several endpoints are one broker: senders and receivers are spread over them, and go "
             "on at the next one where one is gone, silent, or has no leader. The longest gap is "
