@@ -219,7 +219,7 @@ struct ClusterRemove final : Command {
         }
         context.out << "removed " << id << '\n';
         context.err << "cmq: that node stops by itself; take its address out of the endpoints of "
-                       "all clients. Its data directory is of no use any more\n";
+                       "all clients. The cluster no longer needs its data directory\n";
         return {};
     }
 

@@ -15,6 +15,7 @@
 #include "net/addresses.h"
 #include "net/tls.h"
 #include "node/joined.h"
+#include "node/offline.h"
 #include "node/place.h"
 #include "node/setup.h"
 
@@ -67,6 +68,13 @@ Status check_typed(store::Files& files, const Joining& joining) {
         return fail(Code::exists,
                     joining.data.string() +
                         ": a node lives here already; nothing was done. Choose an empty directory");
+    // The new node would not start beside these, and the token would be used up.
+    const auto may_start = node::check_may_start(files, joining.data);
+    if (!may_start && may_start.error().code == Code::io) return may_start;
+    if (!may_start || CMQ_TRY(files.exists(joining.data / "state")))
+        return fail(Code::exists, joining.data.string() +
+                                      ": an earlier node has left files here; nothing was done. "
+                                      "Choose an empty directory");
     // A join would replace its keys, and its cmq.yaml would go on starting the other broker.
     if (CMQ_TRY(files.exists(joining.data / "cmq.yaml")) &&
         CMQ_TRY(files.exists(joining.data / "data")))
@@ -147,7 +155,7 @@ struct ClusterReplace final : Command {
             "That\n"
             "may have lost its vote, so it never comes back as itself: it joins anew, under the "
             "same\n"
-            "number and the next incarnation. Its directory must have no node.db and no log.\n"
+            "number and the next incarnation. Give it an empty directory.\n"
             "\n"
             "Leave the old node running if it is well: it leaves and stops by itself when the new "
             "one is in sync. Even a broker that runs alone moves this way; its clients need the "

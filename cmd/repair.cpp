@@ -194,9 +194,13 @@ struct Repair final : Command {
                         "nothing was changed. To give up the other members, and what only they "
                         "have: cmq repair " +
                             shell_word(data.string()) + " --alone --apply");
+        const bool was_removed = CMQ_TRY(node::was_removed(files, data));
         CMQ_TRY(node::begin_own_cluster(files, data));
-        context.err << "cmq: it is a cluster of its own now; never start the other members again, "
-                       "and take their addresses out of the endpoints of all clients\n";
+        context.err << "cmq: it is a cluster of its own now; "
+                    << (was_removed ? "its old cluster is not affected, but no client may have "
+                                      "both among its endpoints\n"
+                                    : "never start the other members again, and take their "
+                                      "addresses out of the endpoints of all clients\n");
         return {};
     }
 

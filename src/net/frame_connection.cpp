@@ -131,7 +131,8 @@ void FrameConnection::read() {
     for (unsigned count = 0; !closed_ && count < records_a_turn; ++count) {
         const auto outcome = [&] {
             const std::lock_guard lock(mutex_);
-            // Most frames come alone: another system call would find nothing.
+            // Most frames come alone: another system call would find nothing. If there is more,
+            // the wait ends at once.
             if (count > 0 && !socket_.has_read_ahead()) return TlsSocket::Outcome{Wants::read};
             return socket_.read(reader_.room());
         }();

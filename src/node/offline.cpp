@@ -371,7 +371,7 @@ Result<VerifyReport> verify(store::Files& files, const fs::path& data) {
     auto report = CMQ_TRY(examine(files, data));
     if (CMQ_TRY(files.exists(leaving_file(data))))
         report.log.findings.push_back({leaving_file(data), 0, how_to_finish_leaving(data)});
-    if (CMQ_TRY(files.exists(removed_file(data))))
+    if (CMQ_TRY(was_removed(files, data)))
         report.log.findings.push_back(
             {removed_file(data), 0, after_removal(data), log::Severity::note});
     return report;
@@ -461,6 +461,10 @@ Status note_removal(store::Files& files, const fs::path& data) {
     return create_durably(files, removed_file(data));
 }
 
+Result<bool> was_removed(store::Files& files, const fs::path& data) {
+    return files.exists(removed_file(data));
+}
+
 std::string after_removal(const fs::path& data) {
     return "this node was removed from its cluster, or replaced, and cannot return. To add this "
            "machine again, join with an empty directory: cmq cluster join --help. To make a "
@@ -471,7 +475,7 @@ std::string after_removal(const fs::path& data) {
 Status check_may_start(store::Files& files, const fs::path& data) {
     if (CMQ_TRY(files.exists(leaving_file(data))))
         return fail(Code::unavailable, data.string() + ": " + how_to_finish_leaving(data));
-    if (CMQ_TRY(files.exists(removed_file(data))))
+    if (CMQ_TRY(was_removed(files, data)))
         return fail(Code::exists, data.string() + ": " + after_removal(data));
     return {};
 }

@@ -73,6 +73,7 @@ Status begin_own_cluster(store::Files& files, const std::filesystem::path& data)
 
 /// Keeps a node that was removed from its cluster from starting, until `begin_own_cluster`.
 Status note_removal(store::Files& files, const std::filesystem::path& data);
+Result<bool> was_removed(store::Files& files, const std::filesystem::path& data);
 /// Says that the node was removed, and what can be done with its directory.
 std::string after_removal(const std::filesystem::path& data);
 

@@ -155,8 +155,22 @@ TEST_SUITE("cluster") {
         }
         const auto repaired = cluster.cmq({"repair", data, "--alone", "--apply"});
         REQUIRE_MESSAGE(repaired.status == 0, repaired.err);
+        CHECK(repaired.err.find("its old cluster is not affected") != std::string::npos);
         const Broker alone(data);
         CHECK(alone.cmq({"receive", "orders", "--count", "10"}).out == "before\n");
+    }
+
+    SCENARIO("a join refuses a directory in which the new node would not start") {
+        Cluster cluster(1);
+        for (const auto* left : {"removed", "leaving", "state"}) {
+            const auto data = cluster.directory() / left;
+            std::filesystem::create_directories(data / left);
+            const auto refused = cluster.cmq({"cluster", "join", "https://127.0.0.1:1", "--token",
+                                              "unused", "--data", data.string()});
+            CHECK(refused.status == 7);
+            CHECK_MESSAGE(refused.err.find("an earlier node has left files") != std::string::npos,
+                          refused.err);
+        }
     }
 
     SCENARIO("of two nodes the one that stands by may fail, and either may be stopped") {
