@@ -1,5 +1,7 @@
 #include "net/connection.h"
 
+#include <poll.h>
+
 #include <array>
 #include <boost/asio/post.hpp>
 
@@ -89,6 +91,11 @@ bool names_port(const Request& request, std::uint16_t port) {
 void append_packet(std::string& bytes, std::string_view body) {
     const auto length = static_cast<std::uint32_t>(PacketParser::head_bytes + body.size());
     Encoder(bytes).raw({"\0\0", 2}).u32(length).raw(body);
+}
+
+bool has_hung_up(const Guest& guest) {
+    pollfd socket{guest.descriptor, POLLRDHUP, 0};
+    return ::poll(&socket, 1, 0) > 0;
 }
 
 std::unique_ptr<RequestParser> parser_for(const Listener& listener, const bool& is_known) {
@@ -328,6 +335,8 @@ void Connection::tell(std::string packet, std::function<void(bool)> written) {
 }
 
 void Connection::complete(Pending& pending, Response response, std::function<void(bool)> written) {
+    // A full connection is not read, and a write succeeds even though its client has left.
+    if (written && !pending.is_gone && !reading_ && has_hung_up(guest_)) close();
     if (pending.is_gone) {
         if (written) written(false);
         return;

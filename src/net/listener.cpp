@@ -200,6 +200,7 @@ void Listener::note_other(const std::string& remote, std::string_view protocol) 
 void Share::admit(Accepted socket, Guest guest) {
     const auto place = guest.place;
     if (stopped_) return listener->leave(place);
+    guest.descriptor = socket.native_handle();
     const auto self = shared_from_this();
     const auto connection = listener->tls
                                 ? make_tls_connection(self, std::move(socket), std::move(guest),

@@ -111,6 +111,7 @@ private:
 struct Guest {
     std::string remote;  // address:port
     Places::Number place = 0;
+    int descriptor = -1;  // of its socket, once that is admitted
 };
 
 /// The connections of one listener on one loop. They exist until they are closed or the loop ends.

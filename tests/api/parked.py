@@ -64,6 +64,20 @@ async def round_of(name, queues, sends):
     return bodies
 
 
+async def leave_with_a_full_pipeline():
+    """The broker reads 64 requests ahead, so it does not get to the end of this connection."""
+    other, leaving = await Caller().open(), await Caller().open()
+    await other.ask("CreateQueue", queueName="left", visibilityTimeout=3600)
+    leaving.writer.write(b"".join(request("ReceiveMessage", queueName="left", pollingWaitSeconds=30) for _ in range(70)))
+    while await parked(other) < 64:
+        await asyncio.sleep(0.05)
+    leaving.writer.close()
+    await leaving.writer.wait_closed()
+    await other.ask("SendMessage", queueName="left", msgBody="for the one that stays")
+    got = await other.ask("ReceiveMessage", queueName="left", pollingWaitSeconds=30)
+    assert got["code"] == 0 and got["dequeueCount"] == 1, got
+
+
 async def main():
     await in_turns([("CreateQueue", {"queueName": "one"})], parties=1)
     batches = [("BatchSendMessage", {"queueName": "one", **{f"msgBody__{at}": n + at for at in range(min(10, count - n))}})
@@ -74,6 +88,7 @@ async def main():
     bodies = await round_of("a queue each", names,
                             [("SendMessage", {"queueName": name, "msgBody": n}) for n, name in enumerate(names)])
     assert bodies == [str(n) for n in range(count)], "each poll gets the message of its own queue"
+    await leave_with_a_full_pipeline()
 
 
 asyncio.run(main())
