@@ -12,8 +12,9 @@ namespace {
 /// How much is read at each look, to find damage while other nodes still have copies.
 constexpr std::uint64_t scrub_bytes = 4u << 20;
 constexpr std::chrono::hours scrub_interval{24};
-/// Not while a node starts.
-constexpr std::chrono::minutes first_scrub{5};
+/// A round leaves out files that are younger than this when it begins. Most of those are dropped
+/// soon, and a round that followed a busy log would never end.
+constexpr std::chrono::minutes scrub_age{5};
 /// Between the pieces of a file that the log does not need next. Written in one go, a file takes
 /// the disk from commits for a tenth of a second or more.
 constexpr std::chrono::milliseconds fill_pause{5};
@@ -121,7 +122,8 @@ BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock, Op
       clock_(clock),
       options_(options),
       ports_(std::move(ports)),
-      next_scrub_(clock.steady() + first_scrub) {}
+      next_scrub_(clock.steady() + scrub_age),
+      last_to_scrub_(archive.newest_file()) {}
 
 BackgroundWorker::Tidying& BackgroundWorker::tidying_of(raft::Group group) {
     const auto found = groups_.find(group);
@@ -281,8 +283,9 @@ Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     return {};
 }
 
-Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes) {
-    auto scrubbed = CMQ_TRY(archive_.scrub(bytes));
+Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes,
+                                                       std::uint64_t last_file) {
+    auto scrubbed = CMQ_TRY(archive_.scrub(bytes, last_file));
     for (const auto& [group, index] : scrubbed.damaged)
         ports_.tell(group, Damaged{index,
                                    {Code::corrupt, "entry " + std::to_string(index.value) +
@@ -293,8 +296,9 @@ Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes) {
 
 /// A round a day, in small pieces.
 Status BackgroundWorker::scrub_daily() {
+    if (clock_.steady() + scrub_age < next_scrub_) last_to_scrub_ = archive_.newest_file();
     if (clock_.steady() < next_scrub_) return {};
-    const auto scrubbed = scrub(scrub_bytes);
+    const auto scrubbed = scrub(scrub_bytes, last_to_scrub_);
     if (!scrubbed) return unless_full(scrubbed.error());  // the next look goes on
     if (scrubbed->round_ends) next_scrub_ = clock_.steady() + scrub_interval;
     return {};

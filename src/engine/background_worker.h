@@ -44,7 +44,7 @@ public:
     /// Call once a second. `commits`: how many the log has written.
     Status look_around(std::uint64_t commits);
     /// Reads the next `bytes` of the archive, to find damage.
-    Result<log::Archive::Scrubbed> scrub(std::uint64_t bytes);
+    Result<log::Archive::Scrubbed> scrub(std::uint64_t bytes, std::uint64_t last_file = UINT64_MAX);
 
 private:
     /// What there is to tidy for one group.
@@ -82,6 +82,7 @@ private:
     Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
     std::deque<Steady> sealed_at_;  // the segments of the last `pool_memory`, the oldest first
     Steady next_scrub_;
+    std::uint64_t last_to_scrub_;       // the last file of that round
     std::uint64_t marked_commits_ = 0;  // when the mark was synced last
 };
 

@@ -507,13 +507,17 @@ Status Archive::Parts::forget_gone(const std::set<std::uint64_t>& listed_now) {
 
 std::optional<Archive::Place> Archive::damaged() const { return parts_->unsettled; }
 
-Result<Archive::Scrubbed> Archive::scrub(std::uint64_t bytes_max) {
+std::uint64_t Archive::newest_file() const {
+    return parts_->all.empty() ? 0 : parts_->all.rbegin()->first;
+}
+
+Result<Archive::Scrubbed> Archive::scrub(std::uint64_t bytes_max, std::uint64_t last_file) {
     Scrubbed scrubbed;
     auto& cursor = parts_->scrubbed;
     std::vector<Place> damaged;
     for (auto left = bytes_max; left > 0;) {
         const auto file = parts_->all.lower_bound(cursor.file);
-        scrubbed.round_ends = file == parts_->all.end();
+        scrubbed.round_ends = file == parts_->all.end() || file->first > last_file;
         if (scrubbed.round_ends) {
             cursor = {};
             break;

@@ -66,12 +66,14 @@ public:
                         const std::function<void(std::uint64_t number, const Range&)>& take) const;
 
     /// Reads about `bytes_max` bytes, from where the last call stopped, to find damaged entries.
+    /// The round ends with the file `last_file`.
     using Place = std::pair<raft::Group, raft::Index>;
     struct Scrubbed {
         std::vector<Place> damaged;  // no copy on this node can be read
         bool round_ends = false;     // the next call starts from the beginning
     };
-    Result<Scrubbed> scrub(std::uint64_t bytes_max);
+    Result<Scrubbed> scrub(std::uint64_t bytes_max, std::uint64_t last_file);
+    std::uint64_t newest_file() const;  // its number; 0: there is none
 
     /// The entry that tidy_up could not read when it failed as corrupt.
     std::optional<Place> damaged() const;

@@ -329,6 +329,29 @@ TEST_SUITE("unit/engine") {
         CHECK(archive.usage()->pool_files == 3);
         CHECK(spare_after(30s) == 6);
 
+        WHEN("the daily search for damage is due, it leaves out young files, and ends") {
+            const auto reads_after = [&](std::chrono::seconds time) {
+                const auto before = disk.counts().reads;
+                clock.ticks += time;
+                REQUIRE(worker.look_around(0));
+                return disk.counts().reads - before;
+            };
+            const auto settle = [&] {  // as body files, which are not in SQLite's cache
+                const auto live = [](auto, auto, auto) { return true; };
+                while (archive.tidy_up(first, {last.index, last.index}, live).value()) continue;
+            };
+            seal(2);
+            settle();
+            CHECK(reads_after(5min) == 0);
+            CHECK(reads_after(23h) == 0);
+            seal(60);  // more than is read at one look
+            settle();
+            CHECK(reads_after(1h) > 0);
+            CHECK(reads_after(1s) == 0);
+            CHECK(reads_after(23h) == 0);
+            CHECK(reads_after(1h) > 0);
+            CHECK(reads_after(1s) > 0);
+        }
         WHEN("the log slows down") {
             CHECK(spare_after(29s) == options.pool_files + 3);
             CHECK(spare_after(1s) == options.pool_files);
