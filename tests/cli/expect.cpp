@@ -218,8 +218,13 @@ TEST_SUITE("cli") {
         REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
         REQUIRE(broker().cmq({"topic", "create", "unheard"}).status == 0);
         for (const auto* limit : {"--within", "--timeout"}) {
-            const auto late = broker().cmq(
-                {"expect", "--topic", "unheard", limit, "100ms", "--ready-file", pipe.string()});
+            // On a slow machine, a short time is over before the subscription has been made.
+            Outcome late;
+            for (const auto* time : {"100ms", "2s", "40s"}) {
+                late = broker().cmq(
+                    {"expect", "--topic", "unheard", limit, time, "--ready-file", pipe.string()});
+                if (has(late.err, "--ready-file")) break;
+            }
             CHECK(late.status == 5);
             CHECK_MESSAGE(has(late.err, "--ready-file: nobody reads "), late.err);
         }
