@@ -53,46 +53,46 @@ Result<Pages> pages_of_body(store::File& body) {
     return pages;
 }
 
+/// A WAL has a row once for each commit that wrote its page, and damage hits only some of them.
 struct FoundRow {
     RowKind kind = RowKind::commit;
-    std::string toc;     // checked
-    std::string body;    // not checked
-    bool whole = false;  // whether `toc` is valid
+    std::optional<std::string> toc;   // the first valid one
+    std::vector<std::string> bodies;  // all that differ, the one beside `toc` first; not checked
 };
+using FoundRows = std::map<std::uint64_t, FoundRow>;  // by number
 
-/// Rows by number. If there are several versions of a row, the first readable one counts.
-std::map<std::uint64_t, FoundRow> rows_in(const Pages& pages, std::uint64_t file) {
+/// Adds what `pages` hold of the rows up to `last`.
+void find_rows(const Pages& pages, RowName last, FoundRows& rows) {
     const auto page_at = [&pages](std::uint64_t number) {
         const auto found = pages.newest.find(number);
         return found == pages.newest.end() ? std::string_view() : pages.at(found->second);
     };
-    std::map<std::uint64_t, FoundRow> rows;
     for (const auto position : pages.positions)
         for (const auto& cell : store::cells_in(pages.at(position))) {
             const auto number = static_cast<std::uint64_t>(cell.rowid);
-            if (const auto known = rows.find(number); known != rows.end() && known->second.whole)
-                continue;
+            if (number > last.row) continue;
             const auto payload = store::payload_of(cell, page_at);
             const auto columns = store::columns_in(payload);
             if (columns.size() != 4) continue;
-            auto toc = corrected(columns[2].bytes, {file, number});
-            const bool whole = toc.has_value();
-            rows[number] = {static_cast<RowKind>(columns[1].number),
-                            std::move(toc).value_or(std::string()), std::string(columns[3].bytes),
-                            whole};
+            auto& [kind, toc, bodies] = rows[number];
+            auto body = std::ranges::find(bodies, columns[3].bytes);
+            if (body == bodies.end()) body = bodies.emplace(body, columns[3].bytes);
+            if (toc) continue;
+            kind = static_cast<RowKind>(columns[1].number);
+            toc = corrected(columns[2].bytes, {last.segment, number});
+            std::iter_swap(bodies.begin(), body);
         }
-    return rows;
 }
 
 /// Applies the readable rows of a file in order, even if rows between them are missing.
 class Adder {
 public:
-    explicit Adder(std::uint64_t number) : number_(number) {}
+    Adder(std::uint64_t number, FoundRows rows) : number_(number), rows_(std::move(rows)) {}
 
-    FileRemains run(std::map<std::uint64_t, FoundRow> rows) {
-        for (auto& [number, row] : rows) remains_.bodies[number] = std::move(row.body);
-        for (const auto& [number, row] : rows)
-            if (row.whole) take({number_, number}, row);
+    FileRemains run() {
+        for (const auto& [number, row] : rows_) remains_.bodies[number] = row.bodies.front();
+        for (const auto& [number, row] : rows_)
+            if (row.toc) take({number_, number}, row);
         return std::move(remains_);
     }
 
@@ -100,12 +100,14 @@ private:
     void take(RowName name, const FoundRow& row) {
         remains_.end = {std::max(remains_.end.value, name.row)};
         if (row.kind == RowKind::opening) {
-            if (auto opening = decode_opening(row.toc, name))
+            if (auto opening = decode_opening(*row.toc, name))
                 remains_.states = std::move(opening->states);
+            for (const auto& [group, state] : remains_.states)
+                chains_[{group, state.last.index}] = state.last.chain;
         } else if (row.kind == RowKind::commit) {
-            if (const auto toc = decode_toc(row.toc, name)) take(*toc);
+            if (const auto toc = decode_toc(*row.toc, name)) take(*toc);
         } else if (row.kind == RowKind::sealing) {
-            if (auto sealing = decode_sealing(row.toc, name)) take(std::move(*sealing), name);
+            if (auto sealing = decode_sealing(*row.toc, name)) take(std::move(*sealing), name);
         }
     }
 
@@ -139,14 +141,39 @@ private:
     }
 
     void take_entry(raft::Group group, const Located& entry) {
+        chains_[{group, entry.index}] = entry.chain;
         auto& body = remains_.bodies[entry.row];
-        const bool there =
-            entry.offset <= body.size() && entry.length <= body.size() - entry.offset;
-        const auto payload =
-            there ? corrected(number_, group, entry, remains_.payload(entry)) : std::nullopt;
-        if (payload) body.replace(entry.offset, entry.length, *payload);
+        const auto payload = intact_payload(group, entry);
+        if (payload) {
+            if (body.size() < entry.offset) body.resize(entry.offset);
+            body.replace(entry.offset, entry.length, *payload);
+        }
         auto& all = payload ? remains_.entries[group] : remains_.damaged[group];
         all.insert(std::ranges::lower_bound(all, entry.index, {}, &Located::index), entry);
+    }
+
+    /// From any version of the entry's row; one that needs no correction is preferred.
+    std::optional<std::string> intact_payload(raft::Group group, const Located& entry) const {
+        const auto row = rows_.find(entry.row);
+        if (row == rows_.end()) return std::nullopt;
+        std::optional<std::string> best;
+        for (const std::string_view body : row->second.bodies) {
+            if (entry.offset > body.size() || entry.length > body.size() - entry.offset) continue;
+            const auto found = body.substr(entry.offset, entry.length);
+            if (crc_of(number_, group, entry, found) == entry.crc) return std::string(found);
+            auto payload = corrected(number_, group, entry, found);
+            if (payload && !breaks_chain(group, entry, *payload)) best = std::move(payload);
+        }
+        return best;
+    }
+
+    /// In 256 KiB, one in 2,000 damaged sectors has the checksum of a flipped bit. The chain tells
+    /// them apart if this file knows the entry before, and the payload is not a remainder, which
+    /// begins with a zero byte (engine/entry.h).
+    bool breaks_chain(raft::Group group, const Located& entry, std::string_view payload) const {
+        const auto before = chains_.find({group, raft::previous(entry.index)});
+        if (before == chains_.end() || payload.starts_with('\0')) return false;
+        return raft::chain_of(entry.kind, payload, before->second) != entry.chain;
     }
 
     /// The entry replaces that index and all above.
@@ -162,6 +189,7 @@ private:
             state.last = {base.index, base.term, base.chain};
         }
         state.base = base;
+        chains_[{group, base.index}] = base.chain;
     }
 
     void void_from(raft::Group group, raft::Index from) {
@@ -171,7 +199,9 @@ private:
         if (!is_new) at->second = std::min(at->second, from);
     }
 
-    std::uint64_t number_;
+    const std::uint64_t number_;
+    const FoundRows rows_;
+    std::map<std::pair<raft::Group, raft::Index>, std::uint64_t> chains_;
     FileRemains remains_;
 };
 
@@ -189,15 +219,16 @@ Result<FileRemains> remains_of(store::Files& files, const Directory& directory,
     const auto path = is_body ? body : directory.wal(number);
     if (!CMQ_TRY(files.exists(path))) return FileRemains{};
     const auto file = CMQ_TRY(files.open(path, store::Open::existing));
-    const auto pages = is_body ? CMQ_TRY(pages_of_body(*file))
-                               : CMQ_TRY(pages_of_wal(*file, Uncommitted::left_out));
-    auto rows = rows_in(pages, number);
-    const auto mark = CMQ_TRY(Mark::read(files, directory));
-    if (is_body || !mark) return Adder(number).run(std::move(rows));
+    auto pages = is_body ? CMQ_TRY(pages_of_body(*file))
+                         : CMQ_TRY(pages_of_wal(*file, Uncommitted::left_out));
+    FoundRows rows;
+    find_rows(pages, {number, UINT64_MAX}, rows);
     // A commit that looks unfinished was complete if the mark is at or after its row.
-    for (auto& [row, found] : rows_in(CMQ_TRY(pages_of_wal(*file, Uncommitted::included)), number))
-        if (row <= mark->journal.value) rows.try_emplace(row, std::move(found));
-    return Adder(number).run(std::move(rows));
+    if (const auto mark = CMQ_TRY(Mark::read(files, directory)); mark && !is_body) {
+        pages = CMQ_TRY(pages_of_wal(*file, Uncommitted::included));
+        find_rows(pages, {number, mark->journal.value}, rows);
+    }
+    return Adder(number, std::move(rows)).run();
 }
 
 Result<Remains> Remains::read(store::Files& files, const Directory& directory, raft::Group group) {

@@ -28,17 +28,21 @@ std::string lines(int count) {
     return text;
 }
 
-void flip_bit(const fs::path& file, std::streamoff at) {
+void flip_bits(const fs::path& file, std::streamoff at, std::string_view masks) {
     std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
+    for (const char mask : masks) {
+        bytes.seekg(at);
+        const char byte = static_cast<char>(bytes.get() ^ mask);
+        bytes.seekp(at++);
+        bytes.put(byte);
+    }
     REQUIRE(bytes.good());
-    bytes.seekg(at);
-    const char byte = static_cast<char>(bytes.get() ^ 1);
-    bytes.seekp(at);
-    bytes.put(byte);
 }
 
+void flip_bit(const fs::path& file, std::streamoff at) { flip_bits(file, at, "\1"); }
+
 void damage_sector(const fs::path& file, std::streamoff at) {
-    for (std::streamoff byte = 0; byte < 512; ++byte) flip_bit(file, at / 512 * 512 + byte);
+    flip_bits(file, at / 512 * 512, std::string(512, '\1'));
 }
 
 void write_zeros(const fs::path& file, std::size_t at, std::size_t count) {
@@ -332,15 +336,32 @@ TEST_SUITE("cli") {
 
     SCENARIO("a damaged sector costs the messages in it, and they are named") {
         Broker broker;
+        auto sent = send_some(broker);
+        const std::string padding(20'000, '.');  // pages that hold nothing else are written once
+        const auto large = ids_in(broker.cmq({"send", "orders", padding + "middle" + padding}).out);
+        sent.merge(Ids(large));
+        sent.merge(ids_in(broker.cmq({"send", "orders", "the last one"}).out));
+        broker.stop();
+        const auto wal = broker.data() / "log" / "1.seg-wal";
+        const auto at = static_cast<std::streamoff>(read_file(wal).find("middle"));
+        SUBCASE("all of it") { damage_sector(wal, at); }
+        SUBCASE("so that the checksum points to a single bit") {
+            // Flipping the bits of CRC-32C's polynomial leaves the checksum as it is.
+            flip_bits(wal, at, "\xf1\x76\xec\x05\x01");
+            flip_bit(wal, at + 5);
+        }
+        CHECK(repair(broker) == large);
+        check_all_there(broker, sent, large);
+    }
+
+    SCENARIO("a damaged sector costs nothing if a later commit has written its page again") {
+        Broker broker;
         const auto sent = send_some(broker);
         broker.stop();
         const auto wal = broker.data() / "log" / "1.seg-wal";
-        const auto bytes = read_file(wal);
-        damage_sector(wal, static_cast<std::streamoff>(bytes.find("message 30")));
-        const auto lost = repair(broker);
-        CHECK_FALSE(lost.empty());
-        CHECK(lost.size() <= 60);
-        check_all_there(broker, sent, lost);
+        damage_sector(wal, static_cast<std::streamoff>(read_file(wal).find("message 30")));
+        CHECK(repair(broker).empty());
+        check_all_there(broker, sent, {});
     }
 
     SCENARIO("a state that SQLite cannot open is made anew from the log") {

@@ -67,15 +67,29 @@ Repaired repair(Written& written, const std::function<void(Disk&)>& damage) {
     return repaired;
 }
 
-/// Wherever it lies: a page that took more rows is in a WAL several times.
-void damage_first_payload(Disk& disk, const std::filesystem::path& path) {
+/// Where a payload lies: a page that took more rows is in a WAL several times.
+std::vector<std::size_t> copies_of_payload(const std::string& bytes, char letter) {
+    const std::string payload(600, letter);
+    std::vector<std::size_t> copies;
+    for (auto at = bytes.find(payload); at != std::string::npos; at = bytes.find(payload, at + 800))
+        copies.push_back(at);
+    return copies;
+}
+
+std::vector<std::size_t> copies_of_first_payload(Disk& disk, const std::filesystem::path& path) {
     const auto bytes = disk.content_of(path);
     std::size_t first = 0;
     while (bytes[first] < 'a' || bytes.find_first_not_of(bytes[first], first) < first + 600)
         ++first;
-    const std::string payload(600, bytes[first]);
-    for (auto at = first; at != std::string::npos; at = bytes.find(payload, at + 800))
-        for (auto byte = at; byte < at + 500; ++byte) disk.flip_bit(path, byte, 1);
+    return copies_of_payload(bytes, bytes[first]);
+}
+
+void damage_payload(Disk& disk, const std::filesystem::path& path, std::size_t at) {
+    for (auto byte = at; byte < at + 500; ++byte) disk.flip_bit(path, byte, 1);
+}
+
+void damage_first_payload(Disk& disk, const std::filesystem::path& path) {
+    for (const auto at : copies_of_first_payload(disk, path)) damage_payload(disk, path, at);
 }
 
 bool says(const RepairPlan& plan, const std::string& words) {
@@ -172,6 +186,41 @@ TEST_SUITE("unit/log") {
             CHECK(says(done.plan, "keep what can be read of " + path.string()));
             CHECK(says(done.plan, "gives up group 1: entry "));
             CHECK(has_copy(*done.disk, path));
+            CHECK(done.readable == whole - 1);
+        }
+    }
+
+    SCENARIO("an entry is taken from whichever version of its page is intact there") {
+        Written written;
+        const auto whole = readable_entries(written, *written.disk.copy());
+        const auto wal = written.newest(".seg-wal", 1);
+        const auto copies = copies_of_first_payload(written.disk, wal);
+        REQUIRE(copies.size() > 2);
+        for (const auto intact : copies) {
+            const auto done = repair(written, [&](Disk& disk) {
+                for (const auto at : copies)
+                    if (at != intact) damage_payload(disk, wal, at);
+            });
+            CHECK_FALSE(says(done.plan, "gives up"));
+            CHECK(done.readable == whole);
+        }
+    }
+
+    SCENARIO("damage that has the checksum of one flipped bit is not taken for one") {
+        Written written;
+        const auto whole = readable_entries(written, *written.disk.copy());
+        constexpr std::uint64_t unnoticed = 0x1'05ec'76f1;  // the polynomial of CRC-32C
+        for (const auto& path : {written.newest(".seg-wal", 1), written.newest(".body")}) {
+            INFO(path.string());
+            const auto done = repair(written, [&](Disk& disk) {
+                const auto bytes = disk.content_of(path);
+                const auto second = bytes[copies_of_first_payload(disk, path).front()] + 1;
+                for (const auto at : copies_of_payload(bytes, static_cast<char>(second))) {
+                    for (unsigned bit = 0; bit < 64; ++bit)
+                        if ((unnoticed >> bit & 1) != 0) disk.flip_bit(path, at + bit / 8, bit % 8);
+                    disk.flip_bit(path, at + 99, 1);
+                }
+            });
             CHECK(done.readable == whole - 1);
         }
     }
