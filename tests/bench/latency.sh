@@ -9,23 +9,43 @@ cmq=$(readlink -f "$1")
 duration=${DURATION:-600}
 . "$(dirname "$0")/brokers.sh"
 
+# The load reports only its longest pause, so a slow sender beside the control tells when each one was.
 control() {
-    python3 - "$folder/control" "$duration" <<'END'
-import os, sys, time
+    "$cmq" queue create probe >/dev/null
+    python3 - "$folder/control" "$duration" "$cmq" <<'END'
+import concurrent.futures, os, subprocess, sys, time
 
-file, seconds, rest = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT), int(sys.argv[2]), 0.005
-begun = last = time.monotonic()
-rounds = []
-while last < begun + seconds:
+file, seconds = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT), int(sys.argv[2])
+sender = subprocess.Popen([sys.argv[3], "send", "probe", "--lines"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+begun = time.monotonic()
+
+def sync():
     os.pwrite(file, bytes(8192), 0)
     os.fdatasync(file)
-    time.sleep(rest)
-    now = time.monotonic()
-    rounds.append(((now - last - rest) * 1000, last - begun))
-    last = now
-rounds.sort()
-print("control, ms:", *(f"{name} {rounds[int(len(rounds) * part)][0]:.1f}" for name, part in [("p50", .5), ("p99", .99)]))
-print("its longest pauses:", ", ".join(f"{pause:.0f} ms after {at:.0f} s" for pause, at in rounds[:-4:-1]))
+
+def send():
+    os.write(sender.stdin.fileno(), b"probe\n")
+    assert sender.stdout.readline(), "a send has failed"
+
+def rounds(step, rest):
+    """The start of each round in seconds, and its length without the rest in ms."""
+    found, last = [], begun
+    while last < begun + seconds:
+        step()
+        time.sleep(rest)
+        now = time.monotonic()
+        found.append((last - begun, (now - last - rest) * 1000))
+        last = now
+    return found
+
+with concurrent.futures.ThreadPoolExecutor() as threads:
+    syncs, sends = threads.map(rounds, [sync, send], [0.005, 0.025])
+sender.communicate()
+lengths = sorted(length for _, length in syncs)
+print(f"control, ms: p50 {lengths[len(lengths) // 2]:.1f} p99 {lengths[len(lengths) * 99 // 100]:.1f} max {lengths[-1]:.0f}")
+for name, found in ("control", syncs), ("sends", sends):
+    pauses = [f"{length:.0f} ms at {at:.2f} s" for at, length in found if length > 75]  # 100, less a rest
+    print(f"pauses of the {name}:", ", ".join(pauses) or "none above 75 ms")
 END
 }
 
