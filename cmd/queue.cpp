@@ -396,8 +396,8 @@ struct Export final : Looking {
     void describe(Arguments& arguments) override {
         arguments.about(
             "A JSON object a line, in the order of the queue, for as many messages as are there at "
-            "the start, also those in flight or delayed. Consumers notice nothing. cmq import "
-            "reads it, and so does cmq send --ndjson.");
+            "the start, also those in flight or delayed, but no undecided transactions. Consumers "
+            "notice nothing. cmq import reads it, and so does cmq send --ndjson.");
         arguments.queue(queue);
         describe_choice(arguments);
         arguments.connects();
