@@ -97,18 +97,36 @@ public:
     }
 
 private:
+    /// No checksum covers the kind of a row, so the others are tried if its toc is not of that
+    /// kind.
     void take(RowName name, const FoundRow& row) {
         remains_.end = {std::max(remains_.end.value, name.row)};
-        if (row.kind == RowKind::opening) {
-            if (auto opening = decode_opening(*row.toc, name))
-                remains_.states = std::move(opening->states);
-            for (const auto& [group, state] : remains_.states)
-                chains_[{group, state.last.index}] = state.last.chain;
-        } else if (row.kind == RowKind::commit) {
-            if (const auto toc = decode_toc(*row.toc, name)) take(*toc);
-        } else if (row.kind == RowKind::sealing) {
-            if (auto sealing = decode_sealing(*row.toc, name)) take(std::move(*sealing), name);
+        for (const auto kind : {row.kind, RowKind::commit, RowKind::opening, RowKind::sealing})
+            if (take_as(kind, *row.toc, name)) return;
+    }
+
+    bool take_as(RowKind kind, std::string_view toc, RowName name) {
+        switch (kind) {
+            case RowKind::opening:
+                return take_if_valid(decode_opening(toc, name));
+            case RowKind::commit:
+                return take_if_valid(decode_toc(toc, name));
+            case RowKind::sealing:
+                return take_if_valid(decode_sealing(toc, name), name);
         }
+        return false;
+    }
+
+    bool take_if_valid(auto decoded, auto... more) {
+        if (!decoded) return false;
+        take(*std::move(decoded), more...);
+        return true;
+    }
+
+    void take(Opening opening) {
+        remains_.states = std::move(opening.states);
+        for (const auto& [group, state] : remains_.states)
+            chains_[{group, state.last.index}] = state.last.chain;
     }
 
     void take(const Toc& toc) {
@@ -162,18 +180,21 @@ private:
             const auto found = body.substr(entry.offset, entry.length);
             if (crc_of(number_, group, entry, found) == entry.crc) return std::string(found);
             auto payload = corrected(number_, group, entry, found);
-            if (payload && !breaks_chain(group, entry, *payload)) best = std::move(payload);
+            if (payload && trusts_correction(group, entry, *payload)) best = std::move(payload);
         }
         return best;
     }
 
     /// In 256 KiB, one in 2,000 damaged sectors has the checksum of a flipped bit. The chain tells
-    /// them apart if this file knows the entry before, and the payload is not a remainder, which
-    /// begins with a zero byte (engine/entry.h).
-    bool breaks_chain(raft::Group group, const Located& entry, std::string_view payload) const {
+    /// them apart, unless this file lacks the entry before, or the payload is a remainder, which
+    /// begins with a zero byte (engine/entry.h). Then only a short one is trusted.
+    bool trusts_correction(raft::Group group, const Located& entry,
+                           std::string_view payload) const {
+        constexpr std::size_t unconfirmed_bytes_max = 4096;  // one in 130,000
         const auto before = chains_.find({group, raft::previous(entry.index)});
-        if (before == chains_.end() || payload.starts_with('\0')) return false;
-        return raft::chain_of(entry.kind, payload, before->second) != entry.chain;
+        if (before == chains_.end() || payload.starts_with('\0'))
+            return payload.size() <= unconfirmed_bytes_max;
+        return raft::chain_of(entry.kind, payload, before->second) == entry.chain;
     }
 
     /// The entry replaces that index and all above.

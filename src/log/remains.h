@@ -1,9 +1,9 @@
 // log/remains.h: the readable entries of a damaged log.
 //
 // Recovery stops at the first damage. Here each page is read by itself (store/sqlite_format.h), and
-// each row and entry is checked by its own checksum, so that only those are lost that are damaged
-// in every version of their page. A single flipped bit is corrected with the checksum. Offline;
-// changes nothing.
+// each row and entry is checked by its own checksum: an entry is lost only if it is damaged in
+// every version of its page. A single flipped bit in an entry is corrected where that is safe.
+// Offline; changes nothing.
 #pragma once
 
 #include <map>

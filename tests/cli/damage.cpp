@@ -45,6 +45,11 @@ void damage_sector(const fs::path& file, std::streamoff at) {
     flip_bits(file, at / 512 * 512, std::string(512, '\1'));
 }
 
+/// Flips the bits of the polynomial of CRC-32C, which leaves that checksum as it is, and one more.
+void damage_like_one_bit(const fs::path& file, std::streamoff at) {
+    flip_bits(file, at, "\xf1\x76\xec\x05\x01\x01");
+}
+
 void write_zeros(const fs::path& file, std::size_t at, std::size_t count) {
     std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
     bytes.seekp(static_cast<std::streamoff>(at));
@@ -72,6 +77,12 @@ Ids send_some(const Broker& broker) {
         sent.merge(ids_in(broker.cmq({"send", "orders", "--lines"}, lines(60)).out));
     REQUIRE(sent.size() == 300);
     return sent;
+}
+
+/// `word` lies in a page that holds nothing else, and is therefore written only once.
+Ids send_large(const Broker& broker, const std::string& word) {
+    const std::string padding(20'000, '.');
+    return ids_in(broker.cmq({"send", "orders", padding + word + padding}).out);
 }
 
 /// In the background, so that a broker that does start fails the test instead of blocking it.
@@ -337,21 +348,34 @@ TEST_SUITE("cli") {
     SCENARIO("a damaged sector costs the messages in it, and they are named") {
         Broker broker;
         auto sent = send_some(broker);
-        const std::string padding(20'000, '.');  // pages that hold nothing else are written once
-        const auto large = ids_in(broker.cmq({"send", "orders", padding + "middle" + padding}).out);
+        const auto large = send_large(broker, "middle");
         sent.merge(Ids(large));
         sent.merge(ids_in(broker.cmq({"send", "orders", "the last one"}).out));
         broker.stop();
         const auto wal = broker.data() / "log" / "1.seg-wal";
         const auto at = static_cast<std::streamoff>(read_file(wal).find("middle"));
         SUBCASE("all of it") { damage_sector(wal, at); }
-        SUBCASE("so that the checksum points to a single bit") {
-            // Flipping the bits of CRC-32C's polynomial leaves the checksum as it is.
-            flip_bits(wal, at, "\xf1\x76\xec\x05\x01");
-            flip_bit(wal, at + 5);
-        }
+        SUBCASE("so that it looks like one bit") { damage_like_one_bit(wal, at); }
         CHECK(repair(broker) == large);
         check_all_there(broker, sent, large);
+    }
+
+    SCENARIO("a large message is given up if nothing confirms the correction of a bit") {
+        Broker broker;
+        auto sent = send_some(broker);
+        const auto before = send_large(broker, "before");
+        const auto after = send_large(broker, "after");
+        sent.merge(ids_in(broker.cmq({"send", "orders", "the last one"}).out));
+        broker.stop();
+        const auto wal = broker.data() / "log" / "1.seg-wal";
+        damage_sector(wal, static_cast<std::streamoff>(read_file(wal).find("before")));
+        REQUIRE(repair(broker) == before);
+        broker.stop();
+        const auto body = broker.data() / "log" / "1.body";
+        damage_like_one_bit(
+            body, static_cast<std::streamoff>(read_file(body).rfind(std::string(99, '.'))));
+        CHECK(repair(broker) == after);
+        check_all_there(broker, sent, {});
     }
 
     SCENARIO("a damaged sector costs nothing if a later commit has written its page again") {

@@ -206,6 +206,18 @@ TEST_SUITE("unit/log") {
         }
     }
 
+    SCENARIO("a flipped bit in the head of a row costs nothing if its page was written again") {
+        Written written;
+        const auto whole = readable_entries(written, *written.disk.copy());
+        const auto wal = written.newest(".seg-wal");
+        const auto payload = copies_of_first_payload(written.disk, wal).front();
+        for (auto byte = payload - 45; byte < payload; ++byte) {
+            CAPTURE(payload - byte);
+            const auto done = repair(written, [&](Disk& disk) { disk.flip_bit(wal, byte, 0); });
+            CHECK(done.readable == whole);
+        }
+    }
+
     SCENARIO("damage that has the checksum of one flipped bit is not taken for one") {
         Written written;
         const auto whole = readable_entries(written, *written.disk.copy());
