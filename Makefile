@@ -163,7 +163,8 @@ $(parts): $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(SRC)
 formatted := $(shell find src cmd tests -name '*.h' -o -name '*.cpp')
 fmt:
 	@clang-format -i $(formatted)
-lint: $(BUILD)/tidy
+# Also compiles what no test needs, so that it keeps up with the code.
+lint: $(BUILD)/tidy $(call objects,tests/fuzz tests/bench)
 	@clang-format --dry-run -Werror $(formatted)
 	@shellcheck -x -P SCRIPTDIR -S warning .ci/run completions/cmq.bash $(shell find tests third_party -name '*.sh')
 	$<

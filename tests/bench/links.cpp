@@ -38,7 +38,8 @@ struct Node {
             received_bytes += bytes.size();
             ++received;
         };
-        const auto answer = [this](raft::NodeId, const std::string& request, const Reply& reply) {
+        const auto answer = [this](raft::NodeId, const std::string& request,
+                                   const Responder& reply) {
             if (request == "chunk") {
                 reply.send({chunk});
             } else {

@@ -20,7 +20,7 @@ constexpr const char* details =
     R"("createTime":1,"lastModifyTime":1,"activeMsgNum":0,"inactiveMsgNum":0,"delayMsgNum":0,)"
     R"("rewindMsgNum":0,"minMsgTime":1,"queueName":"q","queueId":"q","trace":false})";
 
-void reply(const Request& request, const Answer& answer) {
+void reply(const Request& request, const Responder& answer) {
     const bool asks = request.body.find("Action=GetQueueAttributes") != std::string::npos;
     answer.send({200, "application/json", asks ? details : sent, false});
 }

@@ -53,7 +53,7 @@ void answer(const protocol::HttpRequest& request) {
     if (!command) return;
     if (const auto* remove = std::get_if<broker::DeleteMessages>(&command->action))
         check_answer(protocol::encode(
-            *parsed, *call, {broker::Reply{broker::Deleted{remove->handles}}, {}}, {"1", {}}));
+            *parsed, {broker::Reply{broker::Deleted{remove->handles}}, {}}, {"1", {}}));
 }
 
 /// Whatever is sent must be signed the same as it is checked.
