@@ -15,6 +15,7 @@ from tcp import introduction, message, packet
 # Under a sanitizer nothing is measured, and the first of so many polls would end before the last begins.
 protocol, count = sys.argv[5], 200 if pid == "0" else int(sys.argv[6])
 uncounted = 200
+step = max(20, count // 150)  # the metric changes ten times a second, and a poll ends after 30 s
 
 
 def poll_over_http():
@@ -42,7 +43,7 @@ async def main():
 
     async def memory_with(polls):
         while len(connections) < polls:
-            for _ in range(min(20, polls - len(connections))):
+            for _ in range(min(step, polls - len(connections))):
                 connections.append(poll_over_http() if protocol == "http" else poll_over_tcp(tcp_port))
             while await parked(caller) < len(connections):
                 await asyncio.sleep(0.001)
