@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <chrono>
+#include <ctime>
 #include <nlohmann/json.hpp>
 #include <thread>
 
@@ -106,9 +107,10 @@ TEST_SUITE("cli") {
             good(queue.cmq({"clock", "resume"}));
             CHECK(lines_of(queue.receive({"--wait", "20s"})) == "one\n");
             AND_THEN("what is sent next has the present time") {
+                const auto before = std::to_string(std::time(nullptr) - 1);
                 queue.send("two");
                 CHECK(lines_of(queue.receive()) == "two\n");
-                good(queue.cmq({"rewind", "orders", "--to", "1s"}));
+                good(queue.cmq({"rewind", "orders", "--to", before}));
                 CHECK(lines_of(queue.receive()) == "two\n");
             }
         }

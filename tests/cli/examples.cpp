@@ -130,6 +130,10 @@ TEST_SUITE("cli") {
     TEST_CASE("each example of --help does what it says") {
         Home home;
         for (const auto& line : examples_of(Kind::plain)) {
+            if (line.starts_with("cmq doctor")) {  // in time, it objects to what others have left
+                check_good(Home(), line);
+                continue;
+            }
             home.prepare();
             home.prepare_topic(line);
             check_good(home, line);
