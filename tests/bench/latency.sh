@@ -17,6 +17,8 @@ import concurrent.futures, os, subprocess, sys, time
 
 file, seconds = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT), int(sys.argv[2])
 sender = subprocess.Popen([sys.argv[3], "send", "probe", "--lines"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+# Messages that stayed would keep every segment of the log in use, which is another load.
+receiver = subprocess.Popen([sys.argv[3], "receive", "probe", "--follow"], stdout=subprocess.DEVNULL)
 begun = time.monotonic()
 
 def sync():
@@ -41,6 +43,9 @@ def rounds(step, rest):
 with concurrent.futures.ThreadPoolExecutor() as threads:
     syncs, sends = threads.map(rounds, [sync, send], [0.005, 0.025])
 sender.communicate()
+assert receiver.poll() is None, "a receive has failed"
+receiver.terminate()
+receiver.wait()
 lengths = sorted(length for _, length in syncs)
 print(f"control, ms: p50 {lengths[len(lengths) // 2]:.1f} p99 {lengths[len(lengths) * 99 // 100]:.1f} max {lengths[-1]:.0f}")
 for name, found in ("control", syncs), ("sends", sends):
