@@ -107,7 +107,7 @@ TEST_SUITE("cli") {
             good(queue.cmq({"clock", "resume"}));
             CHECK(lines_of(queue.receive({"--wait", "20s"})) == "one\n");
             AND_THEN("what is sent next has the present time") {
-                const auto before = std::to_string(std::time(nullptr) - 1);
+                const auto before = std::to_string(std::time(nullptr));
                 queue.send("two");
                 CHECK(lines_of(queue.receive()) == "two\n");
                 good(queue.cmq({"rewind", "orders", "--to", before}));
