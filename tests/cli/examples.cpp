@@ -131,7 +131,9 @@ TEST_SUITE("cli") {
         Home home;
         for (const auto& line : examples_of(Kind::plain)) {
             if (line.starts_with("cmq doctor")) {  // in time, it objects to what others have left
-                check_good(Home(), line);
+                const Home fresh;
+                fresh.prepare();
+                check_good(fresh, line);
                 continue;
             }
             home.prepare();
