@@ -4,6 +4,9 @@
 #
 # RATE messages a second (a quarter of the round trips that the same clients reach without a limit),
 # for DURATION (600) seconds. TMPDIR must be on the disk in question.
+#
+# With REWIND=1h, about 40 messages a second are kept in another queue. They lie in every part of the
+# log, so the nodes have to copy its segments instead of dropping them.
 set -euo pipefail
 cmq=$(readlink -f "$1")
 duration=${DURATION:-600}
@@ -11,13 +14,12 @@ duration=${DURATION:-600}
 
 # The load reports only its longest pause, so a slow sender beside the control tells when each one was.
 control() {
-    "$cmq" queue create probe >/dev/null
+    "$cmq" queue create probe --rewind "${REWIND:-0s}" >/dev/null
     python3 - "$folder/control" "$duration" "$cmq" <<'END'
 import concurrent.futures, os, subprocess, sys, time
 
 file, seconds = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT), int(sys.argv[2])
 sender = subprocess.Popen([sys.argv[3], "send", "probe", "--lines"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-# Messages that stayed would keep every segment of the log in use, which is another load.
 receiver = subprocess.Popen([sys.argv[3], "receive", "probe", "--follow"], stdout=subprocess.DEVNULL)
 begun = time.monotonic()
 
