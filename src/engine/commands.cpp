@@ -206,6 +206,7 @@ void Commands::lose_lead() {
                             ? broker::Reason::not_leader
                             : broker::Reason::unknown_outcome;
     auto left = proposals_.take_all();
+    auto later = held_.take_all();  // they came during a hand-over, and stay behind the others
     for (auto& origin : left.in_log) {
         refuse(origin.done, reason);
         if (origin.waiter) hold(*std::move(origin.waiter));
@@ -217,6 +218,7 @@ void Commands::lose_lead() {
         if (gives) bodies_.answer(std::move(outcome), std::move(done));
     }
     for (auto& pending : left.pending) hold(std::move(pending));
+    for (auto& request : later) hold(std::move(request));
     is_tick_proposed_ = false;
 }
 

@@ -40,6 +40,7 @@ public:
     // Requests that wait until a leader is known (engine/held_requests.h).
     void hold(Submit event);
     void hold(Waiter waiter);
+    bool holds_any() const { return !held_.is_empty(); }
     void drop_held(Ticket ticket) { held_.drop(ticket); }
     std::vector<Submit> take_held() { return held_.take_all(); }
     /// Takes those that need not wait any more: to be served if this node leads, else refused.

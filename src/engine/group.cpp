@@ -183,12 +183,12 @@ void Group::remember(const raft::Entry& entry) {
     if (entry.index <= context_.flushes.durable().index) context_.cache.add_active(entry);
 }
 
-/// Requests are held unless this node leads. If another leader is known, the next `advance` refuses
-/// them, and names that node.
+/// Requests are held unless this node leads and no earlier ones are held. If another leader is
+/// known, the next `advance` refuses them, and names that node.
 void Group::submit(Submit event) {
     if (auto* poll = std::get_if<Poll>(&event.request); poll && !poll->asked)
         poll->asked = context_.now();
-    const bool is_served = commands_.is_open() && !context_.stops;
+    const bool is_served = commands_.is_open() && !commands_.holds_any() && !context_.stops;
     is_served ? serve(std::move(event)) : commands_.hold(std::move(event));
 }
 

@@ -20,6 +20,7 @@ public:
     void add(Submit request, Steady now);
     void drop(Ticket ticket);  // its client is gone
     std::vector<Submit> take_all();
+    bool is_empty() const { return held_.empty(); }
 
     /// Those that need not wait any more, in order of arrival: there is a leader to ask, or their
     /// patience is over. `leader` 0: nobody leads, as far as this node knows.

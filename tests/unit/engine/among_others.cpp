@@ -121,6 +121,25 @@ TEST_SUITE("unit/engine") {
         CHECK(leader.refused(send) == broker::Reason::unknown_outcome);
     }
 
+    SCENARIO("a request does not overtake those that were held during a hand-over") {
+        Leader leader;
+        leader.put(broker::CreateQueue{"orders", {}});
+        leader.live(1s);
+        const auto first = leader.put(one("written"));
+        const auto second = leader.put(one("not proposed"));
+        leader.group.handle(
+            Submit{{}, ClusterRequest{broker::TransferLead{{three.value}}}, [](const auto&) {}});
+        const auto third = leader.put(one("held"));
+        leader.hear(three, leader.group.figures().term + 1, raft::AppendReply{});
+        REQUIRE(leader.refused(first) == broker::Reason::unknown_outcome);
+        leader.settle();
+        leader.lead();
+        const auto id_of = [&](Ticket send) {
+            return std::get<broker::Sent>(leader.answer(send).outcome.value()).first;
+        };
+        CHECK(id_of(second) < id_of(third));
+    }
+
     SCENARIO("the next commit waits for the other nodes, but not for long") {
         Leader leader;
         leader.put(broker::CreateQueue{"orders", {}});
