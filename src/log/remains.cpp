@@ -56,7 +56,8 @@ Result<Pages> pages_of_body(store::File& body) {
 /// A WAL has a row once for each commit that wrote its page, and damage hits only some of them.
 struct FoundRow {
     RowKind kind = RowKind::commit;
-    std::optional<std::string> toc;   // the first valid one
+    std::optional<std::string> toc;   // the first intact one, or else a corrected one
+    bool is_intact = false;           // `toc` needed no correction
     std::vector<std::string> bodies;  // all that differ, the one beside `toc` first; not checked
 };
 using FoundRows = std::map<std::uint64_t, FoundRow>;  // by number
@@ -74,12 +75,15 @@ void find_rows(const Pages& pages, RowName last, FoundRows& rows) {
             const auto payload = store::payload_of(cell, page_at);
             const auto columns = store::columns_in(payload);
             if (columns.size() != 4) continue;
-            auto& [kind, toc, bodies] = rows[number];
+            auto& [kind, toc, is_intact, bodies] = rows[number];
             auto body = std::ranges::find(bodies, columns[3].bytes);
             if (body == bodies.end()) body = bodies.emplace(body, columns[3].bytes);
-            if (toc) continue;
+            if (is_intact) continue;
+            auto valid = corrected(columns[2].bytes, {last.segment, number});
+            if (!valid && toc) continue;
+            is_intact = valid == columns[2].bytes;
             kind = static_cast<RowKind>(columns[1].number);
-            toc = corrected(columns[2].bytes, {last.segment, number});
+            toc = std::move(valid);
             std::iter_swap(bodies.begin(), body);
         }
 }

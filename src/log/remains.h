@@ -1,8 +1,9 @@
 // log/remains.h: the readable entries of a damaged log.
 //
 // Recovery stops at the first damage. Here each page is read by itself (store/sqlite_format.h), and
-// each row and entry is checked by its own checksum: an entry is lost only if it is damaged in
-// every version of its page. A single flipped bit in an entry is corrected where that is safe.
+// each row and entry is checked by its own checksum: an entry is lost if it is damaged in
+// every version of its page, or if what leads to it is: the header of its page or row, or the link
+// to an overflow page. A single flipped bit in an entry is corrected where that is safe.
 // Offline; changes nothing.
 #pragma once
 

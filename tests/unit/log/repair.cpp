@@ -88,6 +88,14 @@ void damage_payload(Disk& disk, const std::filesystem::path& path, std::size_t a
     for (auto byte = at; byte < at + 500; ++byte) disk.flip_bit(path, byte, 1);
 }
 
+/// Damages six bytes so that their checksum is that of one flipped bit.
+void feign_flip(Disk& disk, const std::filesystem::path& path, std::size_t at) {
+    constexpr std::uint64_t unnoticed = 0x1'05ec'76f1;  // the polynomial of CRC-32C
+    for (unsigned bit = 0; bit < 64; ++bit)
+        if ((unnoticed >> bit & 1) != 0) disk.flip_bit(path, at + bit / 8, bit % 8);
+    disk.flip_bit(path, at + 5, 1);
+}
+
 void damage_first_payload(Disk& disk, const std::filesystem::path& path) {
     for (const auto at : copies_of_first_payload(disk, path)) damage_payload(disk, path, at);
 }
@@ -218,20 +226,25 @@ TEST_SUITE("unit/log") {
         }
     }
 
+    SCENARIO("an intact version of a toc is preferred to one that seems to have a flipped bit") {
+        Written written;
+        const auto whole = readable_entries(written, *written.disk.copy());
+        const auto wal = written.newest(".seg-wal");
+        const auto payload = copies_of_first_payload(written.disk, wal).front();
+        const auto done = repair(written, [&](Disk& disk) { feign_flip(disk, wal, payload - 16); });
+        CHECK(done.readable == whole);
+    }
+
     SCENARIO("damage that has the checksum of one flipped bit is not taken for one") {
         Written written;
         const auto whole = readable_entries(written, *written.disk.copy());
-        constexpr std::uint64_t unnoticed = 0x1'05ec'76f1;  // the polynomial of CRC-32C
         for (const auto& path : {written.newest(".seg-wal", 1), written.newest(".body")}) {
             INFO(path.string());
             const auto done = repair(written, [&](Disk& disk) {
                 const auto bytes = disk.content_of(path);
                 const auto second = bytes[copies_of_first_payload(disk, path).front()] + 1;
-                for (const auto at : copies_of_payload(bytes, static_cast<char>(second))) {
-                    for (unsigned bit = 0; bit < 64; ++bit)
-                        if ((unnoticed >> bit & 1) != 0) disk.flip_bit(path, at + bit / 8, bit % 8);
-                    disk.flip_bit(path, at + 99, 1);
-                }
+                for (const auto at : copies_of_payload(bytes, static_cast<char>(second)))
+                    feign_flip(disk, path, at);
             });
             CHECK(done.readable == whole - 1);
         }
