@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cluster/call.h"
+#include "cluster/lanes.h"
 #include "cluster/relay.h"
 #include "cluster/routing.h"
 #include "engine/request.h"
@@ -91,6 +92,7 @@ private:
 
     std::variant<std::shared_ptr<const Call>, Receive> call_;
     std::optional<Routing> routing_;
+    Lanes::Place place_;                        // without a connection: it keeps no order
     [[no_unique_address]] UnderWay under_way_;  // has_ended_ fits into its padding
     std::atomic<bool> has_ended_ = false;
 };

@@ -104,6 +104,9 @@ public:
     /// `cancel`.
     CallId call(raft::NodeId to, Stream stream, std::string request, Steady deadline,
                 Answered answered);
+    /// Sends a request to every peer on Stream::calls, and ignores the outcome: for news that is
+    /// repeated anyway.
+    void tell_all(const std::string& request);
     /// Does not stop an `answered` that is already running. Does nothing if the call has ended.
     void cancel(CallId call);
 
@@ -114,6 +117,7 @@ public:
     /// Limits the deadlines of all present calls to `to` to `deadline`.
     void hurry(raft::NodeId to, Stream stream, Steady deadline);
 
+    raft::NodeId self() const { return options_.self; }
     std::uint16_t port() const;
     std::map<raft::NodeId, PeerFigures> figures() const;
 

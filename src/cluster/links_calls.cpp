@@ -2,6 +2,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/result.h"
 #include "cluster/call_frames.h"
@@ -30,6 +31,17 @@ CallId Links::call(raft::NodeId to, Stream stream, std::string request, Steady d
         alarm_.ring_at(deadline);
     }
     return CallId{number};
+}
+
+void Links::tell_all(const std::string& request) {
+    constexpr std::chrono::seconds patience{3};
+    std::vector<raft::NodeId> all;
+    {
+        const std::lock_guard lock(mutex_);
+        for (const auto& [id, there] : peers_) all.push_back(id);
+    }
+    for (const auto id : all)
+        call(id, Stream::calls, request, clock_.steady() + patience, [](const auto&) {});
 }
 
 Status Links::send_request(const Route& route, std::uint64_t number, std::string request) const {

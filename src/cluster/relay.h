@@ -46,8 +46,9 @@ std::string encode(const Relayed& relayed);
 std::string encode(const engine::GiveBack& given);
 Result<engine::GiveBack> decode_given(std::string_view bytes);
 
-/// Where a request has its version, this begins a node's TCP address (node/tcp_routes.h).
-inline constexpr char tcp_address_mark = 4;
+// Where a request has its version, these begin what a node tells all others.
+inline constexpr char check_back_mark = 3;   // server/check_backs.h
+inline constexpr char tcp_address_mark = 4;  // node/tcp_routes.h
 
 /// Returns the call that gives back the messages in `given`.
 std::string give_back_call(std::string_view given);

@@ -94,12 +94,35 @@ private:
 
 }  // namespace
 
-void Router::ask(const Shared& errand) {
+void Router::ask(const Shared& errand, Lanes::Connection connection) {
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
     if (errand->is_receive() && !forwards_text()) errand->release_request();
-    submit(errand, {});
+    const bool keeps_order = connection && options_.links && !errand->is_receive() &&
+                             std::holds_alternative<broker::Command>(call->what);
+    if (!keeps_order) return submit(errand, {});
+    errand->place_ = {connection, ++arrivals_};
+    if (lanes_.add(errand->place_, errand)) serve_lane(connection);
+}
+
+/// A command for another node does not pass through this node's engine: that could hold it, become
+/// the leader, and carry it out before an earlier one has come back.
+void Router::serve_lane(Lanes::Connection connection) {
+    while (const auto turn = lanes_.next(connection, engine_.leader())) {
+        if (turn->is_refused) {
+            end(turn->errand, refused(broker::Reason::not_leader));
+        } else if (turn->node == raft::NodeId{} || turn->node == options_.links->self()) {
+            submit(turn->errand, {});
+        } else {
+            forward(turn->errand, turn->node);
+        }
+    }
+}
+
+void Router::leave_lane(const Errand& errand, Lanes::End how) {
+    const auto place = errand.place_;
+    if (place.connection && lanes_.end(place, how)) serve_lane(place.connection);
 }
 
 /// Whether the leader may be of the previous release.
@@ -184,10 +207,14 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
 
 void Router::go_on(const Shared& errand, const Routing::Next& next) {
     if (errand->under_way_.is_cancelled() || errand->has_ended_) return;
+    if (const auto* reason = std::get_if<broker::Reason>(&next))
+        return end(errand, refused(*reason), Lanes::End::given_up);
+    if (const auto place = errand->place_; place.connection && !lanes_.goes_alone(place)) {
+        if (lanes_.put_back(place, errand)) serve_lane(place.connection);
+        return;
+    }
     if (const auto* here = std::get_if<Routing::Here>(&next)) return submit(errand, here->tried);
-    if (const auto* there = std::get_if<Routing::There>(&next))
-        return forward(errand, there->leader);
-    end(errand, refused(std::get<broker::Reason>(next)));
+    forward(errand, std::get<Routing::There>(next).leader);
 }
 
 void Router::forward(const Shared& errand, raft::NodeId leader) {
@@ -242,15 +269,20 @@ void Router::on_text(const Shared& errand, std::string_view answered) {
     auto relayed = decode_relayed(answered);
     if (!relayed) return end(errand, refused(broker::Reason::unknown_outcome));
     if (relayed->leads_not) return go_on(errand, errand->routing_->refused_there(clock_.steady()));
-    if (!errand->has_ended_.exchange(true)) return errand->answered_in_text(*std::move(relayed));
-    if (const auto given = decode_given(relayed->given)) give_back(*given);
+    if (errand->has_ended_.exchange(true)) {
+        if (const auto given = decode_given(relayed->given)) give_back(*given);
+        return;
+    }
+    leave_lane(*errand, Lanes::End::done);
+    errand->answered_in_text(*std::move(relayed));
 }
 
-void Router::end(const Shared& errand, const broker::Answer& answer) {
+void Router::end(const Shared& errand, const broker::Answer& answer, Lanes::End if_refused) {
     if (errand->has_ended_.exchange(true)) {  // its client was told already that there is nothing
         if (const auto leases = errand->leases_in(answer)) give_back(*leases);
         return;
     }
+    leave_lane(*errand, answer.outcome ? Lanes::End::done : if_refused);
     const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
 }

@@ -23,6 +23,7 @@
 #include "auth/verify.h"
 #include "base/clock.h"
 #include "cluster/errand.h"
+#include "cluster/lanes.h"
 #include "cluster/links.h"
 #include "cluster/rate_limit.h"
 #include "engine/engine.h"
@@ -50,7 +51,9 @@ public:
 
     using Shared = std::shared_ptr<Errand>;
 
-    void ask(const Shared& errand);
+    /// The commands of one `connection`, other than receives, take effect in the order in which
+    /// they are asked (cluster/lanes.h).
+    void ask(const Shared& errand, Lanes::Connection connection = nullptr);
     /// Asks only this node's engine: if it does not lead, the node that forwarded the call asks
     /// another.
     void ask_here(const Shared& errand);
@@ -73,6 +76,8 @@ public:
     void refuse_polls();
 
 private:
+    void serve_lane(Lanes::Connection connection);
+    void leave_lane(const Errand& errand, Lanes::End how);
     /// Asks this node's engine. `tried` is as in Engine::submit.
     void submit(const Shared& errand, raft::NodeId tried);
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
@@ -85,7 +90,8 @@ private:
     void forward(const Shared& errand, raft::NodeId leader);
     void on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text);
     void on_text(const Shared& errand, std::string_view answered);
-    void end(const Shared& errand, const broker::Answer& answer);
+    void end(const Shared& errand, const broker::Answer& answer,
+             Lanes::End if_refused = Lanes::End::refused);
     std::vector<Shared> take_polls(std::chrono::milliseconds age);
     void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
 
@@ -94,6 +100,8 @@ private:
     const auth::Credentials& credentials_;
     engine::Engine& engine_;
     RateLimit rate_limit_;
+    Lanes lanes_;
+    std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes
     std::atomic<bool> has_call_format_ = false;  // it is in force, and stays so
 
     std::mutex mutex_;

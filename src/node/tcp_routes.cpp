@@ -25,10 +25,7 @@ void TcpRoutes::open(std::string host, std::uint16_t port) {
 void TcpRoutes::announce(net::Loops& loops, Neighbours& neighbours) {
     const auto own = addresses({});
     if (own.empty()) return;
-    for (const auto& [node, streams] : neighbours.links().figures())
-        (void)neighbours.links().call(
-            node, cluster::Stream::calls, cluster::tcp_address_mark + own.front(),
-            clock_.steady() + announcement_lifetime, [](const auto&) {});  // it is repeated anyway
+    neighbours.links().tell_all(cluster::tcp_address_mark + own.front());
     loops.post_after(announcement_interval, [&, this] { announce(loops, neighbours); });
 }
 

@@ -176,7 +176,8 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
             if (const auto present = weak.lock()) router.drop(present);
         });
     }
-    exchange->is_from_previous_release() ? router.ask_here(exchange) : router.ask(exchange);
+    if (exchange->is_from_previous_release()) return router.ask_here(exchange);
+    router.ask(exchange, exchange->session.get());
 }
 
 void Service::log_refusal(const Exchange& exchange, const protocol::WireError& error) const {
