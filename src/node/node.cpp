@@ -211,7 +211,8 @@ Status Node::Parts::start_listeners() {
     amazon_api = std::make_unique<server::AmazonApi>(
         amazon::Options{options.timestamp_window, any_key}, credentials, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
-        clock, *router, [this](std::chrono::milliseconds pause, std::function<void()> task) {
+        clock, *router, neighbours ? &neighbours->links() : nullptr,
+        [this](std::chrono::milliseconds pause, std::function<void()> task) {
             loops->post_after(pause, std::move(task));
         });
     tcp_api = std::make_unique<server::TcpApi>(identity.cluster, credentials, *service, *api,
@@ -301,7 +302,8 @@ void Node::Parts::tell_where_we_are() {
                       neighbours->links().key()},
                      neighbours->directory());
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
-        if (tcp_routes.hear(request)) return void(reply.send(std::string()));
+        if (tcp_routes.hear(request) || check_backs->hear(request))
+            return void(reply.send(std::string()));
         router->on_call(std::move(request), reply);
     });
     tcp_routes.announce(*loops, *neighbours);

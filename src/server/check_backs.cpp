@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/bytes.h"
 #include "broker/limits.h"
 #include "protocol/tcp.h"
 
@@ -33,10 +34,10 @@ void CheckBacks::know(broker::Namespace space, std::string_view queue, const Pro
             senders_.insert_or_assign({sent.first.value + each}, producer.session);
         while (senders_.size() > senders_max) senders_.erase(senders_.begin());
         const auto [at, is_new] = watched_.try_emplace(name);
-        auto& [all, is_news] = at->second;
+        auto& all = at->second.producers;
         const auto is_it = [&](const Producer& known) { return known.is(producer); };
         if (std::ranges::none_of(all, is_it)) all.push_back(producer);
-        is_news = true;
+        at->second.is_news = true;
         if (!is_new) return;
     }
     watch(name);
@@ -62,64 +63,92 @@ void CheckBacks::watch(const Queue& queue) {
 }
 
 void CheckBacks::on_due(const Queue& queue, const broker::Answer& answer) {
-    using std::chrono::milliseconds;
-    if (!goes_on(queue, answer)) return;
-    const auto* received =
-        answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
-    if (received)
-        for (const auto& due : received->deliveries) ask(queue, due, producers_for(queue, due));
-    const bool is_empty =
-        !answer.outcome && answer.outcome.error().reason == broker::Reason::no_message;
-    milliseconds pause{1'000};  // until there is a leader again
-    if (is_empty) pause = {};
-    // Undecided messages become ready again at a fixed interval. Without a random pause, the same
-    // node would receive the same ones each time, and only its producers would be asked.
-    if (received) pause = milliseconds{random_number() % 100};
+    if (answer.outcome)
+        for (const auto& due : std::get<broker::Received>(*answer.outcome).deliveries) {
+            const Question question{queue, due.id, due.receives, due.handle.value};
+            ask(question, producers_for(question));
+        }
     // Not called directly: the engine that answers may be in the middle of its work.
-    later_(pause, [this, queue] { watch(queue); });
+    if (const auto pause = pause_after(queue, answer))
+        later_(*pause, [this, queue] { watch(queue); });
 }
 
-bool CheckBacks::goes_on(const Queue& queue, const broker::Answer& answer) {
-    if (answer.outcome || answer.outcome.error().reason != broker::Reason::queue_missing)
-        return true;
+std::optional<std::chrono::milliseconds> CheckBacks::pause_after(const Queue& queue,
+                                                                 const broker::Answer& answer) {
+    using namespace std::chrono_literals;
     const std::lock_guard lock(mutex_);
-    const auto found = watched_.find(queue);
-    if (found == watched_.end() || found->second.is_news) return true;
-    watched_.erase(found);
-    return false;
+    auto& watched = watched_[queue];
+    if (answer.outcome) return std::exchange(watched.is_congested, false) ? 100ms : 0ms;
+    const auto reason = answer.outcome.error().reason;
+    if (reason == broker::Reason::no_message) return 0ms;
+    if (reason != broker::Reason::queue_missing || watched.is_news) return 1s;
+    watched_.erase(queue);
+    return std::nullopt;
 }
 
-std::deque<CheckBacks::Producer> CheckBacks::producers_for(const Queue& queue,
-                                                           const broker::Delivery& due) {
+std::deque<CheckBacks::Producer> CheckBacks::producers_for(const Question& question) {
     const std::lock_guard lock(mutex_);
-    const auto* all = present(queue);
+    const auto* all = present(question.queue);
     if (!all || all->empty()) return {};
     std::deque<Producer> in_order(all->begin(), all->end());
-    auto first = in_order.begin() + static_cast<std::ptrdiff_t>(due.receives % all->size());
-    if (const auto sender = senders_.find(due.id); due.receives == 1 && sender != senders_.end()) {
-        const auto own = std::ranges::find_if(in_order, [&](const Producer& known) {
+    if (const auto sender = senders_.find(question.id); sender != senders_.end()) {
+        const auto is_sender = [&](const Producer& known) {
             return known.is({known.line, sender->second});
-        });
-        if (own != in_order.end()) first = own;
+        };
+        std::ranges::rotate(in_order, std::ranges::find_if(in_order, is_sender));
     }
-    std::ranges::rotate(in_order, first);
+    const auto asked = static_cast<std::ptrdiff_t>((question.round - 1) % all->size());
+    std::ranges::rotate(in_order, in_order.begin() + asked);
     return in_order;
 }
 
 /// If the question cannot be written to a producer, the next one is asked. That producer may only
 /// be slow to read, so it is asked again another time.
-void CheckBacks::ask(const Queue& queue, const broker::Delivery& due,
-                     std::deque<Producer> producers) {
-    if (producers.empty())
-        return router_.give_back({broker::space_of(queue.first, broker::Kind::transaction),
-                                  queue.second,
-                                  {due.handle.value}});
+void CheckBacks::ask(const Question& question, std::deque<Producer> producers) {
+    if (producers.empty()) {
+        if (question.lease) give_back(question);
+        return;
+    }
     const auto line = producers.front().line;
     producers.pop_front();
-    line.tell(protocol::tcp::check_back(queue.second, due.id),
-              [this, queue, due, others = std::move(producers)](bool was_written) {
-                  if (!was_written) ask(queue, due, others);
+    line.tell(protocol::tcp::check_back(question.queue.second, question.id),
+              [this, question, others = std::move(producers)](bool was_written) {
+                  if (!was_written) return ask(question, others);
+                  if (question.lease && links_) tell_others(question);
               });
+}
+
+void CheckBacks::tell_others(const Question& question) {
+    const auto& [space, queue] = question.queue;
+    std::string request(1, cluster::check_back_mark);
+    Encoder(request)
+        .varint(space.value)
+        .text(queue)
+        .varint(question.id.value)
+        .varint(question.round);
+    links_->tell_all(request);
+}
+
+bool CheckBacks::hear(std::string_view request) {
+    if (!request.starts_with(cluster::check_back_mark)) return false;
+    Decoder in(request.substr(1));
+    const Question question{
+        {broker::Namespace{in.varint()}, std::string(in.text())}, {in.varint()}, in.varint()};
+    if (!in.done()) return false;
+    ask(question, producers_for(question));
+    return true;
+}
+
+/// A question that nobody got does not count.
+void CheckBacks::give_back(const Question& question) {
+    {
+        const std::lock_guard lock(mutex_);
+        const auto found = watched_.find(question.queue);
+        if (found != watched_.end()) found->second.is_congested = true;
+    }
+    const auto& [space, queue] = question.queue;
+    router_.give_back(
+        {broker::space_of(space, broker::Kind::transaction), queue, {*question.lease}});
 }
 
 }  // namespace cmq::server

@@ -21,6 +21,19 @@ Json ask(const client::Options& broker, std::string_view action,
     return Json::parse(*answer);
 }
 
+/// Runs a part of tests/api/tcp_nodes.py, whose first connection goes to node 0.
+std::vector<std::string> tcp_client(const chaos::Nodes& nodes, const std::string& part) {
+    const auto broker = nodes.plain_broker();
+    const auto first = broker.endpoints.substr(0, broker.endpoints.find(','));
+    return {"/usr/bin/python3",
+            "tests/api/tcp_nodes.py",
+            first.substr(first.rfind('/') + 1),
+            broker.signer.secret_id,
+            broker.signer.secret_key,
+            "0",
+            part};
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -46,6 +59,39 @@ TEST_SUITE("cluster") {
         nodes.kill(2);
         nodes.await("two addresses", [&] { return has(2); });
         CHECK(route.front() == all.front());
+    }
+
+    SCENARIO("the sends of a TCP connection keep their order when the leader changes") {
+        chaos::Nodes nodes;
+        support::Process sender(tcp_client(nodes, "order"));
+        REQUIRE(sender.read_line() == "sending");
+        const auto await_sends = [&] {
+            sender.type("\n");
+            REQUIRE(sender.read_line() == "sending");
+        };
+        const auto hand_over = [&](chaos::Number to) {
+            nodes.await("the hand-over", [&] {
+                return support::run({support::cmq_binary(), "cluster", "transfer", nodes.id(to)},
+                                    {.environment = nodes.environment()})
+                           .status == 0;
+            });
+            await_sends();
+        };
+        for (const chaos::Number to : {1, 2, 0, 1}) hand_over(to);
+        nodes.pause(1);
+        await_sends();
+        nodes.resume(1);
+        hand_over(2);
+        nodes.kill(2);
+        await_sends();
+        const auto outcome = sender.finish();
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
+    SCENARIO("a producer is asked about its transactions at whichever node it is connected") {
+        chaos::Nodes nodes;
+        const auto outcome = support::run(tcp_client(nodes, "questions"));
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 
     SCENARIO("a drain whose node hangs goes on at another, and prints no message twice") {

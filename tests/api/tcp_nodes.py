@@ -1,0 +1,59 @@
+"""The TCP protocol with a connection to each of three nodes.
+
+Usage: tcp_nodes.py HOST:PORT SECRET_ID SECRET_KEY 0 order|questions
+"""
+
+import asyncio
+import sys
+
+from calls import Caller
+from tcp import Connection, check
+
+
+async def stream(tcp, sends):
+    """Sends without waiting for the answers."""
+    while not tcp.listening.done():
+        if len(tcp.waiting) < 500:
+            sends.append(tcp.send("q", "x"))
+        await asyncio.sleep(0.005)
+
+
+async def order(http, nodes):
+    """Prints a line when sends succeed: at first, and again for each line of the input."""
+    await http.ask("CreateQueue", queueName="q", fifo="true")
+    sends = {tcp: [] for tcp in nodes}
+    streams = [asyncio.create_task(stream(tcp, sends[tcp])) for tcp in nodes]
+    while True:
+        successes = 0
+        while successes < 20:
+            successes += (await nodes[0].send("q", "x"))[3] == [0]
+        print("sending", flush=True)
+        if not await asyncio.to_thread(sys.stdin.readline):
+            break
+    for each in streams:
+        each.cancel()
+    for tcp in nodes:
+        answers = await asyncio.gather(*sends[tcp], return_exceptions=True)
+        ids = [answer[29][0] for answer in answers if isinstance(answer, dict) and answer[3] == [0]]
+        check(f"{len(ids)} messages of {len(answers)} are stored in their order", ids and ids == sorted(ids))
+
+
+async def questions(http, nodes):
+    await http.ask("CreateQueue", queueName="q", maxQueryCount=1)
+    for tcp in nodes:
+        await tcp.end("q", rollback=(await tcp.begin("q", "x", query=900))[29])
+    own = {tcp: {(await tcp.begin("q", "x", query=2))[29][0] for _ in range(10)} for tcp in nodes}
+    for tcp in nodes:
+        while own[tcp]:  # the only question reaches the sender, whichever node got the message
+            own[tcp].discard((await asyncio.wait_for(tcp.questions.get(), 30))[2][0])
+
+
+async def main():
+    http = await Caller().open()
+    while len(route := (await http.ask("QueryQueueRoute", queueName="q"))["addr"]) < 3:
+        await asyncio.sleep(0.1)
+    nodes = [await Connection().open(int(address.rsplit(":", 1)[1])) for address in route]
+    await {"order": order, "questions": questions}[sys.argv[5]](http, nodes)
+
+
+asyncio.run(main())
