@@ -73,6 +73,8 @@ Decoded<Call> send(const Message& message, broker::Namespace space) {
         if (send.delay > 0) return refuse(broker::Reason::delay_out_of_range, "delaySeconds");
         send.delay = interval_of(message.number(5).value_or(0));
         space = broker::space_of(space, broker::Kind::transaction);
+    } else {
+        send.skips_delay = *delay == 0;  // the client leaves it out unless its user gave one
     }
     return call_of(space, broker::Action{std::move(send)});
 }

@@ -271,6 +271,27 @@ async def with_two_producers(http):
     check("and others are still answered", (await again.ask(1040))[2] == [1040])
 
 
+async def with_silent_producers(http):
+    await http.ask("CreateQueue", queueName="silent", firstQueryInterval=1, maxQueryCount=3)
+    producers = [await Connection().open(port_of["tcp"]) for _ in range(3)]
+    for each in producers:
+        await each.end("silent", rollback=(await each.begin("silent", "x", query=900))[29])
+    begun = (await producers[0].begin("silent", "x"))[29]
+    for each in producers:
+        check("each producer is asked in turn", (await asyncio.wait_for(each.questions.get(), 30))[2] == begun)
+
+
+async def with_delay(tcp, http):
+    await http.ask("CreateQueue", queueName="delay", delaySeconds=900)
+    await tcp.send("delay", "later")
+    await tcp.send("delay", "now", delay=0)
+    check("a delay of 0 overrides the queue's", fields((await tcp.receive("delay", 0))[26][0])[4] == [b"now"])
+    await http.ask("CreateQueue", queueName="strict", delaySeconds=900, fifo="true")
+    await tcp.send("strict", "first")
+    check("but overtakes nothing in a FIFO queue", (await tcp.send("strict", "second", delay=0))[3] == [0]
+          and (await tcp.receive("strict", 0))[3] == [10200])
+
+
 async def with_order(tcp, http):
     await http.ask("CreateQueue", queueName="order")
     pairs = [(tcp.send("order", str(n)), tcp.receive("order", 0)) for n in range(50)]
@@ -361,6 +382,8 @@ async def main():
     await with_topics(tcp, http)
     await with_transactions(tcp, http)
     await with_two_producers(http)
+    await with_silent_producers(http)
+    await with_delay(tcp, http)
     await with_order(tcp, http)
     await with_slow_producer(http)
     await with_another_key(http)
