@@ -442,9 +442,10 @@ void HttpClient::Parts::broken(const std::string& why) {
 
 void HttpClient::Parts::lost(const std::string& why) {
     if (state == State::connecting)  // the greeting had no answer
-        return not_connected(
-            why + "; check that this is the broker's TCP port, and write tcps:// if it has TLS",
-            options.unreachable);
+        return not_connected(why +
+                                 "; check that this is the broker's TCP port: tcp:// is for "
+                                 "tcp_port, tcps:// for tcps_port",
+                             options.unreachable);
     failure = "lost the connection to " + url() + ": " + why;
     link->close();
     link.reset();
