@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/errand.h"
+
 namespace cmq::cluster {
 namespace {
 
@@ -47,13 +49,17 @@ bool Lanes::put_back(Place place, Shared errand) {
     return !std::exchange(lane.is_served, true);
 }
 
-bool Lanes::end(Place place, End how) {
+void Lanes::give_up(Place place, Steady time) {
     const std::lock_guard lock(mutex_);
     auto& lane = lanes_.at(place.connection);
-    if (how == End::done) lane.refuses_up_to = std::max(lane.refuses_up_to, place.number);
-    // Otherwise they would wait for a leader one after the other, for seconds each.
-    if (how == End::given_up && lane.node == nobody && !lane.waiting.empty())
-        lane.refuses_up_to = lane.waiting.rbegin()->first;
+    for (const auto& [number, errand] : lane.waiting)
+        if (errand->asked_at <= time) lane.refuses_up_to = std::max(lane.refuses_up_to, number);
+}
+
+bool Lanes::end(Place place, bool has_succeeded) {
+    const std::lock_guard lock(mutex_);
+    auto& lane = lanes_.at(place.connection);
+    if (has_succeeded) lane.refuses_up_to = std::max(lane.refuses_up_to, place.number);
     return --lane.under_way == 0 && !std::exchange(lane.is_served, true);
 }
 

@@ -16,6 +16,7 @@
 #include <optional>
 #include <unordered_map>
 
+#include "base/clock.h"
 #include "raft/types.h"
 
 namespace cmq::cluster {
@@ -38,11 +39,6 @@ public:
         raft::NodeId node;        // where to send it; 0: it goes alone, and finds the leader itself
         bool is_refused = false;  // it must not be sent
     };
-    enum class End : std::uint8_t {
-        done,
-        refused,
-        given_up,  // no leader has answered; if it went alone, those that wait are refused, too
-    };
 
     [[nodiscard]] bool add(Place place, Shared errand);
     /// `leader`: as far as this node knows; 0: nobody. Each turn ends with `put_back` or `end`.
@@ -51,7 +47,9 @@ public:
     // For a command that has its turn.
     bool goes_alone(Place place) const;
     [[nodiscard]] bool put_back(Place place, Shared errand);
-    [[nodiscard]] bool end(Place place, End how);
+    /// Those that have waited behind it since `time` or longer will be refused.
+    void give_up(Place place, Steady time);
+    [[nodiscard]] bool end(Place place, bool has_succeeded);
 
 private:
     struct Lane {

@@ -5,6 +5,7 @@
 
 #include "broker/codec.h"
 #include "cluster/call_codec.h"
+#include "engine/held_requests.h"
 
 namespace cmq::cluster {
 namespace {
@@ -99,30 +100,30 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
     if (errand->is_receive() && !forwards_text()) errand->release_request();
-    const bool keeps_order = connection && options_.links && !errand->is_receive() &&
-                             std::holds_alternative<broker::Command>(call->what);
-    if (!keeps_order) return submit(errand, {});
+    if (!connection || !options_.links) return submit(errand, {});
+    if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
+        return send_to(errand, engine_.leader());  // the same way as the commands around it
     errand->place_ = {connection, ++arrivals_};
     if (lanes_.add(errand->place_, errand)) serve_lane(connection);
 }
 
-/// A command for another node does not pass through this node's engine: that could hold it, become
-/// the leader, and carry it out before an earlier one has come back.
-void Router::serve_lane(Lanes::Connection connection) {
-    while (const auto turn = lanes_.next(connection, engine_.leader())) {
-        if (turn->is_refused) {
-            end(turn->errand, refused(broker::Reason::not_leader));
-        } else if (turn->node == raft::NodeId{} || turn->node == options_.links->self()) {
-            submit(turn->errand, {});
-        } else {
-            forward(turn->errand, turn->node);
-        }
-    }
+/// A call for another node does not pass through this node's engine: that could hold it, become the
+/// leader, and carry it out before an earlier one has come back. `node` 0: the engine is asked.
+void Router::send_to(const Shared& errand, raft::NodeId node) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
+    if (node == raft::NodeId{} || node == options_.links->self()) return submit(errand, {});
+    forward(errand, node);
 }
 
-void Router::leave_lane(const Errand& errand, Lanes::End how) {
+void Router::serve_lane(Lanes::Connection connection) {
+    while (const auto turn = lanes_.next(connection, engine_.leader()))
+        turn->is_refused ? end(turn->errand, refused(broker::Reason::not_leader))
+                         : send_to(turn->errand, turn->node);
+}
+
+void Router::leave_lane(const Errand& errand, bool has_succeeded) {
     const auto place = errand.place_;
-    if (place.connection && lanes_.end(place, how)) serve_lane(place.connection);
+    if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.connection);
 }
 
 /// Whether the leader may be of the previous release.
@@ -192,6 +193,7 @@ void Router::submit(const Shared& errand, engine::Request request, raft::NodeId 
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
     if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
     const auto reason = reason_of(answer);
+    if (reason == broker::Reason::stopping) stops_ = true;
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;
         const auto now = clock_.steady();
@@ -207,9 +209,14 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
 
 void Router::go_on(const Shared& errand, const Routing::Next& next) {
     if (errand->under_way_.is_cancelled() || errand->has_ended_) return;
-    if (const auto* reason = std::get_if<broker::Reason>(&next))
-        return end(errand, refused(*reason), Lanes::End::given_up);
-    if (const auto place = errand->place_; place.connection && !lanes_.goes_alone(place)) {
+    const auto place = errand->place_;
+    const bool leads_lane = place.connection && lanes_.goes_alone(place);
+    if (const auto* reason = std::get_if<broker::Reason>(&next)) {
+        // Otherwise those behind it would wait for a leader one after the other, for seconds each.
+        if (leads_lane) lanes_.give_up(place, clock_.steady() - engine::leader_patience);
+        return end(errand, refused(*reason));
+    }
+    if (place.connection && !leads_lane) {
         if (lanes_.put_back(place, errand)) serve_lane(place.connection);
         return;
     }
@@ -273,16 +280,16 @@ void Router::on_text(const Shared& errand, std::string_view answered) {
         if (const auto given = decode_given(relayed->given)) give_back(*given);
         return;
     }
-    leave_lane(*errand, Lanes::End::done);
+    leave_lane(*errand, true);  // or may have
     errand->answered_in_text(*std::move(relayed));
 }
 
-void Router::end(const Shared& errand, const broker::Answer& answer, Lanes::End if_refused) {
+void Router::end(const Shared& errand, const broker::Answer& answer) {
     if (errand->has_ended_.exchange(true)) {  // its client was told already that there is nothing
         if (const auto leases = errand->leases_in(answer)) give_back(*leases);
         return;
     }
-    leave_lane(*errand, answer.outcome ? Lanes::End::done : if_refused);
+    leave_lane(*errand, answer.outcome.has_value());
     const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
 }
@@ -324,7 +331,10 @@ void Router::end_idle_polls(std::chrono::milliseconds age) {
     }
 }
 
-void Router::refuse_polls() { cut_short(take_polls({}), broker::Reason::stopping); }
+void Router::refuse_polls() {
+    stops_ = true;
+    cut_short(take_polls({}), broker::Reason::stopping);
+}
 
 /// Asks the present leader, which also knows the leases that earlier leaders granted.
 void Router::give_back(const engine::GiveBack& receives) {

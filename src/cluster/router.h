@@ -76,8 +76,9 @@ public:
     void refuse_polls();
 
 private:
+    void send_to(const Shared& errand, raft::NodeId node);
     void serve_lane(Lanes::Connection connection);
-    void leave_lane(const Errand& errand, Lanes::End how);
+    void leave_lane(const Errand& errand, bool has_succeeded);
     /// Asks this node's engine. `tried` is as in Engine::submit.
     void submit(const Shared& errand, raft::NodeId tried);
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
@@ -90,8 +91,7 @@ private:
     void forward(const Shared& errand, raft::NodeId leader);
     void on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text);
     void on_text(const Shared& errand, std::string_view answered);
-    void end(const Shared& errand, const broker::Answer& answer,
-             Lanes::End if_refused = Lanes::End::refused);
+    void end(const Shared& errand, const broker::Answer& answer);
     std::vector<Shared> take_polls(std::chrono::milliseconds age);
     void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
 
@@ -101,6 +101,7 @@ private:
     engine::Engine& engine_;
     RateLimit rate_limit_;
     Lanes lanes_;
+    std::atomic<bool> stops_ = false;            // the engine takes no more requests
     std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes
     std::atomic<bool> has_call_format_ = false;  // it is in force, and stays so
 

@@ -1,9 +1,10 @@
 """The TCP protocol with a connection to each of three nodes.
 
-Usage: tcp_nodes.py HOST:PORT SECRET_ID SECRET_KEY 0 order|questions
+Usage: tcp_nodes.py HOST:PORT SECRET_ID SECRET_KEY 0 order|questions|stop
 """
 
 import asyncio
+import socket
 import sys
 
 from calls import Caller
@@ -21,6 +22,15 @@ async def stream(tcp, sends):
 async def order(http, nodes):
     """Prints a line when sends succeed: at first, and again for each line of the input."""
     await http.ask("CreateQueue", queueName="q", fifo="true")
+    await http.ask("CreateQueue", queueName="cleared")
+    for tcp in nodes:
+        await tcp.send("cleared", "x")
+        line = tcp.writer.get_extra_info("socket")
+        line.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)  # both arrive together
+        both = tcp.receive("cleared", 0), tcp.ask(2000, 250, b"Action=ClearQueue&queueName=cleared")
+        line.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+        received, _ = await asyncio.gather(*both)
+        assert received[3] == [0], "a command has overtaken a receive"
     sends = {tcp: [] for tcp in nodes}
     streams = [asyncio.create_task(stream(tcp, sends[tcp])) for tcp in nodes]
     while True:
@@ -48,12 +58,23 @@ async def questions(http, nodes):
             own[tcp].discard((await asyncio.wait_for(tcp.questions.get(), 30))[2][0])
 
 
+async def stop(http, nodes):
+    """After a line of input, sends to a node that has no leader and is then stopped."""
+    print("connected", flush=True)
+    await asyncio.to_thread(sys.stdin.readline)
+    await http.ask("ListQueue")  # fails once the node has given up on a leader
+    sends = [nodes[0].send("q", "x") for _ in range(2000)]
+    await nodes[0].ask(1040)
+    print("sent", flush=True)
+    check("every send is refused", all(answer[3] != [0] for answer in await asyncio.gather(*sends)))
+
+
 async def main():
     http = await Caller().open()
     while len(route := (await http.ask("QueryQueueRoute", queueName="q"))["addr"]) < 3:
         await asyncio.sleep(0.1)
     nodes = [await Connection().open(int(address.rsplit(":", 1)[1])) for address in route]
-    await {"order": order, "questions": questions}[sys.argv[5]](http, nodes)
+    await {"order": order, "questions": questions, "stop": stop}[sys.argv[5]](http, nodes)
 
 
 asyncio.run(main())

@@ -88,6 +88,19 @@ TEST_SUITE("cluster") {
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 
+    SCENARIO("a node that stops without a leader answers all that a TCP connection has sent") {
+        chaos::Nodes nodes;
+        support::Process sender(tcp_client(nodes, "stop"));
+        REQUIRE(sender.read_line() == "connected");
+        nodes.kill(1);
+        nodes.kill(2);
+        sender.type("\n");
+        REQUIRE(sender.read_line() == "sent");
+        nodes.stop(0);
+        const auto outcome = sender.finish();
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
     SCENARIO("a producer is asked about its transactions at whichever node it is connected") {
         chaos::Nodes nodes;
         const auto outcome = support::run(tcp_client(nodes, "questions"));

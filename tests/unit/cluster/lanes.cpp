@@ -15,12 +15,13 @@ struct OneLane {
     std::string put_back(std::uint64_t number) {
         return turns(lanes.put_back({this, number}, errand(number)));
     }
-    std::string end(std::uint64_t number, Lanes::End how = Lanes::End::done) {
-        return turns(lanes.end({this, number}, how));
+    std::string end(std::uint64_t number, bool has_succeeded = true) {
+        return turns(lanes.end({this, number}, has_succeeded));
     }
 
     Lanes::Shared errand(std::uint64_t number) {
-        const auto made = std::make_shared<OwnErrand>(Steady{}, Call{}, nullptr);
+        const auto made =
+            std::make_shared<OwnErrand>(Steady{std::chrono::seconds(number)}, Call{}, nullptr);
         numbers[made] = number;
         return made;
     }
@@ -30,7 +31,7 @@ struct OneLane {
             const auto number = numbers.at(turn->errand);
             all += std::to_string(number);
             all += turn->is_refused ? " refused " : '>' + std::to_string(turn->node.value) + ' ';
-            if (turn->is_refused) CHECK_FALSE(lanes.end({this, number}, Lanes::End::refused));
+            if (turn->is_refused) CHECK_FALSE(lanes.end({this, number}, false));
         }
         return all;
     }
@@ -53,7 +54,7 @@ TEST_SUITE("unit/cluster") {
             lane.leader = {2};
             CHECK(lane.add(3) == "");
             CHECK(lane.end(1) == "");
-            CHECK(lane.end(2, Lanes::End::given_up) == "3>2 ");
+            CHECK(lane.end(2, false) == "3>2 ");
         }
         WHEN("they come back in another order") {
             CHECK(lane.put_back(2) == "");
@@ -63,9 +64,9 @@ TEST_SUITE("unit/cluster") {
             lane.leader = {2};
             CHECK(lane.add(4) == "");
             THEN("all follow the first to the leader") { CHECK(lane.end(1) == "2>2 3>2 4>2 "); }
-            THEN("all are refused if it finds none") {
-                CHECK(lane.end(1, Lanes::End::given_up) == "2 refused 3 refused 4 refused ");
-                CHECK(lane.add(5) == "5>2 ");
+            THEN("those that have waited long are refused if it finds none") {
+                lane.lanes.give_up({&lane, 1}, lane.errand(3)->asked_at);
+                CHECK(lane.end(1, false) == "2 refused 3 refused 4>2 ");
             }
         }
         WHEN("a node refuses one and carries out the next") {
