@@ -32,14 +32,16 @@ std::size_t count(const std::string& text, std::string_view what) {
     return found;
 }
 
-/// Moves the clock, and waits until the broker has seen it.
+void good(const Outcome& outcome) { REQUIRE_MESSAGE(outcome.status == 0, outcome.err); }
+
+/// Moves the clock, and waits until the broker goes by it.
 void move(const cmq::chaos::FakedClock& clock, const Broker& broker, std::chrono::hours from_ours) {
     const auto before = count(broker.log(), "clock_stepped");
     clock.move(from_ours);
     while (count(broker.log(), "clock_stepped") == before) std::this_thread::sleep_for(20ms);
+    // The step is logged when it is proposed. Any later change is committed after it.
+    good(broker.cmq({"queue", "create", "step-" + std::to_string(before)}));
 }
-
-void good(const Outcome& outcome) { REQUIRE_MESSAGE(outcome.status == 0, outcome.err); }
 
 }  // namespace
 
