@@ -56,15 +56,12 @@ std::vector<char*> pointers_to(std::vector<std::string>& texts) {
 }
 
 std::vector<std::string> environment_of(const ProcessOptions& options) {
-    const char* path = std::getenv("PATH");
+    auto variables = options.environment;  // these take precedence
+    for (const char* name : {"PATH", "ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"})
+        if (const char* value = std::getenv(name)) variables.try_emplace(name, value);
+    variables.try_emplace("PATH", "/usr/bin:/bin");
     std::vector<std::string> environment;
-    if (!options.environment.contains("PATH"))
-        environment.push_back(std::string("PATH=") + (path ? path : "/usr/bin:/bin"));
-    // Sanitizers and coverage are told how to behave in this way.
-    for (const char* name : {"ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"})
-        if (const char* value = std::getenv(name))
-            environment.push_back(std::string(name) + '=' + value);
-    for (const auto& [name, value] : options.environment) environment.push_back(name + '=' + value);
+    for (const auto& [name, value] : variables) environment.push_back(name + '=' + value);
     return environment;
 }
 
