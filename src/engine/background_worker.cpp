@@ -15,15 +15,10 @@ constexpr std::chrono::hours scrub_interval{24};
 /// A round leaves out files that are younger than this when it begins. Most of those are dropped
 /// soon, and a round that followed a busy log would never end.
 constexpr std::chrono::minutes scrub_age{5};
-/// Between the pieces of a file that the log does not need next. Written in one go, a file takes
-/// the disk from commits for a tenth of a second or more.
-constexpr std::chrono::milliseconds fill_pause{5};
 /// After a change of segment, until the commits that waited for it are written.
 constexpr std::chrono::milliseconds change_pause{20};
-/// Segments die in bunches, at each flush of the state. The pool keeps as many of their files as
-/// the log has used in this time, which is longer than that between two flushes. So a busy log goes
-/// round in the same files, instead of deleting some and writing others.
-constexpr std::chrono::minutes pool_memory{1};
+/// At this speed, the pieces of tidying are as large as the archive allows.
+constexpr std::uint64_t tidy_speed_max = 128;
 
 Status unless_full(const Error& error) {
     if (error.code == Code::disk_full) return {};
@@ -143,7 +138,7 @@ Status BackgroundWorker::run(BackgroundWork work) {
 
 Status BackgroundWorker::on(raft::Group, Adopt& job) {
     archive_.adopt(std::move(job.sealed));
-    sealed_at_.push_back(clock_.steady());
+    pace_.sealed(clock_.steady());
     fill_from_ = clock_.steady() + change_pause;  // the segment after it took what was there
     return {};
 }
@@ -178,9 +173,10 @@ Status BackgroundWorker::on(raft::Group group, const ReadRange& job) {
 }
 
 Status BackgroundWorker::on(raft::Group group, Tidy& job) {
-    auto& tidy = tidying_of(group).tidy;
-    if (tidy) job.thinned = std::move(tidy->thinned);
-    tidy = std::move(job);
+    auto& tidying = tidying_of(group);
+    tidying.speed = tidying.tidy ? std::min(2 * tidying.speed, tidy_speed_max) : 1;
+    if (tidying.tidy) job.thinned = std::move(tidying.tidy->thinned);
+    tidying.tidy = std::move(job);
     return {};
 }
 
@@ -232,28 +228,36 @@ Status BackgroundWorker::work() {
     return {};
 }
 
+/// The file that the log needs next is written without pauses.
 Status BackgroundWorker::fill_pool() {
     fill_from_ = Steady::max();
-    const auto filled = archive_.fill_pool();
-    if (!filled) return unless_full(filled.error());
-    if (!*filled) return {};
     const auto has_time = archive_.has_spare_file();
     if (!has_time) return unless_full(has_time.error());
-    fill_from_ = *has_time ? clock_.steady() + fill_pause : Steady{};
+    const auto filled = archive_.fill_pool(*has_time ? begin_piece(filled_at_) : UINT64_MAX);
+    if (!filled) return unless_full(filled.error());
+    if (*filled) fill_from_ = *has_time ? clock_.steady() + Pace::pause : Steady{};
     return {};
 }
 
-/// Extra files are given up well before sends would be refused for their sake.
+/// Returns the size of the piece.
+std::uint64_t BackgroundWorker::begin_piece(Steady& last) const {
+    const auto now = clock_.steady();
+    return pace_.piece_bytes(std::exchange(last, now), now);
+}
+
+/// Segments die in bunches, at each flush of the state. The pool keeps as many of their files as
+/// the log has used recently. So a busy log goes round in the same files, instead of deleting some
+/// and writing others. Extra files are given up well before sends would be refused for their sake.
 Status BackgroundWorker::limit_pool() {
-    while (!sealed_at_.empty() && sealed_at_.front() + pool_memory <= clock_.steady())
-        sealed_at_.pop_front();
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
-    const bool has_plenty = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
-    const auto limited = archive_.keep_extra_files(has_plenty ? sealed_at_.size() : 0);
+    has_plenty_ = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    const auto limited =
+        archive_.keep_extra_files(has_plenty_ ? pace_.recent_segments(clock_.steady()) : 0);
     return limited ? limited : unless_full(limited.error());
 }
 
+/// Keeps to the pace while the log is busy, unless disk space is needed.
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     CMQ_TRY(limit_pool());  // body files can use up the reserve between two looks
     auto& tidy = *tidying.tidy;
@@ -263,7 +267,11 @@ Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     const auto live = [&](raft::Group, raft::Index from, raft::Index to) {
         return tidy.live.any(from, to);
     };
-    const auto more = archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned);
+    const bool has_time = has_plenty_ && pace_.recent_segments(clock_.steady()) > 0;
+    const auto more =
+        archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned,
+                         has_time ? tidying.speed * begin_piece(tidied_at_) : UINT64_MAX);
+    if (has_time) tidy_from_ = clock_.steady() + Pace::pause;
     if (more && *more) return {};
     if (more && !tidying.finds_living)
         if (auto wanted = tidying.stragglers.look(archive_, tidy)) {

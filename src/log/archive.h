@@ -54,11 +54,11 @@ public:
     /// Does one bounded piece of work, the oldest file first: settles a sealed segment whose
     /// entries are all at or below `settled`, drops a file that holds nothing live, or rewrites a
     /// body file that is less than 30 % live or to be thinned. Returns whether something was done;
-    /// there may be more.
+    /// there may be more. A piece covers about `bytes_max` of the old file, 4 MiB at most.
     /// errors  corrupt: a live entry cannot be read, see damaged(). disk_full: a later call starts
     /// over. Neither loses an entry.
     Result<bool> tidy_up(raft::Group group, Settled settled, const Live& live,
-                         Thinned* thinned = nullptr);
+                         Thinned* thinned = nullptr, std::uint64_t bytes_max = UINT64_MAX);
 
     /// Passes `take` the range of `group` in each body file that can be tidied. For fetched bodies
     /// use bodies_of(group).
@@ -85,8 +85,9 @@ public:
     /// Syncs the mark (log/mark.h). Call about once a second.
     Status sync_mark();
 
-    /// Fills the pool, one piece per call. Returns whether something was missing.
-    Result<bool> fill_pool();
+    /// Fills the pool, by about `bytes_max` per call, 256 KiB at most. Returns whether something
+    /// was missing.
+    Result<bool> fill_pool(std::uint64_t bytes_max = UINT64_MAX);
     /// Whether the pool has a file for the next segment.
     Result<bool> has_spare_file() const;
     /// Lets the pool keep so many recycled files beside its Options::pool_files.

@@ -9,9 +9,11 @@
 namespace cmq::log {
 namespace {
 
-/// Written and synced per call of fill_piece. With 1 MiB, the throughput of the log is 10 to 20 %
+/// The largest piece, which is synced at once. With 1 MiB, the throughput of the log is 10 to 20 %
 /// lower, and its commits take longer.
 constexpr std::uint64_t piece_bytes = 256 << 10;
+/// Smaller pieces share a sync: each one makes the file system write the new size.
+constexpr std::uint64_t unsynced_bytes_max = 2 << 20;
 
 /// `3` is a WAL file, `3.blank` a database file.
 constexpr auto no_suffix = "";
@@ -101,13 +103,13 @@ Result<bool> Pool::place_wal(const std::filesystem::path& wal) {
     return false;
 }
 
-Result<bool> Pool::fill_piece() {
+Result<bool> Pool::fill_piece(std::uint64_t bytes_max) {
     if (options_.grow_first) return false;
     if (CMQ_TRY(make_blank())) return true;
     if (CMQ_TRY(count()) >= options_.pool_files) return false;
     const auto unfinished = directory_.pool() / "filling";
-    if (!filling_) filling_ = Filling{CMQ_TRY(files_.open(unfinished, store::Open::create)), 0};
-    auto extended = extend(*filling_);
+    if (!filling_) filling_ = Filling{CMQ_TRY(files_.open(unfinished, store::Open::create))};
+    auto extended = extend(*filling_, bytes_max);
     if (!extended) filling_.reset();
     CMQ_TRY(whole_or_none(files_, unfinished, std::move(extended)));
     if (filling_->bytes < options_.segment_bytes) return true;
@@ -127,11 +129,15 @@ Result<bool> Pool::make_blank() {
 }
 
 /// Writes real bytes, so that the file system has nothing to allocate when the log overwrites them.
-Status Pool::extend(Filling& filling) {
-    const auto count = std::min(piece_bytes, options_.segment_bytes - filling.bytes);
+Status Pool::extend(Filling& filling, std::uint64_t bytes_max) {
+    const auto left = options_.segment_bytes - filling.bytes;
+    const auto count = std::min(store::whole_blocks(std::min(bytes_max, piece_bytes)), left);
     CMQ_TRY(filling.file->write_zeros(filling.bytes, count));
-    CMQ_TRY(filling.file->sync());
     filling.bytes += count;
+    const bool is_small = count < std::min(piece_bytes, left);
+    if (is_small && filling.bytes - filling.synced < unsynced_bytes_max) return {};
+    CMQ_TRY(filling.file->sync());
+    filling.synced = filling.bytes;
     return {};
 }
 

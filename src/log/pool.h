@@ -24,9 +24,9 @@ public:
     /// Puts both files of a segment in place: from the pool, or new ones with an empty WAL. Does
     /// not sync their directory. errors  disk_full: one or both are missing; may be tried again.
     Status place(const std::filesystem::path& segment, const std::filesystem::path& wal);
-    /// Writes one piece of a missing file, small enough not to delay the log's fsyncs much. Returns
-    /// whether something was missing.
-    Result<bool> fill_piece();
+    /// Writes one piece of a missing file: `bytes_max` rounded up to a block, 256 KiB at most.
+    /// Returns whether something was missing.
+    Result<bool> fill_piece(std::uint64_t bytes_max);
     /// Adds a WAL that is not needed any more, or removes it if the pool is full.
     Status recycle(const std::filesystem::path& wal);
     /// From now on the pool is full with so many WAL files more than Options::pool_files. Removes
@@ -37,13 +37,14 @@ private:
     /// A WAL file on its way into the pool.
     struct Filling {
         std::unique_ptr<store::File> file;
-        std::uint64_t bytes = 0;  // written and synced
+        std::uint64_t bytes = 0;  // written
+        std::uint64_t synced = 0;
     };
 
     Result<bool> place_segment(const std::filesystem::path& segment);
     Result<bool> place_wal(const std::filesystem::path& wal);
     Result<bool> make_blank();
-    Status extend(Filling& filling);
+    Status extend(Filling& filling, std::uint64_t bytes_max);
     Status add(const std::filesystem::path& path, const char* suffix);
 
     store::Files& files_;
