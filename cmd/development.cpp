@@ -143,7 +143,8 @@ struct Chaos final : Command {
         Status silent;  // a node that is down needs no faults
         bool is_told = false;
         for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {
-            options.endpoints = endpoint.url() + endpoint.path;
+            options.endpoints = endpoint.url();
+            if (endpoint.speaks == net::Speaks::http) options.endpoints += endpoint.path;
             if (auto told = tell(options, all); told || !is_silence(told.error().code)) {
                 CMQ_TRY(told);
                 is_told = true;

@@ -359,6 +359,14 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("chaos works over TCP") {
+        const TcpBroker tcp;
+        for (const auto* scheme : {"tcp", "tcps"}) {
+            const auto told = tcp.cmq({"chaos", "--clear", "--endpoint", tcp.endpoint(scheme)});
+            CHECK_MESSAGE(told.status == 0, told.err);
+        }
+    }
+
     TEST_CASE("bench loads the port that the broker names") {
         const TcpBroker tcp;
         for (const auto& options : {tcp.broker.options(), tcp.options()}) {
