@@ -218,7 +218,8 @@ Error with_advice(const Context& context, Error error) {
     };
     if (mentions("its certificate is not trusted")) {
         error.message += "; another broker may be there than was meant: cmq context list";
-    } else if (!mentions("check that this is the broker's TCP port")) {  // something answered
+    } else if (!mentions("check that this is the broker's TCP port") &&
+               !mentions("does it speak HTTPS?")) {  // in both cases something listens
         error.message += advice_on_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";

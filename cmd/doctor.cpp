@@ -212,11 +212,13 @@ Status check_data(const fs::path& data, Findings& findings) {
 Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
                     const fs::path& ca_file, milliseconds limit) {
     const bool is_here = is_on_this_machine(endpoint.url());
+    const bool has_hung_up = error.code == Code::unknown_outcome;
     if (endpoint.secure && listens(endpoint, limit))
         return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
     const auto* remedy =
         endpoints > 1 ? "cmq cluster status   # is that node down?"
+        : has_hung_up ? "cmq config explain   # are the scheme and the port right?"
         : is_here ? "cmq serve --dev --background   # a new broker; for an old one add --data DIR"
                   : "cmq config explain   # is it the right address? does a broker run there?";
     return {"unreachable", error.message, "no command works without a broker",

@@ -283,6 +283,7 @@ struct Connection::Parts {
     PinnedAuthority pinned;
     std::string verdict;  // on the last certificate that was refused
     Time used_at{};
+    bool has_answered = false;
     Breaker breaker;
     std::optional<PacketConnection> packets{};  // in place of `http`
     std::optional<Endpoint> offer{};
@@ -481,6 +482,7 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
                           limit.moment.count() > 0 && *error == httplib::Error::Read;
     if (is_empty) return fail(Code::empty, "no message");
     if (*error != httplib::Error::Success) return failure(*error, ended_by, used_at - begin);
+    has_answered = true;
     answer.status = response.status;
     answer.date = parse_http_date(response.get_header_value("Date"));
     if (response.has_header("Alt-Svc"))
@@ -492,6 +494,11 @@ tl::unexpected<Error> Connection::Parts::failure(httplib::Error error, Breaker::
                                                  Time::duration taken) const {
     const auto url = endpoint.url();
     const bool is_late = ended_by == Breaker::By::time || taken >= options.connect_time;
+    // A TCP port hangs up on HTTP. So does a broker that crashes, so this is only a hint.
+    const auto* hint =
+        !has_answered && ended_by == Breaker::By::itself
+            ? "; if this is the broker's tcp_port or tcps_port, write tcp:// or tcps://"
+            : "";
     switch (error) {
         case httplib::Error::Connection:
             return fail(Code::unreachable,
@@ -504,14 +511,15 @@ tl::unexpected<Error> Connection::Parts::failure(httplib::Error error, Breaker::
             return fail(Code::unreachable,
                         "cannot connect to " + url + ": " + tls_reason(error, is_late));
         case httplib::Error::Write:
-            return fail(Code::unreachable, "the connection to " + url + " ended");
+            return fail(Code::unreachable, "the connection to " + url + " ended" + hint);
         default:
             break;  // all others mean that there was no answer
     }
     if (ended_by == Breaker::By::time)
         return fail(Code::timed_out, url + " did not answer in time");
-    return fail(Code::unknown_outcome,
-                "the connection to " + url + " ended before the answer; it may have been done");
+    return fail(
+        Code::unknown_outcome,
+        "the connection to " + url + " ended before the answer; it may have been done" + hint);
 }
 
 std::string Connection::Parts::no_answer() const {

@@ -164,6 +164,24 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(sent.err.find("write tcp://") != std::string::npos, sent.err);
     }
 
+    TEST_CASE("a client that speaks HTTP to a TCP port is told what to write instead") {
+        const TcpBroker tcp;
+        const auto plain = tcp.endpoint("tcp").replace(0, 3, "http");
+        const auto secure = tcp.endpoint("tcps").replace(0, 3, "http");
+        for (const auto& wrong : {plain, secure})
+            for (auto words : std::vector<Words>{{"delete", "q", "1"}, {"health"}, {"doctor"}}) {
+                words.insert(words.end(), {"--endpoint", wrong});
+                const auto outcome = tcp.cmq(words);
+                const auto said = outcome.out + outcome.err;
+                CHECK_MESSAGE(said.find("write tcp://") != said.npos, said);
+                CHECK_MESSAGE(said.find("cmq serve") == said.npos, said);
+            }
+        const auto without_tls = tcp.endpoint("tcp").replace(0, 3, "https");
+        const auto said = tcp.cmq({"queue", "list", "--endpoint", without_tls}).err;
+        CHECK_MESSAGE(said.find("does it speak HTTPS?") != said.npos, said);
+        CHECK_MESSAGE(said.find("to start") == said.npos, said);
+    }
+
     TEST_CASE("errors name the setting for a closed TCP port, and all four schemes") {
         const Broker broker;
         const auto error_of = [&](const std::string& endpoint) {
