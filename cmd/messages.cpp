@@ -231,8 +231,14 @@ struct Cancel final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        auto done = client.cancel_message(queue, id, delay);
+        if (!done && done.error().message.ends_with("never there (11070)"))
+            if (const auto details = client.queue(queue); details && details->undecided > 0)
+                done.error().message +=
+                    ". To take back an undecided transaction: cmq transaction rollback " + queue +
+                    ' ' + id;
         CMQ_TRY(explain(client, delay ? "change a message of" : "cancel a message of", queue,
-                        client.cancel_message(queue, id, delay)));
+                        std::move(done)));
         print(context.out, (delay ? "rescheduled " : "cancelled ") + id, messages_record(queue, id),
               form);
         return {};

@@ -37,8 +37,8 @@ constexpr std::array reason_rows{
     ReasonRow{too_many_streams, 4450, 11045, "too many other clusters push to this queue"},  // ours
     ReasonRow{dead_letters, 4000, 10110, "request parameters error"},
     ReasonRow{not_delayed, 4000, 11070,
-              "no such message waits in this queue: it was received, cancelled or moved, or never "
-              "there"},                                                                      // ours
+              "no such message waits in this queue: it was received, cancelled or moved, is not "
+              "committed yet, or was never there"},                                          // ours
     ReasonRow{too_many_groups, 4450, 11046, "too many groups have messages in this queue"},  // ours
     ReasonRow{schedule_missing, 4440, 11080, "schedule is not known"},                       // ours
     ReasonRow{schedule_exists, 4460, 11081, "schedule exists already"},                      // ours

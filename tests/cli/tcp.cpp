@@ -259,6 +259,19 @@ TEST_SUITE("cli") {
         CHECK(tcp.cmq({"queue", "peek", "q"}).err == "cmq: \"q\" is empty\n");
     }
 
+    TEST_CASE("cancel says how to take back an undecided transaction") {
+        const TcpBroker tcp;
+        const auto sent = tcp.cmq({"send", "q", "order", "--transaction"});
+        const auto id = sent.out.substr(0, sent.out.find('\n'));
+        const auto refused = tcp.cmq({"cancel", "q", id});
+        CHECK(refused.status == 7);
+        CHECK_MESSAGE(refused.err.find("not committed yet") != std::string::npos, refused.err);
+        CHECK_MESSAGE(refused.err.ends_with("cmq transaction rollback q " + id + '\n'),
+                      refused.err);
+        CHECK(tcp.cmq({"transaction", "rollback", "q", id}).status == 0);
+        CHECK(tcp.cmq({"cancel", "q", id}).err.ends_with("(11070)\n"));
+    }
+
     TEST_CASE("a FIFO queue says why it refuses a transaction") {
         const TcpBroker tcp;
         REQUIRE(tcp.cmq({"queue", "create", "f", "--fifo"}).status == 0);
