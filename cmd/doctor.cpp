@@ -13,6 +13,7 @@
 #include "cmd/announcing.h"
 #include "cmd/commands.h"
 #include "cmd/errors.h"
+#include "cmd/observing.h"
 #include "cmd/print.h"
 #include "config/contexts.h"
 #include "config/files.h"
@@ -432,7 +433,7 @@ struct Doctor final : Command {
         arguments.option("--data", data, "look only at this data directory")
             .offers(Offer::directory);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(doctor_columns));
-        arguments.connects();
+        connects_over_http(arguments);
         arguments.example("cmq doctor", "when something does not work as it should");
     }
 

@@ -398,6 +398,17 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("commands that need HTTP do not offer TCP in their help") {
+        const TcpBroker tcp;
+        for (const std::string command : {"health", "doctor", "events"}) {
+            CAPTURE(command);
+            const auto refused = tcp.cmq({command});
+            CHECK((refused.out + refused.err).find("does not speak HTTP") != std::string::npos);
+            CHECK(tcp.cmq({command, "--help"}).out.find("tcp") == std::string::npos);
+        }
+        CHECK(tcp.cmq({"send", "--help"}).out.find("tcp") != std::string::npos);
+    }
+
     TEST_CASE("bench loads the port that the broker names") {
         const TcpBroker tcp;
         for (const auto& options : {tcp.broker.options(), tcp.options()}) {
