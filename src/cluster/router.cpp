@@ -110,7 +110,6 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
 /// A call for another node does not pass through this node's engine: that could hold it, become the
 /// leader, and carry it out before an earlier one has come back. `node` 0: the engine is asked.
 void Router::send_to(const Shared& errand, raft::NodeId node) {
-    if (stops_) return end(errand, refused(broker::Reason::stopping));
     if (node == raft::NodeId{} || node == options_.links->self()) return submit(errand, {});
     forward(errand, node);
 }
@@ -148,6 +147,7 @@ std::optional<broker::Reason> Router::refuses(const Call& call, bool is_forwarde
 }
 
 void Router::submit(const Shared& errand, raft::NodeId tried) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto call = errand->call();
     if (const auto reason = refuses(*call, errand->is_forwarded()))
         return end(errand, refused(*reason));
@@ -193,7 +193,6 @@ void Router::submit(const Shared& errand, engine::Request request, raft::NodeId 
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
     if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
     const auto reason = reason_of(answer);
-    if (reason == broker::Reason::stopping) stops_ = true;
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;
         const auto now = clock_.steady();
@@ -225,6 +224,7 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
 }
 
 void Router::forward(const Shared& errand, raft::NodeId leader) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto now = clock_.steady();
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     const auto in_force = engine_.format();
@@ -331,10 +331,7 @@ void Router::end_idle_polls(std::chrono::milliseconds age) {
     }
 }
 
-void Router::refuse_polls() {
-    stops_ = true;
-    cut_short(take_polls({}), broker::Reason::stopping);
-}
+void Router::refuse_polls() { cut_short(take_polls({}), broker::Reason::stopping); }
 
 /// Asks the present leader, which also knows the leases that earlier leaders granted.
 void Router::give_back(const engine::GiveBack& receives) {

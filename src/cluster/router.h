@@ -72,7 +72,10 @@ public:
     /// without a message, once the leader says that their queue has none. Their age alone does not
     /// tell: the leader may be slow. Messages that still arrive for them are given back.
     void end_idle_polls(std::chrono::milliseconds age);
-    /// Refuses all that still wait at another node, so that their clients ask elsewhere.
+    /// Refuses every call from now on, also one that would be tried again. Call it before the
+    /// engine stops: an engine that has stopped answers nothing.
+    void stop() { stops_ = true; }
+    /// Refuses the receives that still wait at another node, so that their clients ask elsewhere.
     void refuse_polls();
 
 private:
@@ -101,7 +104,7 @@ private:
     engine::Engine& engine_;
     RateLimit rate_limit_;
     Lanes lanes_;
-    std::atomic<bool> stops_ = false;            // the engine takes no more requests
+    std::atomic<bool> stops_ = false;
     std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes
     std::atomic<bool> has_call_format_ = false;  // it is in force, and stays so
 

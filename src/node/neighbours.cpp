@@ -113,6 +113,11 @@ void Neighbours::follow(raft::NodeId leader) {
         links_->hurry(old, cluster::Stream::calls, clock_.steady() + old_leader_patience);
 }
 
+void Neighbours::end_calls_at(Steady deadline) {
+    for (const auto& node : nodes())
+        links_->hurry(raft::NodeId{node.node.value}, cluster::Stream::calls, deadline);
+}
+
 void Neighbours::on_call(std::string request, const cluster::Responder& reply) {
     if (engine_.load() && takes_calls_) return on_call_(std::move(request), reply);
     (void)reply.fail({Code::unreachable, "this node is starting, or stops"});

@@ -49,6 +49,8 @@ public:
 
     /// For a node that stops: refuses further calls, so that the callers ask another node.
     void take_no_calls() { takes_calls_ = false; }
+    /// For a node that stops: its present calls to other nodes time out at `deadline`.
+    void end_calls_at(Steady deadline);
 
     // Called by the engine, in a group's turn.
     void send(const raft::Message& message, const engine::JournalNote& note);

@@ -25,6 +25,9 @@ namespace {
 
 /// How long open connections may take to read their last answer.
 constexpr std::chrono::milliseconds drain_time{500};
+/// The last part of that time, in which requests that the leader has not answered are refused.
+constexpr std::chrono::milliseconds refusal_time{400};
+static_assert(refusal_time < drain_time);
 /// How long the leader may take to answer the last requests that this node forwarded.
 constexpr std::chrono::milliseconds forward_time{2'000};
 /// A receive that has waited at another node for this long has probably found no message there.
@@ -432,10 +435,13 @@ void Node::Parts::stop() {
     if (engine && led_elsewhere() && !is_removed) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
     if (pushing) pushing->stop();
+    if (router) router->stop();
     if (engine) engine->stop();
     if (router) router->refuse_polls();  // no new ones are forwarded now
     // A removed node has no leader for what it holds, but may still get answers that are under way.
-    drain_listeners(is_removed ? forward_time : drain_time);
+    const auto patience = is_removed ? forward_time : drain_time;
+    if (neighbours) neighbours->end_calls_at(clock.steady() + patience - refusal_time);
+    drain_listeners(patience);
     if (loops) loops->stop();
     neighbours.reset();  // nothing that uses it runs any more
 }

@@ -96,7 +96,7 @@ class Connection:
                 body = fields(await self.reader.readexactly(struct.unpack("<I", head[2:])[0] - 6))
                 if body[2] == [1042]:  # what became of a transaction?
                     self.questions.put_nowait(fields(body[223][0]))
-                else:
+                elif body[1] != [0]:  # 0: the farewell of a broker that stops
                     self.waiting.pop(body[1][0]).set_result(body)
         except (asyncio.IncompleteReadError, ConnectionError):
             for each in self.waiting.values():

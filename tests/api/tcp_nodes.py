@@ -1,9 +1,10 @@
 """The TCP protocol with a connection to each of three nodes.
 
-Usage: tcp_nodes.py HOST:PORT SECRET_ID SECRET_KEY 0 order|questions|stop
+Usage: tcp_nodes.py HOST:PORT SECRET_ID SECRET_KEY 0 order|questions|stop|hung
 """
 
 import asyncio
+import json
 import socket
 import sys
 
@@ -69,12 +70,27 @@ async def stop(http, nodes):
     check("every send is refused", all(answer[3] != [0] for answer in await asyncio.gather(*sends)))
 
 
+async def hung(http, nodes):
+    """After a line of input, sends to a node whose leader hangs, and which is then stopped."""
+    await http.ask("CreateQueue", queueName="q")
+    print("connected", flush=True)
+    await asyncio.to_thread(sys.stdin.readline)
+    sends = [nodes[0].send("q", "x") for _ in range(100)]
+    repeatable = [nodes[0].ask(2000, 250, form) for form in
+                  (b"Action=ListQueue", b"Action=SendMessage&queueName=q&msgBody=x&dedupId=a")]
+    await nodes[0].ask(1040)
+    print("sent", flush=True)
+    check("every send fails", all(answer[3] != [0] for answer in await asyncio.gather(*sends)))
+    check("so do requests that could be tried again",
+          all(json.loads(answer[250][0])["code"] == 6000 for answer in await asyncio.gather(*repeatable)))
+
+
 async def main():
     http = await Caller().open()
     while len(route := (await http.ask("QueryQueueRoute", queueName="q"))["addr"]) < 3:
         await asyncio.sleep(0.1)
     nodes = [await Connection().open(int(address.rsplit(":", 1)[1])) for address in route]
-    await {"order": order, "questions": questions, "stop": stop}[sys.argv[5]](http, nodes)
+    await {"order": order, "questions": questions, "stop": stop, "hung": hung}[sys.argv[5]](http, nodes)
 
 
 asyncio.run(main())

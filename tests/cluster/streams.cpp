@@ -34,6 +34,14 @@ std::vector<std::string> tcp_client(const chaos::Nodes& nodes, const std::string
             part};
 }
 
+void make_leader(const chaos::Nodes& nodes, chaos::Number node) {
+    nodes.await("the hand-over", [&] {
+        return support::run({support::cmq_binary(), "cluster", "transfer", nodes.id(node)},
+                            {.environment = nodes.environment()})
+                   .status == 0;
+    });
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -70,11 +78,7 @@ TEST_SUITE("cluster") {
             REQUIRE(sender.read_line() == "sending");
         };
         const auto hand_over = [&](chaos::Number to) {
-            nodes.await("the hand-over", [&] {
-                return support::run({support::cmq_binary(), "cluster", "transfer", nodes.id(to)},
-                                    {.environment = nodes.environment()})
-                           .status == 0;
-            });
+            make_leader(nodes, to);
             await_sends();
         };
         for (const chaos::Number to : {1, 2, 0, 1}) hand_over(to);
@@ -94,6 +98,20 @@ TEST_SUITE("cluster") {
         REQUIRE(sender.read_line() == "connected");
         nodes.kill(1);
         nodes.kill(2);
+        sender.type("\n");
+        REQUIRE(sender.read_line() == "sent");
+        nodes.stop(0);
+        const auto outcome = sender.finish();
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
+    SCENARIO("a node that stops while its leader hangs answers all that it has forwarded") {
+        chaos::Nodes nodes;
+        make_leader(nodes, 1);
+        support::Process sender(tcp_client(nodes, "hung"));
+        REQUIRE(sender.read_line() == "connected");
+        nodes.pause(2);
+        nodes.pause(1);
         sender.type("\n");
         REQUIRE(sender.read_line() == "sent");
         nodes.stop(0);
