@@ -17,8 +17,6 @@ constexpr std::chrono::hours scrub_interval{24};
 constexpr std::chrono::minutes scrub_age{5};
 /// After a change of segment, until the commits that waited for it are written.
 constexpr std::chrono::milliseconds change_pause{20};
-/// At this speed, the pieces of tidying are as large as the archive allows.
-constexpr std::uint64_t tidy_speed_max = 128;
 
 Status unless_full(const Error& error) {
     if (error.code == Code::disk_full) return {};
@@ -173,10 +171,9 @@ Status BackgroundWorker::on(raft::Group group, const ReadRange& job) {
 }
 
 Status BackgroundWorker::on(raft::Group group, Tidy& job) {
-    auto& tidying = tidying_of(group);
-    tidying.speed = tidying.tidy ? std::min(2 * tidying.speed, tidy_speed_max) : 1;
-    if (tidying.tidy) job.thinned = std::move(tidying.tidy->thinned);
-    tidying.tidy = std::move(job);
+    auto& tidy = tidying_of(group).tidy;
+    if (tidy) job.thinned = std::move(tidy->thinned);
+    tidy = std::move(job);
     return {};
 }
 
@@ -233,16 +230,11 @@ Status BackgroundWorker::fill_pool() {
     fill_from_ = Steady::max();
     const auto has_time = archive_.has_spare_file();
     if (!has_time) return unless_full(has_time.error());
-    const auto filled = archive_.fill_pool(*has_time ? begin_piece(filled_at_) : UINT64_MAX);
+    const auto now = clock_.steady(), last = std::exchange(filled_at_, now);
+    const auto filled = archive_.fill_pool(*has_time ? pace_.piece_bytes(last, now) : UINT64_MAX);
     if (!filled) return unless_full(filled.error());
     if (*filled) fill_from_ = *has_time ? clock_.steady() + Pace::pause : Steady{};
     return {};
-}
-
-/// Returns the size of the piece.
-std::uint64_t BackgroundWorker::begin_piece(Steady& last) const {
-    const auto now = clock_.steady();
-    return pace_.piece_bytes(std::exchange(last, now), now);
 }
 
 /// Segments die in bunches, at each flush of the state. The pool keeps as many of their files as
@@ -251,13 +243,12 @@ std::uint64_t BackgroundWorker::begin_piece(Steady& last) const {
 Status BackgroundWorker::limit_pool() {
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
-    has_plenty_ = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    const bool has_plenty = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
     const auto limited =
-        archive_.keep_extra_files(has_plenty_ ? pace_.recent_segments(clock_.steady()) : 0);
+        archive_.keep_extra_files(has_plenty ? pace_.recent_segments(clock_.steady()) : 0);
     return limited ? limited : unless_full(limited.error());
 }
 
-/// Keeps to the pace while the log is busy, unless disk space is needed.
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     CMQ_TRY(limit_pool());  // body files can use up the reserve between two looks
     auto& tidy = *tidying.tidy;
@@ -267,11 +258,7 @@ Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     const auto live = [&](raft::Group, raft::Index from, raft::Index to) {
         return tidy.live.any(from, to);
     };
-    const bool has_time = has_plenty_ && pace_.recent_segments(clock_.steady()) > 0;
-    const auto more =
-        archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned,
-                         has_time ? tidying.speed * begin_piece(tidied_at_) : UINT64_MAX);
-    if (has_time) tidy_from_ = clock_.steady() + Pace::pause;
+    const auto more = archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned);
     if (more && *more) return {};
     if (more && !tidying.finds_living)
         if (auto wanted = tidying.stragglers.look(archive_, tidy)) {

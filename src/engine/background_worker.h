@@ -53,7 +53,6 @@ private:
         Stragglers stragglers;
         bool finds_living = false;   // the state writer searches, or has failed
         std::optional<Tidy> done{};  // the latest that was completed
-        std::uint64_t speed = 1;  // times the pace; doubled by each flush that finds it unfinished
     };
     Tidying& tidying_of(raft::Group group);
 
@@ -68,7 +67,6 @@ private:
     Status on(raft::Group group, const TakeState& job);
 
     Status fill_pool();
-    std::uint64_t begin_piece(Steady& last) const;
     Status limit_pool();
     Status tidy(raft::Group group, Tidying& tidying);
     Status scrub_daily();
@@ -80,11 +78,10 @@ private:
     std::vector<BackgroundWork> put_off_;  // for lack of disk space
     std::map<raft::Group, Tidying> groups_;
     raft::Group tidied_last_;
+    Steady tidy_from_;  // after a lack of disk space
+    Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
+    Steady filled_at_;  // when its last piece began
     Pace pace_{options_.segment_bytes};
-    Steady tidied_at_, filled_at_;  // when the last piece of each began
-    Steady tidy_from_;              // when its next piece is due
-    Steady fill_from_;         // when the pool gets its next piece; max: not before the next look
-    bool has_plenty_ = false;  // of free space: twice the reserve
     Steady next_scrub_;
     std::uint64_t last_to_scrub_;       // the last file of that round
     std::uint64_t marked_commits_ = 0;  // when the mark was synced last

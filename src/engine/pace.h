@@ -1,6 +1,6 @@
-// engine/pace.h: how much the background worker reads and writes at a time. Pure.
+// engine/pace.h: how fast spare files of the log are written. Pure.
 //
-// A commit waits for whatever the disk was given before it. So files are prepared and copied in
+// A commit waits for whatever the disk was given before it. So spare files are written in
 // small pieces with pauses between them, only somewhat faster than the log uses them up.
 #pragma once
 
@@ -20,7 +20,7 @@ public:
     /// How many it has filled in the last minute, which is longer than the time between two
     /// flushes.
     std::uint64_t recent_segments(Steady now) const;
-    /// The size of the next piece of a task whose last piece began at `last`. Never 0.
+    /// The size of the next piece if the one before began at `last`. Never 0.
     std::uint64_t piece_bytes(Steady last, Steady now) const;
 
     /// Between two pieces. With half of it, the wake-ups cost more than the smaller pieces save.

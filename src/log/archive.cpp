@@ -24,10 +24,8 @@ const Located* find(const FileIndex& all, raft::Group group, raft::Index index) 
     return found != entries->second.end() && found->index == index ? &*found : nullptr;
 }
 
-/// The largest piece of tidy_up. Takes some milliseconds, in which no entry can be read.
-constexpr std::uint64_t slice_bytes_max = 4 << 20;
-/// A piece ends with a sync once this much waits for one.
-constexpr std::uint64_t sync_bytes_min = 64 << 10;
+/// Copied and synced per call of tidy_up. Takes some milliseconds, in which no entry can be read.
+constexpr std::uint64_t slice_bytes = 4 << 20;
 /// A body file is rewritten if less than this percentage of it is live.
 constexpr std::uint64_t live_percent_min = 30;
 
@@ -54,22 +52,10 @@ struct Settling {
     BodyWriter writer;
     FileIndex index;  // of the source file
     FileIndex::const_iterator group;
-    std::size_t next = 0;        // in the group's entries
-    Archive::Thinned thinned;    // without functions: entries are copied unchanged
-    raft::Group thinned_for;     // only entries of this group are thinned
-    std::uint64_t overhead = 0;  // see overhead_of
+    std::size_t next = 0;      // in the group's entries
+    Archive::Thinned thinned;  // without functions: entries are copied unchanged
+    raft::Group thinned_for;   // only entries of this group are thinned
 };
-
-/// What an entry takes of its file beside its payload, on average. Small commits fill only a part
-/// of the pages that they write.
-std::uint64_t overhead_of(const FileIndex& index, std::uint64_t file_bytes) {
-    std::uint64_t count = 0, payloads = 0;
-    for (const auto& [group, entries] : index) {
-        count += entries.size();
-        for (const auto& entry : entries) payloads += entry.length;
-    }
-    return count > 0 && file_bytes > payloads ? (file_bytes - payloads) / count : 0;
-}
 
 /// How far this round of scrubbing has come.
 struct ScrubCursor {
@@ -105,7 +91,6 @@ struct Archive::Parts {
         Settled settled;
         const Live& live;
         Thinned* thinned;  // null: no file is to be thinned
-        std::uint64_t slice_bytes;
     };
     Result<bool> tidy_up(const Wanted& wanted);
     bool is_settled(const ArchiveFile& file) const;
@@ -275,8 +260,8 @@ void Archive::Parts::close_least_used(std::uint64_t but) {
 }
 
 Result<bool> Archive::tidy_up(raft::Group group, Settled settled, const Live& live,
-                              Thinned* thinned, std::uint64_t bytes_max) {
-    return parts_->tidy_up({group, settled, live, thinned, std::min(bytes_max, slice_bytes_max)});
+                              Thinned* thinned) {
+    return parts_->tidy_up({group, settled, live, thinned});
 }
 
 void Archive::each_body_file(raft::Group group,
@@ -405,7 +390,6 @@ Status Archive::Parts::begin_settling(std::uint64_t number, ArchiveFile& file) {
     auto writer = CMQ_TRY(BodyWriter::make(files, directory, number));
     settling.emplace(Settling{number, std::move(writer), std::move(index), {}, 0, {}, {}});
     settling->group = settling->index.begin();
-    settling->overhead = overhead_of(settling->index, file.bytes);
     return {};
 }
 
@@ -413,8 +397,7 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
     auto& work = *settling;
     auto* rows = CMQ_TRY(rows_of(work.number, all.at(work.number)));
     for (std::uint64_t read_bytes = 0; work.group != work.index.end();) {
-        if (read_bytes >= wanted.slice_bytes)
-            return work.writer.unsynced_bytes() >= sync_bytes_min ? work.writer.sync() : Status{};
+        if (read_bytes >= slice_bytes) return {};
         const auto& [group, entries] = *work.group;
         if (work.next == entries.size()) {
             ++work.group;
@@ -435,12 +418,13 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
             CMQ_TRY(give_up(group, located.index, entry.error()));
             continue;
         }
-        read_bytes += located.length + work.overhead;
+        read_bytes += located.length;
         if (is_thinned) {
             CMQ_TRY(keep_remainder(group, located, *entry));
         } else {
             CMQ_TRY(work.writer.add(group, located, *entry->payload));
         }
+        if (work.writer.unsynced_bytes() >= slice_bytes) return work.writer.sync();
     }
     const auto number = work.number;
     CMQ_TRY(finish_settling());

@@ -54,11 +54,11 @@ public:
     /// Does one bounded piece of work, the oldest file first: settles a sealed segment whose
     /// entries are all at or below `settled`, drops a file that holds nothing live, or rewrites a
     /// body file that is less than 30 % live or to be thinned. Returns whether something was done;
-    /// there may be more. A piece covers about `bytes_max` of the old file, 4 MiB at most.
+    /// there may be more.
     /// errors  corrupt: a live entry cannot be read, see damaged(). disk_full: a later call starts
     /// over. Neither loses an entry.
     Result<bool> tidy_up(raft::Group group, Settled settled, const Live& live,
-                         Thinned* thinned = nullptr, std::uint64_t bytes_max = UINT64_MAX);
+                         Thinned* thinned = nullptr);
 
     /// Passes `take` the range of `group` in each body file that can be tidied. For fetched bodies
     /// use bodies_of(group).

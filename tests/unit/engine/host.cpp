@@ -352,38 +352,6 @@ TEST_SUITE("unit/engine") {
             CHECK(reads_after(1h) > 0);
             CHECK(reads_after(1s) > 0);
         }
-        WHEN("segments with live entries are to be copied") {
-            seal(6);
-            clock.ticks += 1s;
-            Tidy all{};
-            all.durable_applied = last.index;
-            REQUIRE(worker.run({first, all}));
-            const auto pauses_until_copied = [&] {
-                int pauses = 0;
-                while (archive.usage()->sealed_segments > 0) {
-                    REQUIRE(worker.next_work() != Steady::max());
-                    pauses += worker.next_work() > clock.steady();
-                    clock.ticks = std::max(clock.ticks, worker.next_work());
-                    REQUIRE(worker.work());
-                }
-                CHECK(archive.usage()->body_files == 6);
-                CHECK(archive.read(first, raft::previous(last.index)));
-                return pauses;
-            };
-            THEN("each takes several pieces") { CHECK(pauses_until_copied() >= 10); }
-            THEN("the pieces grow if further flushes come first") {
-                for (int flush = 0; flush < 2; ++flush) REQUIRE(worker.run({first, all}));
-                CHECK(pauses_until_copied() == 5);
-            }
-            THEN("there are no pauses if disk space is needed") {
-                disk.fill(reserve);
-                CHECK(pauses_until_copied() == 0);
-            }
-            THEN("there are none if the log is idle") {
-                clock.ticks += 1min;
-                CHECK(pauses_until_copied() == 0);
-            }
-        }
         WHEN("the log slows down") {
             CHECK(spare_after(29s) == options.pool_files + 3);
             CHECK(spare_after(1s) == options.pool_files);
