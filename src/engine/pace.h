@@ -2,6 +2,7 @@
 //
 // A commit waits for whatever the disk was given before it. So spare files are written in
 // small pieces with pauses between them, only somewhat faster than the log uses them up.
+// The pool limits a piece to 256 KiB, so a log that writes 64 MiB a second outruns this pace.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +24,7 @@ public:
     /// The size of the next piece if the one before began at `last`. Never 0.
     std::uint64_t piece_bytes(Steady last, Steady now) const;
 
-    /// Between two pieces. With half of it, the wake-ups cost more than the smaller pieces save.
+    /// Between two pieces. Half of it, with smaller pieces, did not lower the latency.
     static constexpr std::chrono::milliseconds pause{4};
 
 private:

@@ -6,7 +6,7 @@ using namespace cmq;
 using namespace std::chrono_literals;
 
 TEST_SUITE("unit/engine") {
-    SCENARIO("the writing of spare files keeps ahead of the log") {
+    SCENARIO("the size of a piece follows the speed of the log") {
         engine::Pace pace(100'000'000);
         const auto start = Steady{} + 1h;
         const auto kilobytes = [&](std::chrono::seconds at, std::chrono::milliseconds since_last) {
