@@ -143,8 +143,7 @@ struct Chaos final : Command {
         Status silent;  // a node that is down needs no faults
         bool is_told = false;
         for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {
-            options.endpoints = endpoint.url();
-            if (endpoint.speaks == net::Speaks::http) options.endpoints += endpoint.path;
+            options.endpoints = endpoint.full_url();
             if (auto told = tell(options, all); told || !is_silence(told.error().code)) {
                 CMQ_TRY(told);
                 is_told = true;

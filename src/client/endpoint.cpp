@@ -23,13 +23,18 @@ constexpr std::uint64_t nonce_mask = (1ull << 63) - 1;
 
 std::string Endpoint::authority() const {
     auto text = host.find(':') == host.npos ? host : '[' + host + ']';
-    if (port != usual_port(secure)) text += ':' + std::to_string(port);
+    const bool is_implied = speaks == net::Speaks::http && port == usual_port(secure);
+    if (!is_implied) text += ':' + std::to_string(port);
     return text;
 }
 
 std::string Endpoint::url() const {
     return (speaks == net::Speaks::http ? "http" : "tcp") + std::string(secure ? "s" : "") + "://" +
            authority();
+}
+
+std::string Endpoint::full_url() const {
+    return speaks == net::Speaks::http ? url() + path : url();
 }
 
 Result<Endpoint> parse_endpoint(std::string_view url) {

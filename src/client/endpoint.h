@@ -25,7 +25,8 @@ struct Endpoint {
 
     /// The value of the Host header, which is also in the signed text.
     std::string authority() const;
-    std::string url() const;  // without the path
+    std::string url() const;       // without the path
+    std::string full_url() const;  // what parse_endpoint() takes
 };
 
 /// `https://host:port`, `http://host:port`, with a path if the broker is behind one. The port may

@@ -118,7 +118,7 @@ Result<std::vector<client::Endpoint>> endpoints_of(const LoadOptions& options) {
     for (auto& endpoint : endpoints) {
         if (endpoint.speaks == net::Speaks::packets) continue;
         auto one = options.broker;
-        one.endpoints = endpoint.url() + endpoint.path;
+        one.endpoints = endpoint.full_url();
         const auto session = CMQ_TRY(client::Session::open(std::move(one)));
         const auto route =
             CMQ_TRY(session->call("QueryQueueRoute", client::of_queue(options.queue)));

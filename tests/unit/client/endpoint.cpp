@@ -36,6 +36,12 @@ TEST_SUITE("unit/client") {
         CHECK(parse_endpoint("http://broker:443")->authority() == "broker:443");
     }
 
+    TEST_CASE("the full URL of an endpoint is the one that was parsed") {
+        for (const std::string url :
+             {"https://broker/cmq", "tcp://[::1]:9", "tcp://broker:80", "tcps://broker:443"})
+            CHECK(parse_endpoint(url)->full_url() == url);
+    }
+
     TEST_CASE("an IPv6 address stands in brackets, a broker may be behind a path") {
         const auto endpoint = parse_endpoint("http://[::1]:8080/cmq/v2");
         REQUIRE(endpoint);
