@@ -358,13 +358,14 @@ Argument& Arguments::setting(std::string name, std::string help) {
     return all_.back();
 }
 
-void Arguments::connects() {
+void Arguments::connects(Schemes schemes) {
+    const std::string named =
+        schemes == Schemes::all ? "https, http, tcps or tcp" : "https or http";
     const auto begin = all_.size();
     setting("--context", "a context of the user file, see cmq context list")
         .placeholder("NAME")
         .offers(Offer::context);
-    setting("--endpoint",
-            "URL of the broker (https, http, tcps or tcp); separate several with commas")
+    setting("--endpoint", "URL of the broker (" + named + "); separate several with commas")
         .placeholder("URL");
     setting("--ca-file", "PEM file of the authority that signed the broker's certificate")
         .placeholder("PATH")

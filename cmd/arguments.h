@@ -158,6 +158,9 @@ struct Placeholder<std::vector<Value>> : Placeholder<Value> {};
 /// The values that a shell completes.
 enum class Offer { nothing, file, directory, queue, context };
 
+/// The endpoints that a command can use. Only HTTP serves /readyz and /metrics.
+enum class Schemes { all, http };
+
 struct Argument {
     enum class Kind { positional, option, flag };
     enum class Group { own, connection, general };  // of one command, or shared by many
@@ -237,7 +240,7 @@ public:
     void from_environment();
 
     /// Adds the options that name the broker and the key.
-    void connects();
+    void connects(Schemes schemes = Schemes::all);
     /// `-o`, with `keys` for templates. Context::form returns the choice.
     void output(std::initializer_list<Format> formats, std::vector<std::string> keys);
     /// Adds the options of every command.

@@ -13,7 +13,6 @@
 #include "cmd/announcing.h"
 #include "cmd/commands.h"
 #include "cmd/errors.h"
-#include "cmd/observing.h"
 #include "cmd/print.h"
 #include "config/contexts.h"
 #include "config/files.h"
@@ -433,7 +432,7 @@ struct Doctor final : Command {
         arguments.option("--data", data, "look only at this data directory")
             .offers(Offer::directory);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(doctor_columns));
-        connects_over_http(arguments);
+        arguments.connects(Schemes::http);
         arguments.example("cmq doctor", "when something does not work as it should");
     }
 

@@ -197,7 +197,7 @@ struct EventsCommand final : Command {
         arguments.option("--interval", interval, "time between two polls, 100ms to 1d");
         arguments.option("--count", count, "end after so many events").initial.clear();
         arguments.output({Format::table, Format::plain, Format::ndjson}, keys_of(events_columns));
-        connects_over_http(arguments);
+        arguments.connects(Schemes::http);
         arguments.example("cmq events", "until Ctrl-C");
         arguments.example("cmq events -o ndjson", "an object a line, for programs");
     }

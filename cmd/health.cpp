@@ -4,7 +4,6 @@
 #include "cmd/commands.h"
 #include "cmd/errors.h"
 #include "cmd/interrupt.h"
-#include "cmd/observing.h"
 #include "cmd/print.h"
 
 namespace cmq::cmd {
@@ -26,7 +25,7 @@ struct Health final : Command {
         arguments.about("Needs no key. Exit status 0: it can; 9: it cannot, or is unreachable.");
         arguments.option("--wait", wait, "ask again until it can, or this time is up");
         arguments.output({Format::plain, Format::json}, {ready_column.key});
-        connects_over_http(arguments);
+        arguments.connects(Schemes::http);
         arguments.example("cmq health --wait 10s && cmq queue list",
                           "begin as soon as the broker is ready");
     }

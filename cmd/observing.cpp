@@ -1,7 +1,5 @@
 #include "cmd/observing.h"
 
-#include <algorithm>
-
 #include "base/clock.h"
 #include "base/text.h"
 #include "cmd/attributes.h"
@@ -61,12 +59,6 @@ Status LiveSubscription::end(client::Client& client) const {
     if (ended) return {};
     return fail(ended.error().code,
                 "the subscription ends by itself in five minutes: " + ended.error().message);
-}
-
-void connects_over_http(Arguments& arguments) {
-    arguments.connects();
-    std::ranges::find(arguments.all(), "--endpoint", &Argument::name)->help =
-        "URL of the broker (https or http); separate several with commas";
 }
 
 }  // namespace cmq::cmd

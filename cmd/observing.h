@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "client/client.h"
-#include "cmd/arguments.h"
 
 namespace cmq::cmd {
 
@@ -48,8 +47,5 @@ private:
     std::string topic_, name_;
     std::chrono::steady_clock::time_point renewed_ = std::chrono::steady_clock::now();
 };
-
-/// Arguments::connects for a command that reads /readyz or /metrics, which TCP does not serve.
-void connects_over_http(Arguments& arguments);
 
 }  // namespace cmq::cmd
