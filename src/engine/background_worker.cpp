@@ -211,7 +211,7 @@ Steady BackgroundWorker::next_work() const {
 }
 
 /// One bounded piece of each, so that reads need not wait long. The pool comes first: the log goes
-/// slower without it. Groups take turns.
+/// slower without it. A group is tidied to the end before the next one begins.
 Status BackgroundWorker::work() {
     if (fill_from_ <= clock_.steady()) CMQ_TRY(fill_pool());
     if (clock_.steady() < tidy_from_) return {};
