@@ -33,12 +33,13 @@ Result<Connection::Answer> checked(Result<Connection::Answer> answer, std::uint6
     return answer;
 }
 
-/// The reason in a /readyz page.
+/// The reason in a /readyz page, or in the refusal to serve one.
 std::string reason_in(const Connection::Answer& page) {
     const auto json = nlohmann::json::parse(page.body, nullptr, false);
-    const auto why = json.is_object() ? json.find("why") : json.end();
-    if (why == json.end() || !why->is_string()) return " is not ready";
-    return ": " + printable(why->get<std::string>());
+    for (const auto* key : {"why", "error"})
+        if (const auto why = json.find(key); why != json.end() && why->is_string())
+            return ": " + printable(why->get<std::string>());
+    return " is not ready";
 }
 
 /// Whether the request was certainly not executed.

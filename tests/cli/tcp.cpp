@@ -182,6 +182,16 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(said.find("to start") == said.npos, said);
     }
 
+    TEST_CASE("health and doctor say when a port speaks HTTPS") {
+        const Broker broker;
+        const auto wrong = std::string(broker.https()).replace(0, 5, "http");
+        for (const std::string command : {"health", "doctor"}) {
+            const auto outcome = broker.cmq({command, "--endpoint", wrong});
+            const auto said = outcome.out + outcome.err;
+            CHECK_MESSAGE(said.find("use https://") != said.npos, said);
+        }
+    }
+
     TEST_CASE("errors name the setting for a closed TCP port, and all four schemes") {
         const Broker broker;
         const auto error_of = [&](const std::string& endpoint) {
