@@ -106,6 +106,9 @@ struct QueueRedrive final : Command {
             "reset. Messages sent directly to this queue stay; cmq queue drain moves all messages "
             "to a queue you name. If a queue is full, the command stops and loses nothing: make "
             "room and run it again.");
+        arguments.about(
+            "A transaction that its producers were asked about but never decided also becomes a "
+            "dead letter. Moving it back delivers it, although it was never committed.");
         arguments.queue(queue);
         rate.describe(arguments);
         arguments.flag("--dry-run", is_dry,
