@@ -216,10 +216,10 @@ Error with_advice(const Context& context, Error error) {
     const auto mentions = [&](const char* text) {
         return error.message.find(text) != std::string::npos;
     };
-    if (mentions("its certificate is not trusted")) {
+    const bool something_listens = mentions("TLS") || mentions("the broker's TCP port");
+    if (mentions("its certificate is") || mentions("certificate verify failed")) {
         error.message += "; another broker may be there than was meant: cmq context list";
-    } else if (!mentions("check that this is the broker's TCP port") &&
-               !mentions("does it speak HTTPS?")) {  // in both cases something listens
+    } else if (!something_listens) {
         error.message += advice_on_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";

@@ -155,6 +155,8 @@ Result<Page> ask_page(const client::Endpoint& endpoint, const fs::path& ca_file,
         CMQ_TRY(client::Connection::open(endpoint, {.ca_file = ca_file, .connect_time = limit}));
     const auto answer =
         CMQ_TRY(connection.get("/metrics", {limit, {}, Deadline::clock::now() + limit}));
+    if (answer.status == 400)  // the port wants TLS; other refusals concern only this page
+        CMQ_TRY(client::check_status(answer.status, answer.body, endpoint));
     Page page{endpoint.url(), answer.status == 200 ? answer.body : "", {}};
     if (answer.date) page.ahead = std::chrono::round<seconds>(*answer.date - SystemClock().wall());
     return page;
@@ -212,13 +214,14 @@ Status check_data(const fs::path& data, Findings& findings) {
 Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
                     const fs::path& ca_file, milliseconds limit) {
     const bool is_here = is_on_this_machine(endpoint.url());
-    const bool has_hung_up = error.code == Code::unknown_outcome;
+    if (error.code == Code::unknown_outcome || error.code == Code::internal)  // something answers
+        return {"unreachable", error.message, "no command works without a broker",
+                "cmq config explain   # are the scheme and the port right?"};
     if (endpoint.secure && listens(endpoint, limit))
         return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
     const auto* remedy =
         endpoints > 1 ? "cmq cluster status   # is that node down?"
-        : has_hung_up ? "cmq config explain   # are the scheme and the port right?"
         : is_here ? "cmq serve --dev --background   # a new broker; for an old one add --data DIR"
                   : "cmq config explain   # is it the right address? does a broker run there?";
     return {"unreachable", error.message, "no command works without a broker",

@@ -495,10 +495,10 @@ tl::unexpected<Error> Connection::Parts::failure(httplib::Error error, Breaker::
     const auto url = endpoint.url();
     const bool is_late = ended_by == Breaker::By::time || taken >= options.connect_time;
     // A TCP port hangs up on HTTP. So does a broker that crashes, so this is only a hint.
-    const auto* hint =
-        !has_answered && ended_by == Breaker::By::itself
-            ? "; if this is the broker's tcp_port or tcps_port, write tcp:// or tcps://"
-            : "";
+    const auto* hint = !has_answered && ended_by == Breaker::By::itself
+                           ? "; if this is the broker's tcp_port or tcps_port, use its HTTP port, "
+                             "or write tcp:// or tcps:// where --help lists them"
+                           : "";
     switch (error) {
         case httplib::Error::Connection:
             return fail(Code::unreachable,

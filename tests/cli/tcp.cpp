@@ -175,6 +175,7 @@ TEST_SUITE("cli") {
                 const auto said = outcome.out + outcome.err;
                 CHECK_MESSAGE(said.find("write tcp://") != said.npos, said);
                 CHECK_MESSAGE(said.find("cmq serve") == said.npos, said);
+                CHECK_MESSAGE(said.find("tls-failed") == said.npos, said);
             }
         const auto without_tls = tcp.endpoint("tcp").replace(0, 3, "https");
         const auto said = tcp.cmq({"queue", "list", "--endpoint", without_tls}).err;
@@ -189,6 +190,17 @@ TEST_SUITE("cli") {
             const auto outcome = broker.cmq({command, "--endpoint", wrong});
             const auto said = outcome.out + outcome.err;
             CHECK_MESSAGE(said.find("use https://") != said.npos, said);
+            CHECK_MESSAGE(said.find("cmq serve") == said.npos, said);
+        }
+    }
+
+    TEST_CASE("a failure of TLS is not blamed on a broker that is not running") {
+        const TcpBroker tcp;
+        const Broker other;
+        for (const auto& endpoint : {tcp.endpoint("tcps"), tcp.endpoint("tcp").insert(3, "s")}) {
+            const auto said = other.cmq({"queue", "list", "--endpoint", endpoint}).err;
+            CHECK_MESSAGE(said.find("TLS") != said.npos, said);
+            CHECK_MESSAGE(said.find("not running") == said.npos, said);
         }
     }
 
