@@ -11,7 +11,7 @@ import asyncio
 import ssl
 import sys
 
-from calls import Caller, address, host, memory, port, request
+from calls import Caller, address, host, memory, pid, port, request
 
 MiB = 1 << 20
 body_bytes = 4 * MiB
@@ -215,7 +215,9 @@ async def main():
     await is_small_again()
     await crowd("strangers that never read", [read_no_pages() for _ in range(1500)])
     await is_small_again()
-    await crowd("clients that never read", [never_read("large") for _ in range(400)])
+    # A sanitizer takes minutes for the answers to 400. Those to 30 exceed the broker's limit, too.
+    clients = 30 if pid == "0" else 400
+    await crowd("clients that never read", [never_read("large") for _ in range(clients)])
     await is_small_again()
 
 
