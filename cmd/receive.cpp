@@ -161,7 +161,7 @@ private:
         Receiving::Options options{queue};
         options.until = drains ? Until::drained : follows ? Until::interrupted : Until::counted;
         options.target = drains ? details.ready : count.value_or(1);
-        options.quota = std::make_shared<Quota>(follows ? UINT64_MAX : options.target);
+        options.quota = std::make_shared<Quota>(follows ? UINT64_MAX : options.target, parallel);
         options.wait = wait;
         options.deadline = deadline;
         options.hides_for = hides_for;

@@ -155,27 +155,27 @@ std::uint32_t Quota::take(std::uint32_t most) {
 
 Status Receiving::run(Sink& sink) {
     const auto most = std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
-    auto idle_since = now();
     starts_ahead_ = options_.target > most;
     while (!is_over()) {
         if (options_.ahead && std::exchange(starts_ahead_, false)) CMQ_TRY(run_ahead(sink, most));
         const auto wanted = is_over() ? 0 : options_.quota->take(most);
         if (wanted == 0) break;
-        const auto goes_on = take_some(sink, wanted, idle_since);
+        const auto goes_on = take_some(sink, wanted);
         if (!goes_on) options_.quota->close();
         if (!CMQ_TRY(goes_on)) break;
     }
-    return check_lost(sink);
+    return options_.quota->leave() ? check_lost(sink) : Status{};
 }
 
 /// Messages in a lost answer stay in flight until their leases end. If none is in flight, nothing
 /// was lost: a proxy may have cut a connection that was idle.
 Status Receiving::check_lost(const Sink& sink) {
     const bool is_short = options_.until == Until::drained && sink.taken() < options_.target;
-    if ((lost_ == 0 && !is_short) || is_over() || options_.quota->is_met()) return {};
+    const auto lost = options_.quota->lost();
+    if ((lost == 0 && !is_short) || is_over() || options_.quota->is_met()) return {};
     const auto queue = client_.queue(options_.queue);
     if (queue && queue->in_flight == 0) return {};
-    if (lost_ == 0) {
+    if (lost == 0) {
         if (queue)
             progress_.say_news(counted(sink.taken(), "message") + " came instead of " +
                                std::to_string(options_.target) + "; " +
@@ -185,7 +185,7 @@ Status Receiving::check_lost(const Sink& sink) {
         return {};
     }
     return fail(sink.taken() == 0 ? Code::unknown_outcome : Code::partial,
-                "answers were lost; up to " + counted(lost_, "message") +
+                "answers were lost; up to " + counted(lost, "message") +
                     " in them will be delivered again after the visibility timeout");
 }
 
@@ -224,9 +224,7 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
             options_.quota->give_back(static_cast<std::uint32_t>(messages.size()));
         } else if (takes && !messages.empty()) {
             const auto begun = now();
-            hide(messages);
-            taken = sink.take(messages);
-            show(sink);
+            taken = hand_over(sink, messages);
             asks = asks && now() - begun < *options_.ahead / (2 * window);
         } else {
             give_back(messages);
@@ -243,7 +241,8 @@ std::vector<client::Message> Receiving::next_of(client::Pipeline& polls, std::ui
     if (answer) note_answer();
     auto messages = answer ? client::decode_messages(*answer)
                            : Result<std::vector<client::Message>>(tl::unexpected(answer.error()));
-    if (!messages && messages.error().code == Code::unknown_outcome) lost_ += wanted;
+    if (!messages && messages.error().code == Code::unknown_outcome)
+        options_.quota->note_lost(wanted);
     starts_ahead_ = starts_ahead_ || !answer;
     if (!messages) messages.emplace();
     const auto came = std::min(wanted, static_cast<std::uint32_t>(messages->size()));
@@ -252,30 +251,39 @@ std::vector<client::Message> Receiving::next_of(client::Pipeline& polls, std::ui
 }
 
 /// One request. False: the wait is over.
-Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted, Time& idle_since) {
+Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     if (options_.is_reader_gone())
         return fail(Code::io, "standard output is closed; nothing more is received");
     CMQ_TRY(check_time(sink));
     options_.each_round();
     sink.settle();
     const bool is_trial = is_trying();
-    auto messages = client_.receive(options_.queue, {wanted, next_wait(idle_since)});
+    const auto idle_since = options_.quota->idle_since();
+    auto messages = client_.receive(options_.queue, {wanted, next_wait()});
     const auto came = messages ? static_cast<std::uint32_t>(messages->size()) : 0;
     options_.quota->give_back(wanted - std::min(wanted, came));
     if (messages || messages.error().code == Code::empty) note_answer();
     if (messages && is_over()) give_back(*messages);
     if (is_over()) return false;
     if (messages) {
-        hide(*messages);
-        CMQ_TRY(sink.take(*messages));
-        show(sink);
-        idle_since = now();
+        CMQ_TRY(hand_over(sink, *messages));
         return true;
     }
-    if (messages.error().code == Code::empty) return is_trial || !is_wait_over(idle_since);
-    if (messages.error().code == Code::unknown_outcome) lost_ += wanted;
-    CMQ_TRY(failed(messages.error(), sink, idle_since));
+    // Another receiver may have freed a FIFO group since, and ended because we held the rest of the
+    // quota. We look after giving it back, so at least one of us asks again.
+    const bool is_stale = options_.quota->idle_since() != idle_since;
+    if (messages.error().code == Code::empty) return is_trial || is_stale || !is_wait_over();
+    if (messages.error().code == Code::unknown_outcome) options_.quota->note_lost(wanted);
+    CMQ_TRY(failed(messages.error(), sink));
     return true;
+}
+
+Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages) {
+    hide(messages);
+    CMQ_TRY(sink.take(messages));
+    show(sink);
+    options_.quota->note_progress();
+    return {};
 }
 
 void Receiving::give_back(const std::vector<client::Message>& messages) {
@@ -324,11 +332,11 @@ Error Receiving::out_of_time(const Sink& sink) const {
 }
 
 /// Returns no error if the next round may go on, or will find that the reader has gone.
-Status Receiving::failed(const Error& error, const Sink& sink, Time idle_since) {
+Status Receiving::failed(const Error& error, const Sink& sink) {
     if (options_.is_reader_gone()) return {};
     if (error.code == Code::timed_out && options_.deadline && now() >= *options_.deadline)
         return fail(Code::timed_out, out_of_time(sink).message + ": " + error.message);
-    if (!is_awaited(error, idle_since)) {
+    if (!is_awaited(error)) {
         auto told = error;
         if (error.code == Code::timed_out && !options_.deadline) told.code = Code::unreachable;
         if (error.code == Code::unknown_outcome)
@@ -342,20 +350,20 @@ Status Receiving::failed(const Error& error, const Sink& sink, Time idle_since) 
 
 /// A broker that never answered may be a wrong address, which is reported at once. One that took
 /// the request was there: a proxy may have cut the connection because it was silent.
-bool Receiving::is_awaited(const Error& error, Time idle_since) const {
+bool Receiving::is_awaited(const Error& error) const {
     using enum Code;
     const bool has_time = options_.until == Until::counted && (options_.wait || options_.deadline);
     const bool was_there =
         broker_ != Broker::unknown || (error.code == unknown_outcome && has_time);
-    return was_there && may_pass(error.code) && now() < awaited_until(idle_since);
+    return was_there && may_pass(error.code) && now() < awaited_until();
 }
 
-Receiving::Time Receiving::awaited_until(Time idle_since) const {
+Receiving::Time Receiving::awaited_until() const {
     constexpr std::chrono::seconds restart{5};
     if (options_.until == Until::interrupted) return Time::max();
-    if (options_.wait) return idle_since + *options_.wait;
+    if (options_.wait) return options_.quota->idle_since() + *options_.wait;
     if (options_.deadline) return *options_.deadline;
-    return idle_since + (options_.until == Until::drained ? restart : poll_max);
+    return options_.quota->idle_since() + (options_.until == Until::drained ? restart : poll_max);
 }
 
 void Receiving::await_broker(const Error& error) {
@@ -375,21 +383,22 @@ void Receiving::note_answer() {
 }
 
 /// How long the broker may hold the next request; nothing: the setting of the queue.
-std::optional<milliseconds> Receiving::next_wait(Time idle_since) const {
+std::optional<milliseconds> Receiving::next_wait() const {
     if (options_.until == Until::drained) return milliseconds{0};
     if (is_trying()) return milliseconds{0};
     auto longest = poll_max;
     if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));
     if (options_.until == Until::interrupted) return longest;
-    if (options_.wait) longest = std::min(longest, left_until(idle_since + *options_.wait));
+    if (options_.wait)
+        longest = std::min(longest, left_until(options_.quota->idle_since() + *options_.wait));
     if (!options_.wait && !options_.deadline) return {};
     return longest;
 }
 
-bool Receiving::is_wait_over(Time idle_since) const {
+bool Receiving::is_wait_over() const {
     if (options_.until == Until::drained) return true;
     if (options_.until == Until::interrupted) return false;
-    if (options_.wait) return now() >= idle_since + *options_.wait;
+    if (options_.wait) return now() >= options_.quota->idle_since() + *options_.wait;
     return !options_.deadline;  // the queue's own wait is over, or the deadline decides
 }
 

@@ -41,19 +41,34 @@ public:
 
 enum class Until { counted, drained, interrupted };
 
-/// How many messages are still wanted. Shared by all that receive at once.
+/// How many messages are still wanted, and how it has gone so far. Shared by all receivers of one
+/// command; any thread may use it.
 class Quota {
 public:
-    explicit Quota(std::uint64_t wanted) : left_(wanted) {}
+    using Time = std::chrono::steady_clock::time_point;
+
+    explicit Quota(std::uint64_t wanted, std::uint32_t receivers = 1)
+        : left_(wanted), receivers_(receivers) {}
     std::uint32_t take(std::uint32_t most);  // 0: enough have come, or are under way
     void give_back(std::uint32_t count) { left_ += count; }
     bool is_met() const { return left_ == 0; }
     /// One of the receivers cannot go on: the others end, too.
     void close() { is_closed_ = true; }
     bool is_closed() const { return is_closed_; }
+    bool leave() { return --receivers_ == 0; }  // true for the last receiver
+
+    /// A receiver has dealt with messages, so the wait for the next one begins anew for all.
+    void note_progress() { idle_since_ = Time::clock::now(); }
+    Time idle_since() const { return idle_since_; }
+
+    void note_lost(std::uint32_t count) { lost_ += count; }
+    std::uint64_t lost() const { return lost_; }  // messages at most, in answers that did not come
 
 private:
     std::atomic<std::uint64_t> left_;
+    std::atomic<std::uint32_t> receivers_;
+    std::atomic<Time> idle_since_ = Time::clock::now();
+    std::atomic<std::uint64_t> lost_ = 0;
     std::atomic<bool> is_closed_ = false;
 };
 
@@ -95,7 +110,7 @@ private:
 
 class Receiving {
 public:
-    using Time = std::chrono::steady_clock::time_point;
+    using Time = Quota::Time;
     struct Options {
         std::string queue;
         Until until = Until::counted;
@@ -132,18 +147,19 @@ public:
 private:
     enum class Broker { unknown, there, gone };
 
-    Result<bool> take_some(Sink& sink, std::uint32_t wanted, Time& idle_since);
+    Result<bool> take_some(Sink& sink, std::uint32_t wanted);
     Status run_ahead(Sink& sink, std::uint32_t most);
     std::vector<client::Message> next_of(client::Pipeline& polls, std::uint32_t wanted);
+    Status hand_over(Sink& sink, std::vector<client::Message>& messages);
     void hide(std::vector<client::Message>& messages);
     void give_back(const std::vector<client::Message>& messages);
     bool is_over() const { return interrupt_.happened() || options_.quota->is_closed(); }
     Status check_lost(const Sink& sink);
     Status check_time(const Sink& sink) const;
     Error out_of_time(const Sink& sink) const;
-    Status failed(const Error& error, const Sink& sink, Time idle_since);
-    bool is_awaited(const Error& error, Time idle_since) const;
-    Time awaited_until(Time idle_since) const;
+    Status failed(const Error& error, const Sink& sink);
+    bool is_awaited(const Error& error) const;
+    Time awaited_until() const;
     void await_broker(const Error& error);
     void note_answer();
     /// Without a limit, the first request must not be held, so that we learn soon whether the
@@ -153,8 +169,8 @@ private:
         return broker_ != Broker::there && (options_.until == Until::interrupted ||
                                             (options_.until == Until::counted && !has_limit));
     }
-    std::optional<std::chrono::milliseconds> next_wait(Time idle_since) const;
-    bool is_wait_over(Time idle_since) const;
+    std::optional<std::chrono::milliseconds> next_wait() const;
+    bool is_wait_over() const;
     void show(const Sink& sink);
 
     client::Client& client_;
@@ -162,7 +178,6 @@ private:
     Progress& progress_;
     Options options_;
     const Time begun_ = std::chrono::steady_clock::now();
-    std::uint64_t lost_ = 0;                   // messages at most, in answers that did not come
     bool starts_ahead_ = false;                // with several requests, at first and when cut off
     bool is_releasing_ = true;                 // false after a release without an answer
     std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`

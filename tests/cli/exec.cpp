@@ -57,6 +57,15 @@ TEST_SUITE("cli") {
         CHECK(tasks.left() == "1 0\n");
     }
 
+    TEST_CASE("more programs than groups drain a FIFO queue without a warning") {
+        const Tasks tasks("1\n2\n3\n4\n", {"--fifo"});
+        const auto done =
+            tasks.exec({"--drain", "--parallel", "3"}, {"sh", "-c", "cat; sleep 0.1"});
+        CHECK(done.status == 0);
+        CHECK(done.out == "1234");
+        CHECK(done.err == "");
+    }
+
     TEST_CASE("the end of a program is noticed where a container forbids pidfd_open") {
         const Tasks tasks("one\ntwo\n");
         auto options = broker().options();

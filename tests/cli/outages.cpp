@@ -2,6 +2,7 @@
 // or stores one twice. The broker here is a server that the tests play byte by byte.
 #include <doctest/doctest.h>
 
+#include <atomic>
 #include <thread>
 
 #include "tests/support/broker.h"
@@ -16,6 +17,7 @@ namespace {
 constexpr auto* done = R"({"code":0,"message":"","requestId":"1"})";
 constexpr auto* released = R"({"code":0,"message":"","nextVisibleTime":100})";
 constexpr auto* stored = R"({"code":0,"message":"","msgId":"42"})";
+constexpr auto* no_message = R"({"code":7000,"message":"(10200)no message"})";
 constexpr auto* one_message =
     R"({"code":0,"message":"","msgInfoList":[{"msgBody":"late","msgId":"7","receiptHandle":"9",)"
     R"("enqueueTime":1,"nextVisibleTime":40,"firstDequeueTime":10,"dequeueCount":1}]})";
@@ -58,12 +60,11 @@ std::string value_of(const std::string& request, const std::string& name) {
     return at == request.npos ? "" : request.substr(at, request.find('&', at) - at);
 }
 
-std::string queue_with(int in_flight) {
+std::string queue_with(int in_flight, int ready = 0) {
     return R"({"code":0,"message":"","maxMsgHeapNum":1000000,"pollingWaitSeconds":0,)"
            R"("visibilityTimeout":3,"maxMsgSize":65536,"msgRetentionSeconds":3600,)"
-           R"("rewindSeconds":0,"createTime":1,"lastModifyTime":1,"activeMsgNum":0,)"
-           R"("inactiveMsgNum":)" +
-           std::to_string(in_flight) +
+           R"("rewindSeconds":0,"createTime":1,"lastModifyTime":1,"activeMsgNum":)" +
+           std::to_string(ready) + R"(,"inactiveMsgNum":)" + std::to_string(in_flight) +
            R"(,"delayMsgNum":0,"rewindMsgNum":0,"minMsgTime":1,"queueName":"q",)"
            R"("queueId":"queue-1","trace":false})";
 }
@@ -244,6 +245,50 @@ TEST_SUITE("cli") {
         CHECK(renewals >= 3);  // before the 3 s of the lease are over
     }
 
+    TEST_CASE("a receiver asks again if another has freed the group since its last request") {
+        for (auto words : {Words{"--drain"}, Words{"--count=2", "--wait=0s"}}) {
+            std::atomic<int> asked = 0;
+            std::atomic<bool> is_deleted = false;
+            FakeBroker fake;
+            fake.on("GetQueueAttributes", [](const auto&) { return queue_with(0, 2); });
+            fake.on("BatchReceiveMessage", [&](const auto&) {
+                const auto number = ++asked;
+                asked.notify_all();
+                asked.wait(1);  // until both receivers have asked
+                if (number != 2) return one_message;
+                is_deleted.wait(false);
+                std::this_thread::sleep_for(std::chrono::milliseconds{200});  // the first one ends
+                return no_message;
+            });
+            fake.on("BatchDeleteMessage", [&](const auto&) {
+                is_deleted = true;
+                is_deleted.notify_all();
+                return done;
+            });
+            words.insert(words.begin(),
+                         {cmq_binary(), "receive", "q", "--parallel=2", "--exec=cat"});
+            const auto received = run(words, options_for(fake.url()));
+            CHECK_MESSAGE(received.status == 0, received.err);
+            CHECK(received.out == "latelate");
+        }
+    }
+
+    TEST_CASE("--wait counts from the last message, also when requests are sent ahead") {
+        using Clock = std::chrono::steady_clock;
+        constexpr std::chrono::milliseconds wait{500};
+        const Broker broker;
+        std::string lines;  // more than a pipe holds
+        for (int count = 0; count < 100; ++count) lines += std::string(20'000, 'x') + '\n';
+        REQUIRE(broker.cmq({"queue", "create", "q"}).status == 0);
+        REQUIRE(broker.cmq({"send", "q", "--lines"}, lines).status == 0);
+        const auto receiving = broker.start_cmq({"receive", "q", "--count=999", "--wait=500ms"});
+        REQUIRE(!receiving->read_line().empty());
+        std::this_thread::sleep_for(wait);
+        const auto resumed = Clock::now();
+        CHECK(receiving->finish().status == 0);
+        CHECK(Clock::now() >= resumed + wait);
+    }
+
     TEST_CASE("a wrong target is an error before the first line of the input") {
         const Broker broker;
         for (const auto* word : {"send", "publish"}) {
@@ -271,7 +316,6 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("messages in an answer that was lost are not \"no message\"") {
-        constexpr auto* none = R"({"code":7000,"message":"(10200)no message"})";
         const auto lose = [](RawServer& server) {
             CHECK(asks_for(server.accept().read_request(), "BatchReceiveMessage"));
         };
@@ -284,7 +328,7 @@ TEST_SUITE("cli") {
             for (const auto* wait : {"0", ""}) {  // it is there; then for as long as the queue says
                 const auto request = connection.read_request();
                 CHECK(value_of(request, "pollingWaitSeconds").ends_with(wait));
-                connection.write(plain_answer(none));
+                connection.write(plain_answer(no_message));
             }
             CHECK(receiving.finish().status == 12);
         }
@@ -296,7 +340,7 @@ TEST_SUITE("cli") {
             for (auto request = connection.read_request(); !request.empty();
                  request = connection.read_request())
                 connection.write(plain_answer(
-                    asks_for(request, "BatchReceiveMessage") ? none : queue_with(in_flight)));
+                    asks_for(request, "BatchReceiveMessage") ? no_message : queue_with(in_flight)));
             const auto waited = waiting.finish();
             CHECK_MESSAGE(waited.status == status, waited.err);
         }
