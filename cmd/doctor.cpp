@@ -149,6 +149,14 @@ milliseconds time_for_each(const std::optional<Deadline>& deadline, std::size_t 
     return std::clamp(left / static_cast<std::int64_t>(questions), milliseconds{1}, soon);
 }
 
+/// Options with which a request is tried once, for `limit` at most.
+client::Options impatient(client::Options options, milliseconds limit = soon) {
+    options.patience = milliseconds{0};
+    options.answer_time = options.connect_time = limit;
+    options.on_clock_off = {};
+    return options;
+}
+
 Result<Page> ask_page(const client::Endpoint& endpoint, const fs::path& ca_file,
                       milliseconds limit = soon) {
     auto connection =
@@ -210,22 +218,42 @@ Status check_data(const fs::path& data, Findings& findings) {
     return check_room(data, *files, findings);
 }
 
+/// Whether something took the request, and then hung up or refused it.
+bool has_connected(const Error& error) {
+    return error.code == Code::unknown_outcome || error.code == Code::internal;
+}
+
 /// `endpoints`: how many the broker has.
+std::string remedy_for(const std::string& url, std::size_t endpoints, const Error& error,
+                       const fs::path& ca_file) {
+    if (endpoints > 1 && error.code == Code::unknown_outcome)
+        return "cmq cluster status   # is that node down? if not, check the scheme and the port";
+    if (has_connected(error)) return "cmq config explain   # are the scheme and the port right?";
+    if (const auto restart = how_to_restart(url, ca_file)) return *restart;
+    if (endpoints > 1) return "cmq cluster status   # is that node down?";
+    if (is_on_this_machine(url))
+        return "cmq serve --dev --background   # a new broker; for an old one add --data DIR";
+    return "cmq config explain   # is it the right address? does a broker run there?";
+}
+
 Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
                     const fs::path& ca_file, milliseconds limit) {
-    const bool is_here = is_on_this_machine(endpoint.url());
-    if (error.code == Code::unknown_outcome || error.code == Code::internal)  // something answers
-        return {"unreachable", error.message, "no command works without a broker",
-                "cmq config explain   # are the scheme and the port right?"};
-    if (endpoint.secure && listens(endpoint, limit))
+    if (endpoint.secure && !has_connected(error) && listens(endpoint, limit))
         return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
-    const auto* remedy =
-        endpoints > 1 ? "cmq cluster status   # is that node down?"
-        : is_here ? "cmq serve --dev --background   # a new broker; for an old one add --data DIR"
-                  : "cmq config explain   # is it the right address? does a broker run there?";
     return {"unreachable", error.message, "no command works without a broker",
-            how_to_restart(endpoint.url(), ca_file).value_or(remedy)};
+            remedy_for(endpoint.url(), endpoints, error, ca_file)};
+}
+
+/// A TCP port has no pages, so it is sent a request. Any answer will do, even a refusal.
+void check_tcp(const client::Endpoint& endpoint, client::Options options, milliseconds limit,
+               Findings& findings) {
+    options.endpoints = endpoint.url();
+    auto client = client::Client::open(impatient(std::move(options), limit));
+    const auto asked = client ? client->admin().cluster() : tl::unexpected(client.error());
+    if (asked || !is_silence(asked.error().code)) return;
+    findings.push_back({"unreachable", asked.error().message, "no command works without a broker",
+                        "cmq config explain   # is it the right address? is that node down?"});
 }
 
 void check_certificates(const Page& page, Findings& findings) {
@@ -480,7 +508,10 @@ private:
         for (const auto& endpoint : *endpoints) {
             const auto limit = time_for_each(options->deadline, questions);
             questions -= 2;
-            if (is_known && !has_pages(endpoint)) continue;
+            if (is_known && !has_pages(endpoint)) {
+                check_tcp(endpoint, *options, limit, findings);
+                continue;
+            }
             if (auto page = ask_page(endpoint, options->ca_file, limit)) {
                 pages.push_back(*std::move(page));
             } else {
@@ -497,10 +528,7 @@ private:
                 if (finding.kind != "unreachable") continue;
                 finding.why = "commands use the other endpoints";
             }
-            options->patience = milliseconds{0};
-            options->answer_time = options->connect_time = soon;
-            options->on_clock_off = {};
-            if (const auto asked = ask(*std::move(options), pages, findings); !asked)
+            if (const auto asked = ask(impatient(*std::move(options)), pages, findings); !asked)
                 add_refusal(context, asked.error(), findings);
         }
         check_clocks(pages, findings);

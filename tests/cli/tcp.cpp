@@ -412,6 +412,22 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("doctor tries each of several endpoints, those for TCP included") {
+        const TcpBroker tcp;
+        const auto beside = [&](const std::string& endpoint) {
+            return tcp
+                .cmq({"doctor", "-o", "table", "--endpoint", tcp.broker.https() + ',' + endpoint})
+                .out;
+        };
+        CHECK(beside(tcp.endpoint()) == "nothing is wrong\n");
+        CHECK(beside(tcp.endpoint("tcps")) == "nothing is wrong\n");
+        for (const auto& bad : {"tcp://127.0.0.1:1"s, tcp.endpoint().replace(0, 3, "http")}) {
+            const auto said = beside(bad);
+            CHECK_MESSAGE(said.find(bad) != said.npos, said);
+            CHECK_MESSAGE(said.find("is that node down?") != said.npos, said);
+        }
+    }
+
     TEST_CASE("chaos works over TCP") {
         const TcpBroker tcp;
         for (const auto* scheme : {"tcp", "tcps"}) {
