@@ -1,6 +1,6 @@
 """Crowds that would take all memory of a broker that counts only by connection.
 
-Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID HTTPS_URL
+Usage: crowds.py HOST:PORT SECRET_ID SECRET_KEY PID HTTPS_URL CLIENTS
 Strangers hold back the end of large requests or TLS handshakes; clients ask for large answers and
 never read them. Meanwhile others are served, also new clients with large messages, the broker stays
 below 400 MiB, and it is small again afterwards. Unfinished hellos push out neither
@@ -11,7 +11,7 @@ import asyncio
 import ssl
 import sys
 
-from calls import Caller, address, host, memory, pid, port, request
+from calls import Caller, address, host, memory, port, request
 
 MiB = 1 << 20
 body_bytes = 4 * MiB
@@ -141,13 +141,15 @@ async def handshake_crowds():
     await asyncio.gather(*(handshake.finish() for handshake in waiting))
 
 
-async def never_read(queue):
+async def never_read(queue, statuses):
+    """Reads only the status of its first answer."""
     reader, writer = await connect(limit=1)
     try:
         for _ in range(8):
             writer.write(request("PeekMessage", queueName=queue, numOfMsg=100))
             await writer.drain()
-    except ConnectionError:
+        statuses.append(int((await reader.readexactly(len("HTTP/1.1 200")))[-3:]))
+    except (ConnectionError, asyncio.IncompleteReadError):
         pass
     return reader, writer
 
@@ -215,9 +217,10 @@ async def main():
     await is_small_again()
     await crowd("strangers that never read", [read_no_pages() for _ in range(1500)])
     await is_small_again()
-    # A sanitizer takes minutes for the answers to 400. Those to 30 exceed the broker's limit, too.
-    clients = 30 if pid == "0" else 400
-    await crowd("clients that never read", [never_read("large") for _ in range(clients)])
+    statuses = []
+    await crowd("clients that never read", [never_read("large", statuses) for _ in range(int(sys.argv[6]))])
+    print(f"{statuses.count(503)} of them were refused at once", flush=True)
+    assert 503 in statuses, "the crowd reaches the limit on unread answers"
     await is_small_again()
 
 

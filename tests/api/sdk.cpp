@@ -142,8 +142,13 @@ TEST_SUITE("api") {
 
     SCENARIO("crowds that never finish a request, or never read an answer, take little memory") {
         const Broker broker;
+#ifdef __SANITIZE_THREAD__
+        constexpr auto* clients = "60";  // the answers to 400 would take many minutes
+#else
+        constexpr auto* clients = "400";
+#endif
         const auto outcome =
-            run_python(broker, "tests/api/crowds.py", {measured(broker), broker.https()});
+            run_python(broker, "tests/api/crowds.py", {measured(broker), broker.https(), clients});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         MESSAGE(outcome.out);
     }
