@@ -51,6 +51,15 @@ bool may_be_cut(std::span<const client::Message> messages, std::uint32_t wanted)
     return messages.size() < wanted && bytes > broker::answer_bytes_max;
 }
 
+/// Why a drain has ended early while messages are in flight.
+std::string where_the_rest_is(const client::QueueDetails& queue) {
+    if (queue.attributes.fifo && queue.ready > 0)
+        return "a FIFO group waits while one of its messages has failed or is in flight";
+    return std::to_string(queue.in_flight) +
+           " in flight: with other consumers, or lost on their way when a node failed, and then "
+           "they come again";
+}
+
 }  // namespace
 
 bool give_back(client::Client& client, const std::string& queue,
@@ -153,6 +162,11 @@ std::uint32_t Quota::take(std::uint32_t most) {
     return 0;
 }
 
+void Quota::end_work() {
+    idle_since_ = now();
+    --busy_;
+}
+
 Status Receiving::run(Sink& sink) {
     const auto most = std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
     starts_ahead_ = options_.target > most;
@@ -178,10 +192,7 @@ Status Receiving::check_lost(const Sink& sink) {
     if (lost == 0) {
         if (queue)
             progress_.say_news(counted(sink.taken(), "message") + " came instead of " +
-                               std::to_string(options_.target) + "; " +
-                               std::to_string(queue->in_flight) +
-                               " in flight: with other consumers, or lost on their way when a "
-                               "node failed, and then they come again");
+                               std::to_string(options_.target) + "; " + where_the_rest_is(*queue));
         return {};
     }
     return fail(sink.taken() == 0 ? Code::unknown_outcome : Code::partial,
@@ -262,28 +273,30 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     auto messages = client_.receive(options_.queue, {wanted, next_wait()});
     const auto came = messages ? static_cast<std::uint32_t>(messages->size()) : 0;
     options_.quota->give_back(wanted - std::min(wanted, came));
-    if (messages || messages.error().code == Code::empty) note_answer();
+    const bool is_empty = !messages && messages.error().code == Code::empty;
+    // Another receiver may have freed a FIFO group since, and ended because we held the rest of the
+    // quota. This is checked after we gave it back, so at least one of us asks again.
+    asks_again_ = is_empty && !is_trial && options_.quota->idle_since() != idle_since;
+    if (messages || is_empty) note_answer();
     if (messages && is_over()) give_back(*messages);
     if (is_over()) return false;
     if (messages) {
         CMQ_TRY(hand_over(sink, *messages));
         return true;
     }
-    // Another receiver may have freed a FIFO group since, and ended because we held the rest of the
-    // quota. We look after giving it back, so at least one of us asks again.
-    const bool is_stale = options_.quota->idle_since() != idle_since;
-    if (messages.error().code == Code::empty) return is_trial || is_stale || !is_wait_over();
+    if (is_empty) return is_trial || asks_again_ || !is_wait_over();
     if (messages.error().code == Code::unknown_outcome) options_.quota->note_lost(wanted);
     CMQ_TRY(failed(messages.error(), sink));
     return true;
 }
 
 Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages) {
+    options_.quota->begin_work();
     hide(messages);
-    CMQ_TRY(sink.take(messages));
+    auto taken = sink.take(messages);
+    options_.quota->end_work();
     show(sink);
-    options_.quota->note_progress();
-    return {};
+    return taken;
 }
 
 void Receiving::give_back(const std::vector<client::Message>& messages) {
@@ -389,16 +402,22 @@ std::optional<milliseconds> Receiving::next_wait() const {
     auto longest = poll_max;
     if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));
     if (options_.until == Until::interrupted) return longest;
-    if (options_.wait)
-        longest = std::min(longest, left_until(options_.quota->idle_since() + *options_.wait));
-    if (!options_.wait && !options_.deadline) return {};
-    return longest;
+    if (options_.wait) longest = std::min(longest, rest_of_wait());
+    if (options_.wait || options_.deadline) return longest;
+    if (asks_again_) return milliseconds{0};  // the queue's own wait has passed already
+    return {};
+}
+
+/// Options::wait does not run while any receiver is busy, or that one would be left to work alone.
+milliseconds Receiving::rest_of_wait() const {
+    if (options_.quota->is_busy()) return *options_.wait;
+    return left_until(options_.quota->idle_since() + *options_.wait);
 }
 
 bool Receiving::is_wait_over() const {
     if (options_.until == Until::drained) return true;
     if (options_.until == Until::interrupted) return false;
-    if (options_.wait) return now() >= options_.quota->idle_since() + *options_.wait;
+    if (options_.wait) return rest_of_wait() == milliseconds{0};
     return !options_.deadline;  // the queue's own wait is over, or the deadline decides
 }
 

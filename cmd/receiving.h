@@ -57,9 +57,11 @@ public:
     bool is_closed() const { return is_closed_; }
     bool leave() { return --receivers_ == 0; }  // true for the last receiver
 
-    /// A receiver has dealt with messages, so the wait for the next one begins anew for all.
-    void note_progress() { idle_since_ = Time::clock::now(); }
-    Time idle_since() const { return idle_since_; }
+    /// A receiver deals with messages between these two calls.
+    void begin_work() { ++busy_; }
+    void end_work();
+    bool is_busy() const { return busy_ > 0; }
+    Time idle_since() const { return idle_since_; }  // the last end_work(), or the start
 
     void note_lost(std::uint32_t count) { lost_ += count; }
     std::uint64_t lost() const { return lost_; }  // messages at most, in answers that did not come
@@ -67,6 +69,7 @@ public:
 private:
     std::atomic<std::uint64_t> left_;
     std::atomic<std::uint32_t> receivers_;
+    std::atomic<std::uint32_t> busy_ = 0;
     std::atomic<Time> idle_since_ = Time::clock::now();
     std::atomic<std::uint64_t> lost_ = 0;
     std::atomic<bool> is_closed_ = false;
@@ -170,6 +173,7 @@ private:
                                             (options_.until == Until::counted && !has_limit));
     }
     std::optional<std::chrono::milliseconds> next_wait() const;
+    std::chrono::milliseconds rest_of_wait() const;
     bool is_wait_over() const;
     void show(const Sink& sink);
 
@@ -178,8 +182,9 @@ private:
     Progress& progress_;
     Options options_;
     const Time begun_ = std::chrono::steady_clock::now();
-    bool starts_ahead_ = false;                // with several requests, at first and when cut off
-    bool is_releasing_ = true;                 // false after a release without an answer
+    bool starts_ahead_ = false;  // with several requests, at first and when cut off
+    bool asks_again_ = false;    // the last answer was "empty", and may be out of date
+    bool is_releasing_ = true;   // false after a release without an answer
     std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`
     Broker broker_ = Broker::unknown;
     std::chrono::milliseconds pause_{};  // before a broker that is gone is asked again

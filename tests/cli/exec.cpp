@@ -66,6 +66,31 @@ TEST_SUITE("cli") {
         CHECK(done.err == "");
     }
 
+    TEST_CASE("a drain says that a failed message holds up its FIFO group") {
+        const Tasks tasks("1\n2\n3\n", {"--fifo"});
+        const auto done = tasks.exec({"--drain"}, {"false"});
+        CHECK(done.status == 1);
+        CHECK_MESSAGE(done.err.find("instead of 3; a FIFO group waits") != done.err.npos, done.err);
+        CHECK(tasks.left() == "3 0\n");
+    }
+
+    TEST_CASE("idle receivers stay while a program runs for longer than --wait") {
+        const Tasks tasks("first\n");
+        // The first program sends the second message late, and waits until that has been received.
+        const auto done = tasks.exec({"--count=2", "--wait=1s", "--parallel=2"},
+                                     {"sh", "-ec", R"sh([ "$(cat)" = first ] || exit 0
+                sleep 1.5
+                "$0" send "$CMQ_QUEUE" second
+                for _ in $(seq 300); do
+                    [ "$("$0" queue show "$CMQ_QUEUE" -o 'template={ready}')" != 0 ] || exit 0
+                    sleep 0.1
+                done
+                exit 1)sh",
+                                      cmq_binary()});
+        CHECK_MESSAGE(done.status == 0, done.err);
+        CHECK(tasks.left() == "0 0\n");
+    }
+
     TEST_CASE("the end of a program is noticed where a container forbids pidfd_open") {
         const Tasks tasks("one\ntwo\n");
         auto options = broker().options();

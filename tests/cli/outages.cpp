@@ -253,16 +253,14 @@ TEST_SUITE("cli") {
             fake.on("GetQueueAttributes", [](const auto&) { return queue_with(0, 2); });
             fake.on("BatchReceiveMessage", [&](const auto&) {
                 const auto number = ++asked;
-                asked.notify_all();
-                asked.wait(1);  // until both receivers have asked
+                while (asked < 2) std::this_thread::yield();
                 if (number != 2) return one_message;
-                is_deleted.wait(false);
+                while (!is_deleted) std::this_thread::yield();
                 std::this_thread::sleep_for(std::chrono::milliseconds{200});  // the first one ends
                 return no_message;
             });
             fake.on("BatchDeleteMessage", [&](const auto&) {
                 is_deleted = true;
-                is_deleted.notify_all();
                 return done;
             });
             words.insert(words.begin(),
@@ -270,7 +268,27 @@ TEST_SUITE("cli") {
             const auto received = run(words, options_for(fake.url()));
             CHECK_MESSAGE(received.status == 0, received.err);
             CHECK(received.out == "latelate");
+            ++asked;  // after a failure, a request may still be waiting
+            is_deleted = true;
         }
+    }
+
+    TEST_CASE("a receiver that asks again does not wait for the queue's polling time twice") {
+        std::atomic<int> polls = 0;
+        FakeBroker fake;
+        fake.on("GetQueueAttributes", [](const auto&) { return queue_with(0); });
+        fake.on("BatchDeleteMessage", [](const auto&) { return done; });
+        fake.on("BatchReceiveMessage", [&](const auto& form) {
+            if (form.contains("pollingWaitSeconds")) return no_message;
+            if (++polls == 1) return one_message;
+            std::this_thread::sleep_for(std::chrono::seconds{1});
+            return no_message;
+        });
+        const auto received =
+            run({cmq_binary(), "receive", "q", "--count=9", "--parallel=2", "--", "sleep", "0.2"},
+                options_for(fake.url()));
+        CHECK_MESSAGE(received.status == 0, received.err);
+        CHECK(polls == 3);  // one with the message, and an empty one for each receiver
     }
 
     TEST_CASE("--wait counts from the last message, also when requests are sent ahead") {
