@@ -170,9 +170,21 @@ Result<Page> ask_page(const client::Endpoint& endpoint, const fs::path& ca_file,
     return page;
 }
 
+/// A TCP port has no pages, so it is sent a request. Any answer will do, even a refusal.
+/// errors  those of silence; invalid: the CA file.
+Status ask_tcp(const client::Endpoint& endpoint, client::Options options) {
+    options.endpoints = endpoint.url();
+    auto client = CMQ_TRY(client::Client::open(std::move(options)));
+    const auto asked = client.admin().cluster();
+    if (!asked && (is_silence(asked.error().code) || asked.error().code == Code::invalid))
+        return tl::unexpected(asked.error());
+    return {};
+}
+
 /// Whether something listens there, although TLS failed.
 bool listens(client::Endpoint endpoint, milliseconds limit = soon) {
     endpoint.secure = false;
+    endpoint.speaks = net::Speaks::http;
     const auto page = ask_page(endpoint, {}, limit);
     if (page) return true;
     return page.error().code != Code::unreachable && page.error().code != Code::timed_out;
@@ -218,43 +230,84 @@ Status check_data(const fs::path& data, Findings& findings) {
     return check_room(data, *files, findings);
 }
 
-/// Whether something took the request, and then hung up or refused it.
-bool has_connected(const Error& error) {
-    return error.code == Code::unknown_outcome || error.code == Code::internal;
+// ---- endpoints that fail
+
+struct Failure {
+    client::Endpoint endpoint;
+    Error error;
+    bool is_of_tls = false;
+
+    bool is_refusal() const { return error.code == Code::internal; }  // with an HTTP status
+    bool has_connected() const { return is_refusal() || error.code == Code::unknown_outcome; }
+};
+
+Failure failure_at(const client::Endpoint& endpoint, Error error, milliseconds limit) {
+    Failure failure{endpoint, std::move(error)};
+    failure.is_of_tls = endpoint.secure && !failure.has_connected() && listens(endpoint, limit);
+    return failure;
 }
 
-/// `endpoints`: how many the broker has.
-std::string remedy_for(const std::string& url, std::size_t endpoints, const Error& error,
-                       const fs::path& ca_file) {
-    if (endpoints > 1 && error.code == Code::unknown_outcome)
-        return "cmq cluster status   # is that node down? if not, check the scheme and the port";
-    if (has_connected(error)) return "cmq config explain   # are the scheme and the port right?";
-    if (const auto restart = how_to_restart(url, ca_file)) return *restart;
-    if (endpoints > 1) return "cmq cluster status   # is that node down?";
-    if (is_on_this_machine(url))
+/// What the other endpoints of the broker do.
+enum class Others { none, fail, answer };
+
+std::string remedy_for(const Failure& failure, Others others, const fs::path& ca_file) {
+    const auto url = failure.endpoint.url();
+    if (!failure.has_connected())
+        if (const auto restart = how_to_restart(url, ca_file)) return *restart;
+    if (others == Others::answer && !failure.is_refusal())
+        return "cmq cluster status   # is that node down? if not, check the address";
+    if (failure.has_connected()) return "cmq config explain   # are the scheme and the port right?";
+    if (others == Others::none && is_on_this_machine(url))
         return "cmq serve --dev --background   # a new broker; for an old one add --data DIR";
     return "cmq config explain   # is it the right address? does a broker run there?";
 }
 
-Finding unreachable(const client::Endpoint& endpoint, std::size_t endpoints, const Error& error,
-                    const fs::path& ca_file, milliseconds limit) {
-    if (endpoint.secure && !has_connected(error) && listens(endpoint, limit))
-        return {"tls-failed", error.message, "commands talk to no broker that they cannot trust",
+Finding finding_of(const Failure& failure, Others others, const fs::path& ca_file) {
+    if (failure.is_of_tls)
+        return {"tls-failed", failure.error.message,
+                "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
-    return {"unreachable", error.message, "no command works without a broker",
-            remedy_for(endpoint.url(), endpoints, error, ca_file)};
+    const auto* why = others != Others::answer ? "no command works without a broker"
+                      : failure.is_refusal()   ? "commands that try this endpoint fail"
+                                               : "commands use the other endpoints";
+    return {"unreachable", failure.error.message, why, remedy_for(failure, others, ca_file)};
 }
 
-/// A TCP port has no pages, so it is sent a request. Any answer will do, even a refusal.
-void check_tcp(const client::Endpoint& endpoint, client::Options options, milliseconds limit,
-               Findings& findings) {
-    options.endpoints = endpoint.url();
-    auto client = client::Client::open(impatient(std::move(options), limit));
-    const auto asked = client ? client->admin().cluster() : tl::unexpected(client.error());
-    if (asked || !is_silence(asked.error().code)) return;
-    findings.push_back({"unreachable", asked.error().message, "no command works without a broker",
-                        "cmq config explain   # is it the right address? is that node down?"});
+/// Tries each endpoint, and returns the pages of those for HTTP that answer.
+std::vector<Page> check_endpoints(const std::vector<client::Endpoint>& endpoints,
+                                  const client::Options& options, Findings& findings) {
+    const auto has_pages = [](const client::Endpoint& endpoint) {
+        return endpoint.speaks == net::Speaks::http;
+    };
+    const bool any_has_pages = std::ranges::any_of(endpoints, has_pages);
+    std::vector<Page> pages;
+    std::vector<Failure> failures;
+    auto questions = 2 * endpoints.size();  // without TLS, too, if TLS fails
+    for (const auto& endpoint : endpoints) {
+        const auto limit = time_for_each(options.deadline, questions);
+        questions -= 2;
+        if (any_has_pages && !has_pages(endpoint)) {
+            if (const auto asked = ask_tcp(endpoint, impatient(options, limit)); !asked)
+                failures.push_back(failure_at(endpoint, asked.error(), limit));
+        } else if (auto page = ask_page(endpoint, options.ca_file, limit)) {
+            pages.push_back(*std::move(page));
+        } else if (any_has_pages) {
+            failures.push_back(failure_at(endpoint, page.error(), limit));
+        } else {
+            findings.push_back({"settings", page.error().message,
+                                "what is wrong with the broker cannot be seen",
+                                "cmq config explain"});
+        }
+    }
+    const auto others = endpoints.size() == 1                 ? Others::none
+                        : failures.size() == endpoints.size() ? Others::fail
+                                                              : Others::answer;
+    for (const auto& failure : failures)
+        findings.push_back(finding_of(failure, others, options.ca_file));
+    return pages;
 }
+
+// ---- what a page shows
 
 void check_certificates(const Page& page, Findings& findings) {
     const auto check = [&](const std::string& whose, const std::string& users,
@@ -454,7 +507,8 @@ struct Doctor final : Command {
         arguments.about(
             "Looks at the settings of this user, at each node (address, certificate, clock, disk, "
             "open files, release), at the copies of the cluster, and at queues, subscriptions and "
-            "schedules. Changes nothing. Exit status 0: nothing is wrong; 1: something is.");
+            "schedules. It needs an HTTP or HTTPS endpoint; TCP endpoints in the same list are "
+            "tried, too. Changes nothing. Exit status 0: nothing is wrong; 1: something is.");
         arguments.about(
             "Without a broker that answers it says what is known, and what to try. --data looks at "
             "the directory of a broker that does not run, at its disk and its ports; its contents "
@@ -493,41 +547,14 @@ private:
                                 is_none ? "cmq serve --dev --background" : "cmq config explain"});
             return;
         }
-        std::vector<Page> pages;
         const auto endpoints = client::parse_endpoints(options->endpoints);
         if (!endpoints) {
             findings.push_back({"settings", endpoints.error().message,
                                 "commands need the address of a broker", "cmq config explain"});
             return;
         }
-        const auto has_pages = [](const client::Endpoint& endpoint) {
-            return endpoint.speaks == net::Speaks::http;
-        };
-        const bool is_known = std::ranges::any_of(*endpoints, has_pages);
-        auto questions = 2 * endpoints->size();  // without TLS, too, if TLS fails
-        for (const auto& endpoint : *endpoints) {
-            const auto limit = time_for_each(options->deadline, questions);
-            questions -= 2;
-            if (is_known && !has_pages(endpoint)) {
-                check_tcp(endpoint, *options, limit, findings);
-                continue;
-            }
-            if (auto page = ask_page(endpoint, options->ca_file, limit)) {
-                pages.push_back(*std::move(page));
-            } else {
-                findings.push_back(is_known
-                                       ? unreachable(endpoint, endpoints->size(), page.error(),
-                                                     options->ca_file, limit)
-                                       : Finding{"settings", page.error().message,
-                                                 "what is wrong with the broker cannot be seen",
-                                                 "cmq config explain"});
-            }
-        }
+        auto pages = check_endpoints(*endpoints, *options, findings);
         if (!pages.empty()) {
-            for (auto& finding : findings) {
-                if (finding.kind != "unreachable") continue;
-                finding.why = "commands use the other endpoints";
-            }
             if (const auto asked = ask(impatient(*std::move(options)), pages, findings); !asked)
                 add_refusal(context, asked.error(), findings);
         }

@@ -428,6 +428,22 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("doctor says what a bad endpoint in a list means for commands") {
+        const TcpBroker tcp;
+        const Broker other;
+        const auto says = [&](Words words, const std::string& text) {
+            words.insert(words.begin(), {"doctor", "--endpoint"});
+            const auto said = tcp.cmq(words).out;
+            CHECK_MESSAGE(said.find(text) != said.npos, said);
+        };
+        const auto good = tcp.broker.http() + ',';
+        says({"http://127.0.0.1:1," + tcp.endpoint()}, "commands use the other endpoints");
+        says({"http://127.0.0.1:1,tcp://127.0.0.1:1"}, "does a broker run there?");
+        says({good + tcp.endpoint("https").erase(4, 1)}, "commands that try this endpoint fail");
+        for (const auto& file : {"missing"s, other.environment().at("CMQ_CA_FILE")})
+            says({good + tcp.endpoint("tcps"), "--ca-file", file}, "tls-failed");
+    }
+
     TEST_CASE("chaos works over TCP") {
         const TcpBroker tcp;
         for (const auto* scheme : {"tcp", "tcps"}) {
