@@ -368,15 +368,17 @@ bool Receiving::is_awaited(const Error& error) const {
     const bool has_time = options_.until == Until::counted && (options_.wait || options_.deadline);
     const bool was_there =
         broker_ != Broker::unknown || (error.code == unknown_outcome && has_time);
-    return was_there && may_pass(error.code) && now() < awaited_until();
+    return was_there && may_pass(error.code) && has_patience();
 }
 
-Receiving::Time Receiving::awaited_until() const {
+/// Whether there is time left to wait for a broker that is gone.
+bool Receiving::has_patience() const {
     constexpr std::chrono::seconds restart{5};
-    if (options_.until == Until::interrupted) return Time::max();
-    if (options_.wait) return options_.quota->idle_since() + *options_.wait;
-    if (options_.deadline) return *options_.deadline;
-    return options_.quota->idle_since() + (options_.until == Until::drained ? restart : poll_max);
+    if (options_.until == Until::interrupted) return true;
+    if (options_.wait) return !is_wait_over();
+    if (options_.deadline) return now() < *options_.deadline;
+    const auto longest = options_.until == Until::drained ? restart : poll_max;
+    return now() < options_.quota->idle_since() + longest;
 }
 
 void Receiving::await_broker(const Error& error) {

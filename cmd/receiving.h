@@ -162,7 +162,7 @@ private:
     Error out_of_time(const Sink& sink) const;
     Status failed(const Error& error, const Sink& sink);
     bool is_awaited(const Error& error) const;
-    Time awaited_until() const;
+    bool has_patience() const;
     void await_broker(const Error& error);
     void note_answer();
     /// Without a limit, the first request must not be held, so that we learn soon whether the

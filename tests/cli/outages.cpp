@@ -291,6 +291,30 @@ TEST_SUITE("cli") {
         CHECK(polls == 3);  // one with the message, and an empty one for each receiver
     }
 
+    TEST_CASE("an idle receiver survives a lost answer while a program outlasts --wait") {
+        const TemporaryDirectory place;
+        const auto late = place.path() / "late";  // the program runs until this file is gone
+        std::atomic<int> asked = 0, asked_late = 0;
+        FakeBroker fake;
+        fake.on("GetQueueAttributes", [](const auto&) { return queue_with(0); });
+        fake.on("BatchDeleteMessage", [](const auto&) { return done; });
+        fake.on("BatchReceiveMessage", [&](const auto&) {
+            if (++asked == 1) return one_message;
+            if (!std::filesystem::exists(late)) return no_message;
+            if (++asked_late == 1)
+                return R"({"code":6000,"message":"(10093)the outcome is unknown"})";
+            std::filesystem::remove(late);
+            return no_message;
+        });
+        const auto* program =
+            "sleep 1.2; touch $0; for _ in $(seq 300); do [ -e $0 ] || exit 0; sleep 0.1; done";
+        const auto received = run({cmq_binary(), "receive", "q", "--count=2", "--wait=1s",
+                                   "--parallel=2", "--", "sh", "-c", program, late},
+                                  options_for(fake.url()));
+        CHECK_MESSAGE(received.status == 0, received.err);
+        CHECK(asked_late == 2);
+    }
+
     TEST_CASE("--wait counts from the last message, also when requests are sent ahead") {
         using Clock = std::chrono::steady_clock;
         constexpr std::chrono::milliseconds wait{500};
