@@ -27,7 +27,7 @@ struct Ended {
 /// Asks one node once: the client neither looks for a leader nor tries again.
 Ended receive(client::Options node, std::chrono::seconds wait) {
     node.patience = 0ms;
-    node.answer_time = 60s;
+    node.connect_time = node.answer_time = 60s;  // all handshakes come at once
     auto client = client::Client::open(std::move(node));
     const auto got = client ? client->receive("orders", {.count = 1, .wait = wait})
                             : tl::unexpected(client.error());
@@ -58,9 +58,10 @@ struct Waiting {
         static const std::regex figure(R"(\ncmq_parked_polls(?:\{[^}]*\})? (\d+))");
         for (std::size_t parked = 0; parked < count; std::this_thread::sleep_for(20ms)) {
             parked = 0;
-            for (const auto& [node, waiting] : polls)
-                for (const auto& poll : waiting)
-                    REQUIRE(poll.wait_for(0s) != std::future_status::ready);
+            for (auto& [node, waiting] : polls)
+                for (auto& poll : waiting)
+                    if (poll.wait_for(0s) == std::future_status::ready)
+                        FAIL("a receive has ended early with: " << poll.get().what);
             for (auto& page : pages) {
                 const auto text = page.get("/metrics", {10s});
                 std::smatch found;
