@@ -41,11 +41,15 @@ def fill(queue, **given):
     request = (f"POST /v2/index.php HTTP/1.1\r\nHost: {wire.host}\r\nContent-Length: {len(text)}\r\n\r\n{text}").encode()
     name, port = wire.host.rsplit(":", 1)
     with socket.create_connection((name, int(port)), timeout=60) as own:
-        for _ in range(1_000_000 // 16 // 50):
+        for sent in range(0, 1_000_000, 16 * 50):
+            if sent % 100_000 == 0:  # a script that is silent for minutes is taken to hang
+                print(f"{queue}: {sent} messages", flush=True)
             own.sendall(request * 50)
             answered = b""
             while answered.count(b'"requestId"') < 50 or not answered.endswith(b"}"):
-                answered += own.recv(1 << 20)
+                more = own.recv(1 << 20)
+                assert more, "the broker has closed the connection"
+                answered += more
             assert b'"code":0' in answered, answered
 
 
