@@ -81,11 +81,10 @@ TEST_SUITE("cli") {
                                      {"sh", "-ec", R"sh([ "$(cat)" = first ] || exit 0
                 sleep 1.5
                 "$0" send "$CMQ_QUEUE" second
-                for _ in $(seq 300); do
-                    [ "$("$0" queue show "$CMQ_QUEUE" -o 'template={ready}')" != 0 ] || exit 0
-                    sleep 0.1
-                done
-                exit 1)sh",
+                while sleep 0.1; do
+                    ready=$("$0" queue show "$CMQ_QUEUE" -o 'template={ready}')
+                    [ "$ready" != 0 ] || exit 0
+                done)sh",
                                       cmq_binary()});
         CHECK_MESSAGE(done.status == 0, done.err);
         CHECK(tasks.left() == "0 0\n");

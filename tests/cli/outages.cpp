@@ -306,8 +306,7 @@ TEST_SUITE("cli") {
             std::filesystem::remove(late);
             return no_message;
         });
-        const auto* program =
-            "sleep 1.2; touch $0; for _ in $(seq 300); do [ -e $0 ] || exit 0; sleep 0.1; done";
+        const auto* program = "sleep 1.2; touch $0; while [ -e $0 ]; do sleep 0.1; done";
         const auto received = run({cmq_binary(), "receive", "q", "--count=2", "--wait=1s",
                                    "--parallel=2", "--", "sh", "-c", program, late},
                                   options_for(fake.url()));
