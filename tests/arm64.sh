@@ -6,7 +6,8 @@ native=$(readlink -f "$1")
 build=$(readlink -f "$2")
 folder=$(mktemp -d "${TMPDIR:-/tmp}/cmq-arm64.XXXXXX")
 QEMU_LD_PREFIX=$(readlink -f build/sysroot-arm64)
-export QEMU_LD_PREFIX
+# qemu's default CPU has pointer authentication, which it emulates very slowly.
+export QEMU_LD_PREFIX QEMU_CPU=neoverse-n1
 broker=
 trap '[ -z "$broker" ] || kill -9 "$broker"; rm -rf "$folder"' EXIT
 

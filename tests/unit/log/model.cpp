@@ -233,7 +233,8 @@ Commit Script::commit(const Model& model) {
     Commit commit;
     auto grown = model;
     for (auto left = 1 + chance_() % 3; left > 0; --left) {
-        auto one_more = next(grown, one_in(4) ? two : one, payload());
+        const auto bytes = payload();  // drawn first on every architecture
+        auto one_more = next(grown, one_in(4) ? two : one, bytes);
         grown.apply(one_more);
         commit.entries.push_back(std::move(one_more.entries[0]));
     }
