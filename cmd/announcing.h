@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/init.h"
+#include "cmd/access.h"
 #include "node/node.h"
 #include "store/files.h"
 
@@ -50,14 +50,6 @@ Status remember_others(const Served& served);
 /// Removes that context if the broker's data is in a temporary directory, such as one from mktemp.
 /// The context of a cluster node stays, because it also leads to the other nodes.
 Status forget_if_temporary(const Served& served);
-
-/// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty if they find it without.
-std::string data_option(const std::filesystem::path& data);
-bool is_on_this_machine(const std::string& url);  // it has a loopback address
-/// Returns the command that starts the broker at `url` again, with its messages. Its data directory
-/// is that of a context, or of `ca_file`. Nothing: there is none, or its broker runs.
-std::optional<std::string> how_to_restart(const std::string& url,
-                                          const std::filesystem::path& ca_file);
 
 /// Prints what to know about a development broker, in a few lines.
 /// options  what `remember` returned; nothing: it was not called.

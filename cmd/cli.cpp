@@ -10,10 +10,10 @@
 #include <system_error>
 
 #include "base/text.h"
-#include "cmd/announcing.h"
 #include "cmd/arguments.h"
 #include "cmd/errors.h"
 #include "cmd/help.h"
+#include "cmd/restart_advice.h"
 #include "cmd/screen.h"
 #include "cmd/text.h"
 

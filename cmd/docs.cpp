@@ -1,11 +1,8 @@
-// `cmq docs man` and `cmq docs completions` write the files that are installed beside the binary.
 // Manual pages use the man macros; cmq.yaml.5 comes from the table of keys.
-#include <algorithm>
-#include <fstream>
-#include <system_error>
-
-#include "cmd/commands.h"
 #include "cmd/docs.h"
+
+#include <algorithm>
+
 #include "cmd/errors.h"
 #include "cmd/help.h"
 #include "config/server.h"
@@ -173,38 +170,6 @@ Page configuration_page() {
     return {"cmq.yaml.5", text};
 }
 
-namespace fs = std::filesystem;
-
-struct Docs final : Command {
-    using Make = std::vector<Page> (*)(const Commands&);
-
-    Docs(std::string path_, std::string summary_, Make make)
-        : Command(std::move(path_), std::move(summary_)), make_(make) {}
-
-    void describe(Arguments& arguments) override {
-        arguments.required("directory", directory_, "output directory").offers(Offer::directory);
-        arguments.example("cmq " + path + " ./docs", "write the files to ./docs");
-    }
-
-    Status run(Context& context) override {
-        std::error_code failed;
-        fs::create_directories(directory_, failed);
-        if (failed)
-            return fail(Code::io, "cannot make " + directory_.string() + ": " + failed.message());
-        for (const auto& page : make_(context.commands)) {
-            std::ofstream file(directory_ / page.name, std::ios::binary);
-            file << page.text;
-            if (!file.flush())
-                return fail(Code::io, "cannot write " + (directory_ / page.name).string());
-        }
-        return {};
-    }
-
-private:
-    Make make_;
-    fs::path directory_;
-};
-
 }  // namespace
 
 std::vector<Described> describe_all(const Commands& commands) {
@@ -217,14 +182,6 @@ std::vector<Page> manual_pages(const Commands& commands) {
     std::vector<Page> pages{overview_page(commands), configuration_page()};
     for (const auto& described : describe_all(commands)) pages.push_back(command_page(described));
     return pages;
-}
-
-MadeCommand make_docs_man() {
-    return std::make_unique<Docs>("docs man", "Generate the manual pages", manual_pages);
-}
-MadeCommand make_docs_completions() {
-    return std::make_unique<Docs>("docs completions",
-                                  "Generate shell completions for bash, zsh and fish", completions);
 }
 
 }  // namespace cmq::cmd

@@ -16,6 +16,7 @@
 #include "cmd/commands.h"
 #include "cmd/errors.h"
 #include "cmd/print.h"
+#include "cmd/restart_advice.h"
 #include "cmd/text.h"
 #include "config/contexts.h"
 #include "config/files.h"

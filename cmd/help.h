@@ -9,6 +9,8 @@ namespace cmq::cmd {
 
 std::string overview(Color color);
 std::string help_text(const Command& command, const Arguments& arguments, Color color);
+/// One line for each command.
+std::string list_of(const Commands& commands);
 /// The commands whose path begins with `group`.
 std::string group_help(const Commands& commands, const std::string& group, Color color);
 

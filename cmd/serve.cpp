@@ -22,6 +22,7 @@
 #include "cmd/errors.h"
 #include "cmd/init.h"
 #include "cmd/joining.h"
+#include "cmd/restart_advice.h"
 #include "cmd/running.h"
 #include "cmd/service_manager.h"
 #include "config/files.h"
