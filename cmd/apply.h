@@ -17,7 +17,7 @@
 
 #include <filesystem>
 
-#include "cmd/cli.h"
+#include "cli/cli.h"
 
 namespace cmq::cmd {
 

@@ -14,11 +14,11 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "cli/errors.h"
+#include "cli/form.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/form.h"
-#include "cmd/interrupt.h"
-#include "cmd/print.h"
 #include "load/load.h"
 
 namespace cmq::cmd {

@@ -8,10 +8,10 @@
 
 #include "base/text.h"
 #include "broker/limits.h"
+#include "cli/cluster_warnings.h"
+#include "cli/print.h"
 #include "client/client.h"
-#include "cmd/cluster_warnings.h"
 #include "cmd/commands.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "cmd/cli.h"
+#include "cli/cli.h"
 
 namespace cmq::cmd {
 

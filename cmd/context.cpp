@@ -8,10 +8,10 @@
 #include <string>
 
 #include "base/text.h"
+#include "cli/print.h"
+#include "cli/text.h"
 #include "client/endpoint.h"
 #include "cmd/commands.h"
-#include "cmd/print.h"
-#include "cmd/text.h"
 #include "config/contexts.h"
 #include "config/files.h"
 #include "config/settings.h"

@@ -1,10 +1,10 @@
 // `cmq clock ...` and `cmq chaos`: time and faults of a broker in development, for tests of those
 // who use it.
 #include "broker/limits.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "client/endpoint.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

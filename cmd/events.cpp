@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "cli/errors.h"
+#include "cli/message_printer.h"
+#include "cli/output.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/message_printer.h"
-#include "cmd/observing.h"
-#include "cmd/output.h"
-#include "cmd/print.h"
+#include "flow/observing.h"
 
 namespace cmq::cmd {
 namespace {

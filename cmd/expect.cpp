@@ -4,16 +4,16 @@
 #include <fstream>
 #include <map>
 
-#include "cmd/announcing.h"
-#include "cmd/attributes.h"
+#include "cli/attributes.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/expecting.h"
-#include "cmd/interrupt.h"
-#include "cmd/print.h"
 #include "config/files.h"
 #include "config/yaml.h"
 #include "expect/expectation.h"
+#include "flow/expecting.h"
+#include "launch/announcing.h"
 
 namespace cmq::cmd {
 namespace {

@@ -1,10 +1,10 @@
 // `cmq health` says whether the broker can acknowledge a durable send.
 #include <mutex>
 
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/interrupt.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

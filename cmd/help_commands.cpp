@@ -2,12 +2,12 @@
 #include <algorithm>
 
 #include "broker/format_version.h"
+#include "cli/errors.h"
+#include "cli/help.h"
+#include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/commit.h"
-#include "cmd/errors.h"
-#include "cmd/help.h"
-#include "cmd/print.h"
-#include "cmd/text.h"
 
 namespace cmq::cmd {
 namespace {

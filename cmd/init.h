@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/access.h"
+#include "launch/access.h"
 
 namespace cmq::cmd {
 

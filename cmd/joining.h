@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "broker/node_id.h"
-#include "cmd/cli.h"
+#include "cli/cli.h"
 #include "cmd/init.h"
 #include "store/files.h"
 

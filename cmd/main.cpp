@@ -8,9 +8,9 @@
 #include <iostream>
 
 #include "base/text.h"
+#include "cli/errors.h"
+#include "cli/output.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/output.h"
 #include "net/budget.h"
 
 namespace {

@@ -8,10 +8,10 @@
 
 #include "base/text.h"
 #include "broker/limits.h"
-#include "cmd/cli.h"
+#include "cli/cli.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

@@ -12,15 +12,15 @@
 #include "base/text.h"
 #include "broker/limits.h"
 #include "broker/trace_context.h"
-#include "cmd/arguments.h"
+#include "cli/arguments.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/interrupt.h"
-#include "cmd/leases.h"
-#include "cmd/observing.h"
-#include "cmd/outgoing.h"
-#include "cmd/print.h"
-#include "cmd/receiving.h"
+#include "flow/leases.h"
+#include "flow/observing.h"
+#include "flow/outgoing.h"
+#include "flow/receiving.h"
 
 namespace cmq::cmd {
 namespace {

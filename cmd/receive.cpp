@@ -8,13 +8,13 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "cmd/attributes.h"
+#include "cli/attributes.h"
+#include "cli/errors.h"
 #include "cmd/commands.h"
-#include "cmd/delivery.h"
-#include "cmd/errors.h"
-#include "cmd/execution.h"
-#include "cmd/observing.h"
-#include "cmd/receiving.h"
+#include "flow/delivery.h"
+#include "flow/execution.h"
+#include "flow/observing.h"
+#include "flow/receiving.h"
 
 namespace cmq::cmd {
 namespace {

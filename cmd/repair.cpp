@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "cli/print.h"
 #include "cmd/backup.h"
 #include "cmd/commands.h"
-#include "cmd/print.h"
 #include "node/offline.h"
 
 namespace cmq::cmd {

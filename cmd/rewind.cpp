@@ -1,9 +1,9 @@
 // `cmq rewind` brings deleted messages back.
 #include "base/clock.h"
 #include "base/text.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

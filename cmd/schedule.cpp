@@ -1,11 +1,11 @@
 // `cmq schedule ...` makes, lists and removes messages that recur.
 #include "base/text.h"
 #include "broker/limits.h"
+#include "cli/errors.h"
+#include "cli/input.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/input.h"
-#include "cmd/interrupt.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

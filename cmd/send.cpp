@@ -11,13 +11,13 @@
 #include "base/text_input.h"
 #include "broker/limits.h"
 #include "broker/trace_context.h"
+#include "cli/errors.h"
+#include "cli/input.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/input.h"
-#include "cmd/interrupt.h"
-#include "cmd/outgoing.h"
-#include "cmd/print.h"
-#include "cmd/text.h"
+#include "flow/outgoing.h"
 
 namespace cmq::cmd {
 namespace {

@@ -1,8 +1,8 @@
 // `cmq subscription ...` shows, changes and deletes subscriptions; `cmq subscribe` creates them.
-#include "cmd/attributes.h"
+#include "cli/attributes.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

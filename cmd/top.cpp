@@ -7,13 +7,13 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cli/output.h"
+#include "cli/print.h"
+#include "cli/screen.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/interrupt.h"
-#include "cmd/observing.h"
-#include "cmd/output.h"
-#include "cmd/print.h"
-#include "cmd/screen.h"
+#include "flow/observing.h"
 
 namespace cmq::cmd {
 namespace {

@@ -1,9 +1,9 @@
 // `cmq topic ...` makes, changes and shows topics.
 #include "broker/limits.h"
-#include "cmd/attributes.h"
+#include "cli/attributes.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

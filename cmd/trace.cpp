@@ -5,9 +5,9 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "broker/limits.h"
+#include "cli/errors.h"
+#include "cli/print.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/print.h"
 
 namespace cmq::cmd {
 namespace {

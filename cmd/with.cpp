@@ -15,12 +15,12 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
 #include "cmd/commands.h"
-#include "cmd/errors.h"
-#include "cmd/execution.h"
 #include "cmd/init.h"
-#include "cmd/interrupt.h"
 #include "config/files.h"
+#include "flow/execution.h"
 
 namespace cmq::cmd {
 namespace {

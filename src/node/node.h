@@ -15,7 +15,7 @@
 namespace cmq::node {
 
 /// Exit status when the cluster uses a newer format than this program knows. The same as for any
-/// conflict (cmd/errors.h).
+/// conflict (cli/errors.h).
 inline constexpr int format_too_new_status = 7;
 
 class Node {

@@ -1,0 +1,486 @@
+#include "cli/attributes.h"
+
+#include <utility>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "base/userinfo.h"
+#include "broker/limits.h"
+#include "broker/routes.h"
+#include "cli/errors.h"
+#include "cli/text.h"
+#include "config/files.h"
+#include "config/yaml.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::string_view to_queue = "queue:", to_function = "function:", to_cluster = "cmq+";
+constexpr std::string_view none = "none";  // shown in place of a setting that is left out
+
+constexpr auto trace_help = "record each message's history for cmq trace";
+constexpr auto by_content_help =
+    "let SQS and SNS clients omit the deduplication id; messages are then deduplicated by body";
+
+std::string text_of(std::int64_t number, broker::Unit unit) {
+    switch (unit) {
+        case broker::Unit::seconds:
+            return config::format_duration(std::chrono::seconds{number});
+        case broker::Unit::bytes:
+            return config::format_size(static_cast<std::uint64_t>(number));
+        case broker::Unit::count:
+            break;
+    }
+    return std::to_string(number);
+}
+
+/// Refuses tags and binding keys that the broker would refuse. errors  invalid.
+Status check_filter(const client::SubscribeOptions& options) {
+    const auto most = std::to_string(broker::filters_max);
+    if (options.tags.size() > broker::filters_max)
+        return fail(Code::invalid, "a subscription has up to " + most + " tags, not " +
+                                       std::to_string(options.tags.size()));
+    for (const auto& tag : options.tags)
+        if (!broker::is_tag(tag))
+            return fail(Code::invalid, in_quotes(tag) + " is not a tag: 1 to " +
+                                           std::to_string(broker::tag_characters_max) +
+                                           " characters, no control characters");
+    if (options.bindings.size() > broker::filters_max)
+        return fail(Code::invalid, "a subscription has up to " + most + " binding keys, not " +
+                                       std::to_string(options.bindings.size()));
+    for (const auto& key : options.bindings)
+        if (key.empty() || key.size() > broker::routing_key_bytes_max ||
+            std::ranges::count(key, '.') > broker::routing_key_dots_max)
+            return fail(Code::invalid, in_quotes(key) + " is not a binding key: 1 to " +
+                                           std::to_string(broker::routing_key_bytes_max) +
+                                           " bytes, with up to " +
+                                           std::to_string(broker::routing_key_dots_max) + " dots");
+    return {};
+}
+
+/// The same for an address. errors  invalid.
+Status check_address(std::string_view to) {
+    if (to.empty() || to.starts_with(to_queue)) return {};
+    for (const auto kind : {to_function, to_cluster})
+        if (to.starts_with(kind)) to.remove_prefix(kind.size());
+    if (const auto url = parse_url(to); !url)
+        return fail(Code::invalid, "--to " + url.error().message);
+    if (to.size() <= broker::endpoint_bytes_max) return {};
+    return fail(Code::invalid, "--to has an address of " + std::to_string(to.size()) +
+                                   " bytes, and may have " +
+                                   std::to_string(broker::endpoint_bytes_max));
+}
+
+/// A value outside its range means that there is none.
+template <const auto& rows>
+void add_numbers(Pairs& settings, const auto& values) {
+    for (const auto& row : rows)
+        if (const auto number = values.*row.value; !row.option.empty() && row.range.holds(number))
+            settings.emplace_back(key_of(row.option), text_of(number, row.unit));
+}
+
+}  // namespace
+
+void NumberOption::describe(Arguments& arguments, std::string_view name, std::string_view help,
+                            broker::Unit unit, const broker::Range& range) {
+    const std::string option(name), text(help);
+    switch (unit) {
+        case broker::Unit::seconds:
+            arguments.option(option, duration_, text, seconds_within(range));
+            break;
+        case broker::Unit::bytes:
+            arguments.option(option, size_, text, bytes_within(range));
+            break;
+        case broker::Unit::count:
+            arguments.option(option, count_, text, count_within(range));
+            break;
+    }
+}
+
+std::optional<std::int64_t> NumberOption::number() const {
+    if (duration_) return duration_->count();
+    if (size_) return number_in(*size_);
+    return count_;
+}
+
+std::string in_words_of_options(std::string message, std::string (*shown)(std::string_view)) {
+    const auto replace = [&](std::string_view name, std::string_view option) {
+        const auto at = message.find(name);
+        if (at != message.npos) message.replace(at, name.size(), shown(option));
+    };
+    replace("deadLetterQueueName", "--dead-letter");
+    for (const auto& row : broker::attribute_rows)
+        replace(row.name, row.option.empty() ? "--retry-delay" : row.option);
+    return message;
+}
+
+std::string key_of(std::string_view option) {
+    std::string key(option.substr(2));
+    std::ranges::replace(key, '-', '_');
+    return key;
+}
+
+Value value_of(std::int64_t number, broker::Unit unit) {
+    return unit == broker::Unit::seconds ? Value{std::chrono::seconds{number}} : Value{number};
+}
+
+std::string retry_delay_of(const broker::Attributes& queue) {
+    if (queue.retry_delay == 0) return {};
+    return text_of(queue.retry_delay, broker::Unit::seconds) + ".." +
+           text_of(queue.max_retry_delay, broker::Unit::seconds);
+}
+
+Status parse_value(const std::string& text, RetryDelay& value) {
+    const auto dots = std::min(text.find(".."), text.size());
+    if (dots == text.size() && text.find('-') != text.npos)
+        return fail(Code::invalid, text + " is not MIN..MAX: write 1s..10m");
+    value.least = CMQ_TRY(config::parse_seconds(text.substr(0, dots)));
+    value.most = value.least;
+    if (dots < text.size()) value.most = CMQ_TRY(config::parse_seconds(text.substr(dots + 2)));
+    const auto is_good = [](std::chrono::seconds time) {
+        return broker::retry_delay.takes(time.count());
+    };
+    if (is_good(value.least) && is_good(value.most) && value.least <= value.most) return {};
+    return fail(Code::invalid, text + " is not MIN..MAX within " +
+                                   seconds_within(broker::retry_delay).text + ", or 0 for none");
+}
+
+void Switch::describe(Arguments& arguments, const std::string& name, const std::string& help) {
+    arguments.option(name, text_, help).one_of({"on", "off"});
+}
+
+std::optional<bool> Switch::value() const {
+    if (text_.empty()) return {};
+    return text_ == "on";
+}
+
+void QueueAttributes::describe(Arguments& arguments) {
+    numbers_.describe(arguments);
+    arguments
+        .option("--dead-letter", dead_letter_,
+                "dead-letter queue, or '' for none; see --max-receives and --max-age")
+        .placeholder("QUEUE")
+        .offers(Offer::queue);
+    arguments.option("--retry-delay", retry_,
+                     "delay before redelivering a message that was received but not deleted; "
+                     "starts at MIN and doubles each time up to MAX; 0 for none");
+    trace_.describe(arguments, "--trace", trace_help);
+    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
+    by_group_.describe(arguments, "--dedup-by-group",
+                       "scope deduplication ids to the message group");
+    arguments.option("--query-interval", query_interval_,
+                     "interval at which the producer is queried about a pending transaction",
+                     seconds_within(broker::query_interval));
+    arguments.option(
+        "--max-queries", max_queries_,
+        "number of queries after which a pending transaction is dropped or dead-lettered",
+        count_within(broker::max_queries));
+}
+
+Result<broker::AttributeChanges> QueueAttributes::changes(
+    std::optional<std::int64_t> unless_given) const {
+    broker::AttributeChanges changes;
+    numbers_.put_into(changes);
+    changes.trace = trace_.value();
+    changes.dedup_by_content = by_content_.value();
+    changes.dedup_by_group = by_group_.value();
+    if (query_interval_) changes.query_interval = query_interval_->count();
+    changes.max_queries = max_queries_;
+    if (dead_letter_) changes.dead_letters = *dead_letter_;  // a view into this object
+    if (retry_) {
+        changes.retry_delay = retry_->least.count();
+        changes.max_retry_delay = retry_->most.count();
+    }
+    const bool has_limit = changes.max_receives || changes.max_age;
+    const bool is_new = unless_given.has_value();
+    if (is_new && changes.dead_letters.value_or("").empty() == has_limit)
+        return fail(Code::invalid,
+                    has_limit ? "--max-receives and --max-age need --dead-letter QUEUE"
+                              : "--dead-letter needs --max-receives N, or --max-age DURATION");
+    const auto kept = changes.retention ? changes.retention : unless_given;
+    if (!changes.rewind || !kept || *changes.rewind <= *kept) return changes;
+    const auto rewind = config::format_duration(std::chrono::seconds{*changes.rewind});
+    return fail(Code::invalid, "--rewind " + rewind + " is longer than the retention of " +
+                                   config::format_duration(std::chrono::seconds{*kept}) +
+                                   "; a longer one: --retention " + rewind);
+}
+
+void TopicAttributes::describe(Arguments& arguments) {
+    arguments.option("--max-message-size", max_message_size_, "maximum body size",
+                     bytes_within(broker::max_message_bytes));
+    trace_.describe(arguments, "--trace", trace_help);
+    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
+}
+
+broker::AttributeChanges TopicAttributes::changes() const {
+    broker::AttributeChanges given;
+    if (max_message_size_) given.max_message_bytes = number_in(*max_message_size_);
+    given.trace = trace_.value();
+    given.dedup_by_content = by_content_.value();
+    return given;
+}
+
+Pairs settings_of(const broker::Attributes& queue,
+                  const std::optional<broker::TransactionPolicy>& transactions) {
+    Pairs settings;
+    add_numbers<broker::attribute_rows>(settings, queue);
+    if (const auto retry = retry_delay_of(queue); !retry.empty())
+        settings.emplace_back("retry_delay", retry);
+    if (const auto& to = queue.dead_letters; !to.empty())  // a queue may be called none
+        settings.emplace_back("dead_letter",
+                              to == none ? config::yaml_quoted(to) : config::yaml_text(to));
+    settings.emplace_back("fifo", queue.fifo ? "true" : "false");
+    settings.emplace_back("trace", queue.trace ? "on" : "off");
+    if (queue.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
+    if (queue.dedup_by_group) settings.emplace_back("dedup_by_group", "on");
+    if (!transactions || queue.fifo) return settings;
+    settings.emplace_back("query_interval",
+                          text_of(transactions->query_interval, broker::Unit::seconds));
+    if (broker::max_queries.holds(transactions->max_queries))
+        settings.emplace_back("max_queries", std::to_string(transactions->max_queries));
+    return settings;
+}
+
+Pairs settings_of(const client::TopicDetails& topic) {
+    Pairs settings{{"max_message_size", text_of(topic.max_message_bytes, broker::Unit::bytes)},
+                   {"by_routing_key", topic.by_routing_key ? "true" : "false"},
+                   {"trace", topic.trace ? "on" : "off"}};
+    if (topic.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
+    return settings;
+}
+
+Pairs settings_of(const client::SubscriptionDetails& subscription) {
+    Pairs settings;
+    const auto list = [&](const char* key, const Words& texts) {
+        std::string all;
+        for (const auto& text : texts) all += (all.empty() ? "" : ", ") + config::yaml_text(text);
+        if (!texts.empty()) settings.emplace_back(key, '[' + all + ']');
+    };
+    const auto& to = subscription.to;
+    if (!to.empty()) settings.emplace_back("to", config::yaml_text(to));
+    list("tag", subscription.tags);
+    list("binding_key", subscription.bindings);
+    settings.emplace_back("retry", subscription.retry);
+    if (!subscription.policy.empty())
+        settings.emplace_back("filter_policy", config::yaml_quoted(subscription.policy));
+    if (subscription.scope == "body") settings.emplace_back("filter_scope", subscription.scope);
+    // A queue gets the bare message, unless it wants the envelope.
+    const bool is_pushed = !to.empty() && !to.starts_with(to_queue);
+    settings.emplace_back(
+        "content", is_pushed || subscription.content == "envelope" ? subscription.content : "json");
+    add_numbers<broker::subscription_rows>(settings, subscription.attributes);
+    return settings;
+}
+
+std::vector<Difference> differences(const Pairs& before, const Pairs& after) {
+    const auto value_in = [](const Pairs& settings, const std::string& key) {
+        const auto found = std::ranges::find(settings, key, &Pairs::value_type::first);
+        return found == settings.end() ? std::string(none) : found->second;
+    };
+    std::vector<Difference> all;
+    for (const auto& [key, value] : after)
+        if (const auto old = value_in(before, key); old != value) all.push_back({key, old, value});
+    for (const auto& [key, value] : before)
+        if (value_in(after, key) == none) all.push_back({key, value, std::string(none)});
+    return all;
+}
+
+Status check_same(const std::string& what, const Pairs& present, const Pairs& wanted,
+                  const std::string& advice) {
+    const auto all = differences(present, wanted);
+    if (all.empty()) return {};
+    return fail(Code::exists, what + " exists already, with " + all[0].key + ' ' + all[0].before +
+                                  ", not " + all[0].after + ". " + advice);
+}
+
+client::SubscriptionDetails changed(client::SubscriptionDetails details,
+                                    const client::SubscribeOptions& options) {
+    const auto set = [](auto& value, const auto& given) {
+        if (!given.empty()) value = given;
+    };
+    set(details.to, options.to);
+    set(details.tags, options.tags);
+    set(details.bindings, options.bindings);
+    set(details.retry, options.retry);
+    if (details.content == "scf" && !details.to.starts_with(to_function)) details.content = "json";
+    set(details.content, options.content);
+    set(details.policy, options.policy);
+    if (details.policy == "{}") details.policy.clear();
+    set(details.scope, options.scope);
+    (void)broker::change<broker::subscription_rows>(details.attributes, options.attributes);
+    return details;
+}
+
+std::optional<broker::TransactionPolicy> changed(std::optional<broker::TransactionPolicy> policy,
+                                                 const broker::AttributeChanges& changes) {
+    if (!changes.query_interval && !changes.max_queries) return policy;
+    if (!policy) policy = {broker::query_interval.usual, broker::max_queries.usual};
+    return broker::TransactionPolicy{changes.query_interval.value_or(policy->query_interval),
+                                     changes.max_queries.value_or(policy->max_queries)};
+}
+
+Status check_transactions(const broker::Attributes& queue,
+                          const broker::AttributeChanges& changes) {
+    if (!queue.fifo || (!changes.query_interval && !changes.max_queries)) return {};
+    return fail(
+        Code::invalid,
+        "--query-interval and --max-queries are for transactions, and a FIFO queue takes none");
+}
+
+std::int64_t new_rewind(std::int64_t retention) {
+    return std::min(broker::usual_rewind, retention);
+}
+
+broker::AttributeChanges fitted(broker::AttributeChanges changes,
+                                const broker::Attributes& present) {
+    if (changes.retention && !changes.rewind && present.rewind > *changes.retention)
+        changes.rewind = changes.retention;
+    return changes;
+}
+
+tl::unexpected<Error> explained(client::Client& client, std::string_view attempt,
+                                const std::string& queue, const QueueAttributes& given,
+                                Error error) {
+    const auto& to = given.dead_letter();
+    if (to && !to->empty() && *to != queue && !is_queue_missing(error))
+        if (const auto target = client.queue(*to); !target && is_queue_missing(target.error()))
+            return explained(client, "send dead letters to", *to, target.error(), Advice::create);
+    error.message = in_words_of_options(
+        std::move(error.message), [](std::string_view option) { return std::string(option); });
+    return explained(client, attempt, queue, std::move(error));
+}
+
+bool is_pushed(const client::SubscribeOptions& options) {
+    return options.attributes.parallel || !options.retry.empty() || !options.content.empty() ||
+           !options.secret.empty();
+}
+
+void describe_filter(Arguments& arguments, Words& tags, Words& bindings) {
+    arguments.option("--tag", tags, "select messages with this tag; repeat for up to 5 tags");
+    arguments.option("--binding-key", bindings,
+                     "select messages whose routing key matches this pattern; * matches one word, "
+                     "# any number of words");
+}
+
+void describe_target(Arguments& arguments, SubscribeOptions& options) {
+    auto& to = arguments.option(
+        "--to", options.to,
+        "delivery target: queue:NAME, https://HOST/PATH (a webhook), function:URL (a serverless "
+        "function), or cmq+https://HOST/QUEUE (a queue in another cluster); http:// also works");
+    to.placeholder("TARGET");
+    to.assign = [&options](const std::string& text) -> Status {
+        if (text.empty())
+            return fail(Code::invalid,
+                        "a target is needed. Messages of a subscription without "
+                        "--to are kept until they are received");
+        options.to = text;
+        return {};
+    };
+    arguments
+        .option("--retry", options.retry,
+                "retry policy for failed pushes: decay retries for a day, after 1, 2, 4 ... 512 "
+                "seconds; backoff retries three times, 10 to 20 seconds apart")
+        .one_of({"decay", "backoff"});
+    arguments
+        .option("--content", options.content,
+                "payload format. A webhook gets an object with names and timestamps (json) or the "
+                "bare message (body). A queue gets the body, or an SNS notification (envelope). A "
+                "function gets an event; with scf, its msgTag is a comma-separated string")
+        .one_of({"json", "body", "envelope", "scf"});
+    arguments
+        .option("--filter-policy", options.policy,
+                "select messages that match this SNS filter policy; {} for none")
+        .placeholder("JSON");
+    arguments
+        .option("--filter-scope", options.scope,
+                "part of the message that the filter policy applies to")
+        .one_of({"attributes", "body"});
+    arguments.option("--secret-file", options.secret_file,
+                     "file containing the signing secret for a function, or a key for the other "
+                     "cluster as ID:SECRET");
+    options.numbers.describe(arguments);
+}
+
+Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
+                                         const std::string& present) {
+    const auto is = [&](std::string_view kind) { return options.to.starts_with(kind); };
+    const bool is_known = options.to.empty() || is("queue:") || is("function:http") ||
+                          is("https://") || is("http://") || is("cmq+http");
+    if (!is_known)
+        return fail(Code::invalid, "--to \"" + without_userinfo(options.to) +
+                                       "\" is not queue:NAME, https://HOST/PATH, function:URL or "
+                                       "cmq+https://HOST/QUEUE");
+    CMQ_TRY(check_address(options.to));
+    if (options.content == "scf" && !options.to.empty() && !is(to_function))
+        return fail(Code::invalid, "--content scf is for --to function:URL");
+    client::SubscribeOptions all = options;
+    options.numbers.put_into(all.attributes);
+    if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));
+    if (all.secret.size() > broker::secret_bytes_max)
+        return fail(Code::invalid, "--secret-file holds " + std::to_string(all.secret.size()) +
+                                       " bytes, and may hold " +
+                                       std::to_string(broker::secret_bytes_max));
+    const bool keeps_secret = all.secret.empty() && options.to == present;
+    if (is("cmq+") && !keeps_secret && all.secret.find(':') == std::string::npos)
+        return fail(Code::invalid, "--to " + options.to +
+                                       " needs a key of that cluster: --secret-file with a line "
+                                       "ID:SECRET");
+    auto for_endpoints = all;
+    if (all.content != "json") for_endpoints.content.clear();
+    if (is("queue:") && is_pushed(for_endpoints))
+        return fail(
+            Code::invalid,
+            "--parallel, --retry, --content json and --secret-file are for what is pushed to an "
+            "endpoint, not for --to " +
+                options.to);
+    return all;
+}
+
+Result<client::SubscribeOptions> suited(client::Client& client, const std::string& topic,
+                                        client::SubscribeOptions options) {
+    const auto details = CMQ_TRY(
+        explain(client, "subscribe to", topic, client.topics().find(topic), Advice::create));
+    return suited(details.by_routing_key, topic, std::move(options));
+}
+
+Result<client::SubscribeOptions> suited(bool by_routing_key, const std::string& topic,
+                                        client::SubscribeOptions options) {
+    if (by_routing_key && !options.tags.empty())
+        return fail(Code::invalid, '"' + topic +
+                                       "\" filters by routing key: give --binding-key "
+                                       "instead of --tag");
+    if (!by_routing_key && !options.bindings.empty())
+        return fail(Code::invalid, '"' + topic +
+                                       "\" filters by tag: give --tag instead of "
+                                       "--binding-key, or make a topic with "
+                                       "--by-routing-key");
+    CMQ_TRY(check_filter(options));
+    if (by_routing_key && options.bindings.empty()) options.bindings = {"#"};
+    return options;
+}
+
+bool take_empty_tag(client::SubscribeOptions& options) {
+    if (options.tags != Words{""}) return false;
+    options.tags.clear();
+    return true;
+}
+
+Status subscribe(client::Client& client, const std::string& topic, const std::string& name,
+                 client::SubscribeOptions options) {
+    if (options.to.starts_with("function:") && options.secret.empty())
+        options.secret = hex_encode(random_bytes(16));
+    const auto done = client.topics().subscribe(topic, name, options);
+    if (!done) return explained(client, "subscribe to", topic, options, done.error());
+    return {};
+}
+
+tl::unexpected<Error> explained(client::Client& client, std::string_view attempt,
+                                const std::string& name, const client::SubscribeOptions& options,
+                                Error error) {
+    if (is_queue_missing(error) && options.to.starts_with(to_queue))
+        return explained(client, "send messages to", options.to.substr(to_queue.size()),
+                         std::move(error), Advice::create);
+    return explained(client, attempt, name, std::move(error), Advice::create);
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,467 @@
+#include "cli/cli.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <iostream>
+#include <set>
+#include <system_error>
+
+#include "base/text.h"
+#include "cli/arguments.h"
+#include "cli/errors.h"
+#include "cli/help.h"
+#include "cli/restart_advice.h"
+#include "cli/screen.h"
+#include "cli/text.h"
+
+namespace cmq::cmd {
+namespace {
+
+bool wants_help(const Words& words) {
+    const auto end = std::find(words.begin(), words.end(), "--");
+    return std::any_of(words.begin(), end,
+                       [](const auto& word) { return word == "--help" || word == "-h"; });
+}
+
+/// Options for the broker and the output are also allowed before the command.
+Arguments before_command() {
+    Arguments general;
+    general.connects();
+    general.output({}, {});
+    general.general();
+    return general;
+}
+
+const Argument* find_option(const Arguments& arguments, const std::string& word) {
+    const auto name = word.substr(0, word.find('='));
+    for (const auto& argument : arguments.all())
+        if (argument.name == name || argument.letter == name) return &argument;
+    return nullptr;
+}
+
+/// How many words the option `word` takes, with its value.
+std::size_t words_of_option(const Arguments& general, const std::string& word) {
+    const auto* option = find_option(general, word);
+    const bool has_value = word.find('=') != std::string::npos;
+    return option && option->kind == Argument::Kind::option && !has_value ? 2 : 1;
+}
+
+std::size_t words_before_command(const Words& words) {
+    const auto general = before_command();
+    std::size_t at = 0;
+    while (at < words.size() && words[at].starts_with('-'))
+        at += words_of_option(general, words[at]);
+    return std::min(at, words.size());
+}
+
+/// `words` are options only.
+Error no_command(const Words& words) {
+    const auto general = before_command();
+    for (std::size_t at = 0; at < words.size(); at += words_of_option(general, words[at]))
+        if (!find_option(general, words[at]) && words[at] != "--")
+            return {Code::invalid, "there is no option " +
+                                       in_quotes(words[at].substr(0, words[at].find('='))) +
+                                       "; see: cmq --help"};
+    return {Code::invalid, "a command is missing; see: cmq --help"};
+}
+
+struct Match {
+    Command* command = nullptr;
+    std::size_t words = 0;  // of its path
+};
+
+std::size_t count_words(const std::string& path) {
+    return static_cast<std::size_t>(std::count(path.begin(), path.end(), ' ')) + 1;
+}
+
+Match find_command(const Commands& commands, const Words& words, std::size_t from) {
+    Match best;
+    const auto fits = [&](const std::string& path) {
+        std::string typed;
+        const auto count = count_words(path);
+        if (path.empty() || from + count > words.size()) return false;
+        for (std::size_t at = 0; at < count; ++at) typed += (at == 0 ? "" : " ") + words[from + at];
+        return typed == path;
+    };
+    for (const auto& command : commands)
+        for (const auto& path : {command->path, command->alias})
+            if (fits(path) && count_words(path) > best.words)
+                best = {command.get(), count_words(path)};
+    return best;
+}
+
+/// `peek` stands for `queue peek`.
+std::optional<std::string> command_ending_with(const Commands& commands, const std::string& word) {
+    for (const auto& command : commands)
+        if (command->path.ends_with(' ' + word)) return command->path;
+    return {};
+}
+
+/// Finds the command that other programs call by this name. The one with the nearest spelling could
+/// be destructive.
+std::optional<std::string> by_another_name(const Commands& commands, const std::string& typed) {
+    static const std::multimap<std::string, std::string> others{
+        {"nack", "release"},
+        {"rm", "delete"},
+        {"rm", "remove"},
+        {"del", "delete"},
+        {"del", "remove"},
+        {"remove", "delete"},
+        {"delete", "remove"},
+        {"drop", "delete"},
+        {"ls", "list"},
+        {"ls", "queue list"},
+        {"new", "create"},
+        {"add", "create"},
+        {"create", "add"},
+        {"consume", "receive"},
+        {"get", "receive"},
+        {"pop", "receive"},
+        {"put", "send"},
+        {"push", "send"},
+        {"info", "show"},
+        {"info", "queue show"},
+        {"describe", "show"},
+        {"status", "cluster status"},
+        {"unsubscribe", "subscription delete"},
+        {"abort", "rollback"},
+        {"stats", "top"},
+        {"move", "queue drain"}};
+    const auto blank = typed.rfind(' ');
+    const auto begin = blank == typed.npos ? 0 : blank + 1;
+    const auto [from, to] = others.equal_range(typed.substr(begin));
+    for (auto at = from; at != to; ++at)
+        for (const auto& command : commands)
+            if (command->path == typed.substr(0, begin) + at->second) return command->path;
+    return {};
+}
+
+Error no_such_command(const Commands& commands, const Words& words, std::size_t from) {
+    Words first, second;
+    for (const auto& command : commands) {
+        if (command->path.starts_with(words[from] + ' '))
+            second.push_back(command->path.substr(words[from].size() + 1));
+        first.push_back(command->path.substr(0, command->path.find(' ')));
+        if (!command->alias.empty()) first.push_back(command->alias);
+    }
+    auto typed = words[from];
+    const bool is_group = std::find(first.begin(), first.end(), typed) != first.end();
+    if (is_group && from + 1 < words.size()) typed += ' ' + words[from + 1];
+    auto text = "there is no command " + in_quotes(typed);
+    auto meant = is_group ? std::nullopt : command_ending_with(commands, typed);
+    if (!meant) meant = by_another_name(commands, typed);
+    if (!meant && !is_group) meant = nearest(typed, first);
+    if (const auto near = nearest(typed.substr(typed.find(' ') + 1), second); !meant && near)
+        meant = words[from] + ' ' + *near;
+    if (meant) text += ", did you mean " + in_quotes(*meant);
+    return {Code::invalid, text + "; see: cmq --help"};
+}
+
+int report(const Context& context, const Error& error) {
+    const auto color = context.color_for(context.reader_of_err());
+    context.err << tinted(Tint::red, "cmq:", color) << ' ' << printable(error.message) << '\n';
+    return exit_status(error.code);
+}
+
+/// Adds advice after a refused key, which may belong to another broker than the address or the id.
+Error with_advice_on_key(const Context& context, Error error) {
+    constexpr std::array of_keys{"(10030)", "(10270)", "(10450)"};
+    if (std::ranges::none_of(of_keys, [&](auto end) { return error.message.ends_with(end); }))
+        return error;
+    std::set<config::Source> sources;
+    if (const auto known = context.settings())
+        for (const auto& setting : known->all())
+            if (setting.name == config::setting::endpoint || setting.name.starts_with("secret_"))
+                sources.insert(setting.source);
+    const bool is_mixed = sources.size() > 1;
+    error.message += is_mixed ? "; address, id and key come from different places: "
+                              : "; where the key comes from: ";
+    error.message += "cmq config explain";
+    return error;
+}
+
+/// A new broker is the last choice: it is empty, which looks as if the messages were lost.
+std::string advice_on_start(const Context& context) {
+    const auto options = context.unsigned_options().value_or(client::Options{});
+    const auto first = options.endpoints.substr(0, options.endpoints.find(','));
+    if (!is_on_this_machine(first)) return {};
+    if (first.starts_with("tcp"))
+        return "; the broker is not running, or its cmq.yaml does not set " +
+               first.substr(0, first.find(':')) + "_port";
+    if (first != options.endpoints) return "; how to start its nodes: cmq doctor";
+    const auto again = how_to_restart(first, options.ca_file);
+    return again ? "; to start it again: " + *again
+                 : "; to start a new broker: cmq serve --dev --background";
+}
+
+/// Asks without the key, which may come from a pipe that can be read only once.
+Error with_advice_on_leader(const Context& context, Error error) {
+    auto options = context.unsigned_options().value_or(client::Options{});
+    const bool is_hurried = context.timeout().value_or(std::nullopt).has_value();
+    options.deadline =
+        std::chrono::steady_clock::now() + std::chrono::milliseconds{is_hurried ? 200 : 3'000};
+    auto client = client::Client::open(std::move(options));
+    return client ? with_reason(*client, std::move(error)) : error;
+}
+
+/// Adds advice after a failed connection: the broker may not be running, or the address be wrong.
+Error with_advice(const Context& context, Error error) {
+    if (error.code == Code::unauthenticated) return with_advice_on_key(context, std::move(error));
+    if (error.code == Code::unavailable) return with_advice_on_leader(context, std::move(error));
+    if (error.code != Code::unreachable || !error.message.starts_with("cannot connect"))
+        return error;
+    const auto mentions = [&](const char* text) {
+        return error.message.find(text) != std::string::npos;
+    };
+    const bool something_listens = mentions("TLS") || mentions("the broker's TCP port");
+    if (mentions("its certificate is") || mentions("certificate verify failed")) {
+        error.message += "; another broker may be there than was meant: cmq context list";
+    } else if (!something_listens) {
+        error.message += advice_on_start(context);
+    }
+    error.message += "; where the address comes from: cmq config explain";
+    return error;
+}
+
+int run_command(Command& command, const Words& words, Context& context) {
+    auto arguments = describe(command);
+    if (wants_help(words)) {
+        context.out << help_text(command, arguments, context.color_for(context.reader_of_out()));
+        const auto flushed = context.flush();
+        return flushed ? exit_code::done : report(context, flushed.error());
+    }
+    if (const auto parsed = parse(arguments, words); !parsed)
+        return report(context, {Code::invalid,
+                                parsed.error().message + "; see: cmq " + command.path + " --help"});
+    context.take(arguments);
+    const auto ran = command.run(context);
+    const auto flushed = context.flush();
+    if (!ran) return report(context, with_advice(context, ran.error()));
+    if (context.status != exit_code::done) return context.status;
+    return flushed ? exit_code::done : report(context, flushed.error());
+}
+
+bool is_group(const Commands& commands, const std::string& word) {
+    return std::any_of(commands.begin(), commands.end(),
+                       [&](const auto& command) { return command->path.starts_with(word + ' '); });
+}
+
+/// Requested help goes to standard output; after an incomplete command it goes to standard error.
+/// group  the first word of the commands; empty: all commands.
+int explain(const Context& context, const Words& words, const std::string& group) {
+    const bool is_result = wants_help(words);
+    const auto color =
+        context.color_for(is_result ? context.reader_of_out() : context.reader_of_err());
+    (is_result ? context.out : context.err)
+        << (group.empty() ? overview(color) : group_help(context.commands, group, color));
+    return is_result ? exit_code::done : exit_code::usage;
+}
+
+Error unknown_word(const config::Setting& wish, const std::string& what,
+                   const std::vector<std::string>& words) {
+    auto text = wish.origin + ": \"" + wish.value + "\" is not " + what;
+    if (const auto meant = nearest(wish.value, words))
+        return {Code::invalid, text + ", did you mean \"" + *meant + "\"?"};
+    text += "; there are";
+    for (const auto& word : words) text += ' ' + word + (word.ends_with('=') ? "TEXT" : "");
+    return {Code::invalid, text};
+}
+
+/// Reads one line, byte by byte: the rest of the input belongs to the shell.
+std::string read_answer(int in) {
+    std::string answer;
+    for (char letter = 0; ::read(in, &letter, 1) == 1 && letter != '\n';) answer += letter;
+    return answer;
+}
+
+}  // namespace
+
+Arguments describe(Command& command) {
+    Arguments arguments;
+    command.describe(arguments);
+    arguments.general();
+    return arguments;
+}
+
+int run_command_line(const Commands& commands, const Words& words, std::ostream& out,
+                     std::ostream& err, int in) {
+    Context context(out, err, in, commands);
+    const auto before = words_before_command(words);
+    if (const auto match = find_command(commands, words, before); match.command) {
+        Words rest(words.begin(), words.begin() + static_cast<std::ptrdiff_t>(before));
+        rest.insert(rest.end(), words.begin() + static_cast<std::ptrdiff_t>(before + match.words),
+                    words.end());
+        return run_command(*match.command, rest, context);
+    }
+    if (before < words.size()) {
+        const bool alone = before + 1 == words.size() || words[before + 1].starts_with('-');
+        if (!is_group(commands, words[before]) || !alone)
+            return report(context, no_such_command(commands, words, before));
+        return explain(context, words, words[before]);
+    }
+    if (std::find(words.begin(), words.end(), "--version") != words.end()) {
+        out << "cmq " << version() << '\n';
+        return exit_code::done;
+    }
+    if (!words.empty() && !wants_help(words)) return report(context, no_command(words));
+    return explain(context, words, {});
+}
+
+void Context::take(const Arguments& arguments) {
+    given_ = arguments.given();
+    keys_ = arguments.keys();
+    for (const auto& argument : arguments.all())
+        if (argument.name == "--output") formats_ = argument.choices;
+}
+
+Result<config::Settings> Context::settings(config::ContextFrom from) const {
+    std::map<std::string, std::string> flags;
+    for (const auto& [name, value] : given_) flags[name] = value;
+    return config::Settings::resolve(flags, config::surroundings_of_process(), from);
+}
+
+Result<client::Options> Context::unsigned_options() const {
+    namespace setting = config::setting;
+    const auto known = CMQ_TRY(settings());
+    client::Options options;
+    options.endpoints = known.value(setting::endpoint);
+    if (options.endpoints.empty())
+        return fail(
+            Code::invalid,
+            "no broker is configured: give --endpoint, set CMQ_ENDPOINT, or start one here: "
+            "cmq serve --dev");
+    options.ca_file = known.value(setting::ca_file);
+    return options;
+}
+
+Result<std::optional<std::chrono::milliseconds>> Context::timeout() const {
+    const auto known = CMQ_TRY(settings());
+    const auto* wish = known.find(config::setting::timeout);
+    if (!wish) return std::nullopt;
+    auto duration = config::parse_duration(wish->value);
+    if (!duration) return fail(Code::invalid, wish->origin + ": " + duration.error().message);
+    return *duration;
+}
+
+Result<client::Options> Context::client_options() const {
+    auto options = CMQ_TRY(unsigned_options());
+    if (const auto limit = CMQ_TRY(timeout())) options.deadline = begun_ + *limit;
+    const auto known = CMQ_TRY(settings());
+    options.signer.secret_id = known.value(config::setting::secret_id);
+    options.signer.secret_key = CMQ_TRY(known.read_secret_key());
+    options.on_clock_off = [&to = err](std::chrono::seconds behind) {
+        to << "cmq: warning: the clock of this machine is "
+           << config::format_duration(
+                  std::chrono::round<std::chrono::minutes>(std::chrono::abs(behind)))
+           << (behind.count() > 0 ? " behind" : " ahead of") << " the broker's\n";
+    };
+    return options;
+}
+
+Result<client::Client> Context::connect() const {
+    return client::Client::open(CMQ_TRY(client_options()));
+}
+
+Result<Form> Context::form() const {
+    CMQ_TRY(check_color());
+    Form form;
+    form.reader = reader_of_out();
+    form.color = color_for(form.reader);
+    const auto text = CMQ_TRY(form_text());
+    form.format = format_of(text).value_or(usual_format());
+    form.is_wide = form.reader != Reader::terminal || text == wide_table;
+    if (!form.is_wide) form.width = Screen::size().columns;
+    if (form.format == Format::pattern)
+        form.pattern =
+            CMQ_TRY(Template::parse(text.substr(name_of(Format::pattern).size()), keys_));
+    return form;
+}
+
+Result<std::string> Context::form_text() const {
+    const auto chosen = std::find_if(given_.begin(), given_.end(), [](const auto& pair) {
+        return pair.first == config::setting::output;
+    });
+    if (chosen != given_.end()) return chosen->second;  // parsing has checked it
+    const auto known = settings();  // errors are reported by commands that need them
+    const auto* wish = known ? known->find(config::setting::output) : nullptr;
+    if (!wish) return std::string(name_of(usual_format()));
+    const auto format = format_of(wish->value);
+    if (!format) return tl::unexpected(unknown_word(*wish, "a form of output", format_names()));
+    // A project file must not choose raw output for a terminal.
+    const bool is_refused = *format == Format::raw && reader_of_out() == Reader::terminal &&
+                            wish->source == config::Source::project;
+    if (has(*format) && !is_refused) return wish->value;
+    // The setting is for all commands, so each uses the nearest form that it has.
+    const bool is_object = *format == Format::ndjson && has(Format::json);
+    return std::string(name_of(is_object ? Format::json : usual_format()));
+}
+
+Format Context::usual_format() const {
+    return reader_of_out() == Reader::terminal && has(Format::table) ? Format::table
+                                                                     : Format::plain;
+}
+
+bool Context::has(Format format) const {
+    return std::find(formats_.begin(), formats_.end(), name_of(format)) != formats_.end();
+}
+
+/// Ignores settings that cannot be read: commands that need them report the error.
+Status Context::check_color() const {
+    const auto known = settings();
+    const auto* wish = known ? known->find(config::setting::color) : nullptr;
+    if (!wish || is_color_wish(wish->value)) return {};
+    return tl::unexpected(unknown_word(*wish, "a color", {"auto", "always", "never"}));
+}
+
+bool Context::has_given(std::string_view setting) const {
+    return std::any_of(given_.begin(), given_.end(),
+                       [setting](const auto& pair) { return pair.first == setting; });
+}
+
+Reader Context::reader_of_out() const {
+    return &out == &std::cout && ::isatty(STDOUT_FILENO) ? Reader::terminal : Reader::other;
+}
+
+Reader Context::reader_of_err() const {
+    return &err == &std::cerr && ::isatty(STDERR_FILENO) ? Reader::terminal : Reader::other;
+}
+
+Color Context::color_for(Reader reader) const {
+    const auto known = settings();  // errors are reported by commands that need them
+    const auto wish = known ? known->value(config::setting::color) : std::string();
+    return choose_color(wish, reader, config::surroundings_of_process());
+}
+
+Progress::Where Context::progress_beside_results() const {
+    return reader_of_out() == Reader::terminal ? Progress::Where::nowhere : progress();
+}
+
+Progress::Where Context::progress() const {
+    const bool can_show = can_rewrite_lines(reader_of_err(), config::surroundings_of_process());
+    return can_show ? Progress::Where::terminal : Progress::Where::nowhere;
+}
+
+bool Context::can_ask() const { return ::isatty(in) && reader_of_out() == Reader::terminal; }
+
+Status Context::confirm(const std::string& question) const {
+    if (!can_ask())
+        return fail(Code::invalid, question + " There is no terminal to ask on: give --yes");
+    err << printable(question) << " [y/N] " << std::flush;
+    const auto answer = lower(read_answer(in));
+    if (answer == "y" || answer == "yes") return {};
+    return fail(Code::internal, "nothing was done");
+}
+
+Status Context::flush() const {
+    errno = 0;  // a stream that failed earlier sets no reason
+    out.flush();
+    if (out.good()) return {};
+    const auto reason = errno;
+    return fail(Code::io, "cannot write to standard output" +
+                              (reason == 0 ? "" : ": " + std::generic_category().message(reason)));
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,199 @@
+#include "cli/description.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "cli/text.h"
+#include "config/files.h"
+
+namespace cmq::cmd {
+namespace {
+
+using config::Yaml;
+
+constexpr std::string_view messages_key = "messages", subscriptions_key = "subscriptions";
+
+/// An option that is true or false in a file, and cannot be changed later.
+void describe_choice(Arguments& arguments, const std::string& name, std::optional<bool>& value) {
+    arguments.option(name, value, "").assign = [&value](const std::string& text) -> Status {
+        value = CMQ_TRY(config::parse_truth(text));
+        return {};
+    };
+}
+
+/// Programs that write YAML spell `on` and `off` as booleans.
+std::string as_option(const Arguments& arguments, const std::string& name,
+                      const std::string& text) {
+    const auto option = std::ranges::find(arguments.all(), name, &Argument::name);
+    if (option->choices != Words{"on", "off"}) return text;
+    const auto truth = config::parse_truth(text);
+    return !truth ? text : *truth ? "on" : "off";
+}
+
+class DescriptionReader {
+public:
+    explicit DescriptionReader(std::string file) : all_{std::move(file)} {}
+
+    Result<Description> read(const Yaml& root) {
+        CMQ_TRY(each(root, [this](const Yaml::Key& key, const Yaml& map) -> Status {
+            if (key.name == "queues")
+                return each(map, [this](const auto& name, const Yaml& its) {
+                    return add_queue(name, its);
+                });
+            if (key.name == "topics")
+                return each(map, [this](const auto& name, const Yaml& its) {
+                    return add_topic(name, its);
+                });
+            if (key.name == "schedules") {
+                all_.names_schedules = true;
+                return each(map, [this](const auto& name, const Yaml& its) {
+                    return add_schedule(name, its);
+                });
+            }
+            const auto meant = nearest(key.name, {"queues", "topics", "schedules"});
+            return all_.wrong(key.place, in_quotes(key.name) +
+                                             " is not queues or topics or schedules" +
+                                             (meant ? ", did you mean " + in_quotes(*meant) : ""));
+        }));
+        return std::move(all_);
+    }
+
+private:
+    template <class Take>
+    Status each(const Yaml& map, Take take) const {
+        if (map.kind == Yaml::Kind::nothing) return {};
+        if (map.kind != Yaml::Kind::map)
+            return all_.wrong(map.place, "names are expected, as in queues: {orders: {}}");
+        for (std::size_t at = 0; at < map.keys.size(); ++at)
+            CMQ_TRY(take(map.keys[at], map.items[at]));
+        return {};
+    }
+
+    Status add_queue(const Yaml::Key& key, const Yaml& map) {
+        auto& queue = all_.queues.emplace_back(QueueWish{key.name, key.place});
+        return take_options(queue, "queue create", map,
+                            [&](const Yaml::Key& its, const Yaml& value) -> Result<bool> {
+                                if (its.name != messages_key) return false;
+                                queue.messages = CMQ_TRY(texts_of(its, value));
+                                return true;
+                            });
+    }
+
+    Status add_topic(const Yaml::Key& key, const Yaml& map) {
+        auto& topic = all_.topics.emplace_back(TopicWish{key.name, key.place});
+        return take_options(
+            topic, "topic create", map,
+            [&](const Yaml::Key& its, const Yaml& value) -> Result<bool> {
+                if (its.name != subscriptions_key) return false;
+                CMQ_TRY(each(value, [&](const Yaml::Key& name, const Yaml& options) {
+                    return add_subscription(topic.name, name, options);
+                }));
+                return true;
+            });
+    }
+
+    Status add_subscription(const std::string& topic, const Yaml::Key& key, const Yaml& map) {
+        auto& its = all_.subscriptions.emplace_back(SubscriptionWish{topic, key.name, key.place});
+        return take_options(its, "subscribe", map,
+                            [](const Yaml::Key&, const Yaml&) -> Result<bool> { return false; });
+    }
+
+    Status add_schedule(const Yaml::Key& key, const Yaml& map) {
+        auto& its = all_.schedules.emplace_back(ScheduleWish{key.name, key.place});
+        if (map.find("body") && map.find("body_base64"))
+            return all_.wrong(key.place, "give body or body_base64, not both");
+        return take_options(its, "schedule add", map,
+                            [](const Yaml::Key&, const Yaml&) -> Result<bool> { return false; });
+    }
+
+    /// `take_other` takes a key that is no option, and returns whether it did.
+    template <class Wish, class TakeOther>
+    Status take_options(Wish& wish, const std::string& command, const Yaml& map,
+                        TakeOther take_other) {
+        const bool has_plain_name = command == "subscribe" || command == "schedule add";
+        if (!has_plain_name && !broker::is_queue_name(wish.name))
+            return all_.wrong(wish.place,
+                              in_quotes(wish.name) +
+                                  " is not a name: "
+                                  "up to 80 letters, digits, '-' or '_'; may end in .fifo");
+        if (has_plain_name && !broker::is_plain_name(wish.name))
+            return all_.wrong(wish.place, in_quotes(wish.name) +
+                                              " is not a name: a letter, then up to 63 letters, "
+                                              "digits, '-' or '_'");
+        Arguments arguments;
+        wish.describe(arguments);
+        Words known;
+        for (const auto& argument : arguments.all()) known.push_back(key_of(argument.name));
+        return each(map, [&](const Yaml::Key& key, const Yaml& value) -> Status {
+            if (CMQ_TRY(take_other(key, value))) return {};
+            auto name = "--" + key.name;
+            std::ranges::replace(name, '_', '-');
+            if (std::ranges::find(known, key.name) == known.end()) {
+                const auto meant = nearest(key.name, known);
+                return all_.wrong(
+                    key.place, in_quotes(key.name) + " is not an option of cmq " + command +
+                                   (meant ? ", did you mean " + in_quotes(*meant) : std::string()));
+            }
+            auto words = CMQ_TRY(texts_of(key, value));
+            if (words.empty()) return all_.wrong(value.place, key.name + " needs a value");
+            for (auto& word : words) word = name + '=' + as_option(arguments, name, word);
+            if (const auto parsed = parse(arguments, words); !parsed)
+                return all_.wrong(value.place, parsed.error());
+            return {};
+        });
+    }
+
+    /// Returns the texts of a list, or the one text.
+    Result<Words> texts_of(const Yaml::Key& key, const Yaml& value) const {
+        Words texts;
+        const bool is_list = value.kind == Yaml::Kind::list;
+        for (const auto& one : is_list ? value.items : std::vector{value}) {
+            if (one.kind == Yaml::Kind::nothing)
+                return all_.wrong(is_list ? one.place : key.place,
+                                  key.name + " needs a text, and has null or nothing");
+            if (one.kind != Yaml::Kind::scalar)
+                return all_.wrong(one.place, key.name + " needs a text; put quotes around JSON");
+            texts.push_back(one.text);
+        }
+        return texts;
+    }
+
+    Description all_;
+};
+
+}  // namespace
+
+void QueueWish::describe(Arguments& arguments) {
+    given.describe(arguments);
+    describe_choice(arguments, "--fifo", fifo);
+}
+
+void TopicWish::describe(Arguments& arguments) {
+    given.describe(arguments);
+    describe_choice(arguments, "--by-routing-key", by_routing_key);
+}
+
+void SubscriptionWish::describe(Arguments& arguments) {
+    describe_filter(arguments, given.tags, given.bindings);
+    describe_target(arguments, given);
+}
+
+void ScheduleWish::describe(Arguments& arguments) {
+    arguments.option("--to", to, "");
+    arguments.option("--every", every, "", seconds_within(broker::schedule_interval));
+    arguments.option("--cron", cron, "");
+    arguments.option("--time-zone", time_zone, "");
+    arguments.option("--body", body, "");
+    arguments.option("--body-base64", body, "").assign = [this](const std::string& text) -> Status {
+        body = CMQ_TRY(base64_decode(text));
+        return {};
+    };
+}
+
+Result<Description> read_description(const std::filesystem::path& file) {
+    const auto text = CMQ_TRY(config::read_text(file == "-" ? "/dev/stdin" : file));
+    const auto root = CMQ_TRY(config::parse_yaml(text, file.string()));
+    return DescriptionReader(file.string()).read(root);
+}
+
+}  // namespace cmq::cmd

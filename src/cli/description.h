@@ -1,0 +1,72 @@
+// cli/description.h: reads a file for `cmq apply`; cmd/apply.h shows one.
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "cli/attributes.h"
+#include "config/yaml.h"
+
+namespace cmq::cmd {
+
+struct QueueWish {
+    std::string name;
+    config::Place place;
+    QueueAttributes given{};
+    std::optional<bool> fifo{};
+    Words messages{};  // sent only to a queue that never had any
+
+    void describe(Arguments& arguments);
+};
+
+struct TopicWish {
+    std::string name;
+    config::Place place;
+    TopicAttributes given{};
+    std::optional<bool> by_routing_key{};
+
+    void describe(Arguments& arguments);
+};
+
+struct SubscriptionWish {
+    std::string topic, name;
+    config::Place place;
+    SubscribeOptions given{};
+
+    void describe(Arguments& arguments);
+    std::string full_name() const { return topic + '.' + name; }
+};
+
+struct ScheduleWish {
+    std::string name;
+    config::Place place;
+    std::optional<std::string> to{}, body{}, cron{}, time_zone{};
+    std::optional<std::chrono::seconds> every{};
+
+    void describe(Arguments& arguments);
+};
+
+/// Must outlive the steps that cmd/apply.cpp makes of it.
+struct Description {
+    std::string file;
+    std::deque<QueueWish> queues{};
+    std::deque<TopicWish> topics{};
+    std::deque<SubscriptionWish> subscriptions{};
+    std::deque<ScheduleWish> schedules{};
+    bool names_schedules = false;  // the file has that key, if only with an empty map
+
+    tl::unexpected<Error> wrong(config::Place place, const Error& error) const {
+        return fail(error.code, config::wrong_at(file, place, error.message).message);
+    }
+    tl::unexpected<Error> wrong(config::Place place, const std::string& what) const {
+        return wrong(place, Error{Code::invalid, what});
+    }
+};
+
+/// errors  invalid: with file, line and column.
+Result<Description> read_description(const std::filesystem::path& file);
+
+}  // namespace cmq::cmd

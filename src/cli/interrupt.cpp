@@ -1,0 +1,113 @@
+#include "cli/interrupt.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include <array>
+
+#include <cstdint>
+#include <cstdlib>
+
+#include "base/result.h"
+#include "cli/errors.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::chrono::milliseconds repeat_after{50};
+constexpr std::chrono::milliseconds one_wish{250};
+std::atomic<int> present{-1};  // noted_ of the Interrupt that exists
+
+sigset_t watched_signals() {
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGTERM);
+    struct sigaction hang_up {};
+    ::sigaction(SIGHUP, nullptr, &hang_up);
+    if (hang_up.sa_handler != SIG_IGN) sigaddset(&set, SIGHUP);  // with nohup it is ignored
+    return set;
+}
+
+void raise_flag(int event) {
+    const std::uint64_t one = 1;
+    CMQ_CHECK(::write(event, &one, sizeof one) == sizeof one);
+}
+
+}  // namespace
+
+Interrupt::Interrupt(std::function<void()> on_signal, int output)
+    : on_signal_(std::move(on_signal)), output_(output) {
+    const auto set = watched_signals();
+    CMQ_CHECK(pthread_sigmask(SIG_BLOCK, &set, &blocked_before_) == 0);
+    signals_ = signalfd(-1, &set, SFD_CLOEXEC);
+    noted_ = eventfd(0, EFD_CLOEXEC);
+    ended_ = eventfd(0, EFD_CLOEXEC);
+    CMQ_CHECK(signals_ >= 0 && noted_ >= 0 && ended_ >= 0);
+    present = noted_;
+    watcher_ = std::thread([this] { watch(); });
+}
+
+Interrupt::~Interrupt() {
+    present = -1;
+    raise_flag(ended_);
+    watcher_.join();
+    for (const int descriptor : {signals_, noted_, ended_}) ::close(descriptor);
+    pthread_sigmask(SIG_SETMASK, &blocked_before_, nullptr);
+}
+
+void Interrupt::watch() {
+    // POLLERR is reported without being requested; other events of the output do not matter.
+    std::array<pollfd, 3> watched{pollfd{ended_, POLLIN, 0}, pollfd{signals_, POLLIN, 0},
+                                  pollfd{output_, 0, 0}};
+    auto& output = watched[2];
+    bool is_reader_gone = false;
+    while (true) {
+        const bool repeats = happened_ || is_reader_gone;
+        ::poll(watched.data(), watched.size(),
+               repeats ? static_cast<int>(repeat_after.count()) : -1);
+        if (watched[0].revents != 0) return;
+        if (watched[1].revents != 0) take_signal();
+        if (output.revents != 0) {
+            is_reader_gone = (output.revents & POLLERR) != 0;
+            output.fd = -1;  // its state does not change any more, so poll would return at once
+            if (is_reader_gone) raise_flag(noted_);
+        }
+        if (happened_ || is_reader_gone) on_signal_();
+    }
+}
+
+void Interrupt::take_signal() {
+    signalfd_siginfo signal;
+    CMQ_CHECK(::read(signals_, &signal, sizeof signal) == sizeof signal);
+    const auto now = std::chrono::steady_clock::now();
+    if (happened_ && signal.ssi_signo == number_ && now < at_.load() + one_wish) return;
+    if (happened_) std::quick_exit(exit_code::interrupted);  // restores the terminal, too
+    number_ = signal.ssi_signo;
+    at_ = now;
+    happened_ = true;
+    raise_flag(noted_);
+}
+
+bool Interrupt::is_urgent() const {
+    constexpr std::chrono::seconds moment{1};
+    return happened_ && std::chrono::steady_clock::now() >= at_.load() + moment;
+}
+
+int Interrupt::noted() { return present; }
+
+bool Interrupt::is_noted() {
+    pollfd watched{present, POLLIN, 0};
+    return ::poll(&watched, 1, 0) > 0;
+}
+
+bool Interrupt::wait_for(std::chrono::milliseconds duration) const {
+    pollfd watched{noted_, POLLIN, 0};
+    ::poll(&watched, 1, static_cast<int>(duration.count()));
+    return happened_;
+}
+
+}  // namespace cmq::cmd

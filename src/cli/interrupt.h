@@ -1,0 +1,53 @@
+// cli/interrupt.h: SIGINT and SIGTERM as values, for commands that finish cleanly.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <functional>
+#include <thread>
+
+namespace cmq::cmd {
+
+/// After the first signal `on_signal` is called repeatedly until this object is destroyed, since
+/// the operation that it cancels may only be starting. A second signal ends the process with status
+/// 130, unless the same comes within a moment: `timeout` sends it to the process and to its group.
+/// One at a time; must be constructed before other threads start.
+class Interrupt {
+public:
+    /// `on_signal` runs on another thread.
+    /// output  a descriptor; `on_signal` is also called when its reader has closed it, but then
+    ///         `happened` stays false. -1: none.
+    explicit Interrupt(std::function<void()> on_signal, int output = -1);
+    Interrupt(const Interrupt&) = delete;
+    Interrupt& operator=(const Interrupt&) = delete;
+    ~Interrupt();
+
+    bool happened() const { return happened_; }
+    /// Whether a signal came at least a second ago: work under way has had time to finish.
+    bool is_urgent() const;
+    /// A descriptor that is readable after a signal, or once the reader of the output has gone. -1:
+    /// there is no Interrupt at the moment.
+    static int noted();
+    static bool is_noted();
+    /// Waits, and returns true if a signal came. Ends early when the reader has closed the output.
+    bool wait_for(std::chrono::milliseconds duration) const;
+
+private:
+    void watch();
+    void take_signal();
+
+    std::function<void()> on_signal_;
+    sigset_t blocked_before_{};
+    int output_ = -1;
+    int signals_ = -1;  // signalfd
+    int noted_ = -1;    // eventfd, readable after a signal, or when the reader has gone
+    int ended_ = -1;    // eventfd, readable when the watcher must end
+    std::atomic<std::chrono::steady_clock::time_point> at_{};  // first signal; set before happened_
+    std::atomic<bool> happened_ = false;
+    std::uint32_t number_ = 0;  // of the first signal; used by the watcher only
+    std::thread watcher_;
+};
+
+}  // namespace cmq::cmd

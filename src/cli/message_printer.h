@@ -1,0 +1,54 @@
+// cli/message_printer.h: prints messages one by one, so that each can be deleted after it was
+// written.
+#pragma once
+
+#include <ostream>
+
+#include "cli/arguments.h"
+#include "cli/print.h"
+#include "client/messages.h"
+
+namespace cmq::cmd {
+
+/// Between bodies that are printed as they are.
+enum class Separator { line, nul };
+
+// Widths of columns: messages come one by one, so later ones cannot be measured.
+inline constexpr std::size_t id_width = 16, handle_width = 19, time_width = 20, phase_width = 9;
+
+/// The attribute that marks a body which JSON carries as Base64.
+inline Pairs::value_type base64_mark() { return {"cmq.encoding", "base64"}; }
+
+/// Adds group, tags, attributes and, of a dead letter, the queue that it came from.
+void add_properties(Record& record, const client::KnownMessage& message);
+
+class MessagePrinter {
+public:
+    MessagePrinter(std::ostream& out, Form form, Separator separator)
+        : out_(out), form_(std::move(form)), separator_(separator) {}
+
+    /// Whether `print` uses `fields`.
+    bool shows_fields() const {
+        return form_.format != Format::plain && form_.format != Format::raw;
+    }
+    /// `fields` are all but the body. False: the output has failed. True does not mean that the
+    /// message was written; see flush.
+    bool print(const Record& fields, const std::string& body);
+    /// False: not all could be written.
+    bool flush() { return out_.flush().good(); }
+    /// Closes the list of JSON; without messages it prints an empty one.
+    bool end();
+
+private:
+    void print_row(const Record& fields, const std::string& body);
+    void print_raw(const std::string& body);
+    void print_filled(Record fields, const std::string& body);
+    std::string shown(std::string text) const;
+
+    std::ostream& out_;
+    Form form_;
+    Separator separator_;
+    bool is_begun_ = false;
+};
+
+}  // namespace cmq::cmd

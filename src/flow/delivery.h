@@ -1,0 +1,109 @@
+// flow/delivery.h: prints received messages; each is deleted only after its bytes were taken.
+//
+//     received --printed--> taken by the reader --> deleted
+//         |            |
+//         +------------+--the output is closed--> released, immediately visible to other consumers
+//
+// A file or a terminal takes bytes when they are written. A pipe holds them until its reader reads
+// them, and drops them when it ends: so messages in it are not deleted yet. The reader may also
+// stop after any message that it has read, so at first it gets only one at a time, and more as it
+// keeps reading. With `| head -3` three messages are removed.
+//
+// While a slow reader keeps messages waiting, their leases are renewed; otherwise others would
+// receive them, too. A command that has an end prints on if its reader has not begun after a
+// second, because that reader may be waiting for the end. With --follow it waits, and says why.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "cli/message_printer.h"
+#include "cli/progress.h"
+#include "client/client.h"
+#include "flow/leases.h"
+#include "flow/receiving.h"
+
+namespace cmq::cmd {
+
+enum class After { remove, keep };  // what becomes of a printed message
+
+std::vector<std::string> message_keys();  // of what is printed, for templates
+
+class Delivery final : public Sink {
+public:
+    struct Options {
+        std::string queue;
+        After after = After::remove;
+        Coding coding = Coding::none;
+        /// Whether the reader of a pipe has closed it; empty: the output is a file or a terminal.
+        std::function<bool()> is_reader_gone;
+        bool ahead = false;    // the next are printed while these are being deleted
+        bool insists = false;  // goes on when the broker does not answer to deletes
+        /// For messages that wait for a slow reader; nothing: they cannot be kept.
+        std::function<std::unique_ptr<Leases>()> make_leases{};
+        std::optional<std::chrono::steady_clock::time_point> deadline{};  // of the command
+    };
+
+    /// `client` and `progress` outlive this.
+    Delivery(client::Client& client, MessagePrinter printer, Progress& progress, Options options)
+        : client_(client),
+          printer_(std::move(printer)),
+          progress_(progress),
+          options_(std::move(options)),
+          deletes_(client, options_.queue, progress, "printed") {}
+
+    std::uint32_t most() const override;
+    /// errors  io: the output is closed; what was not printed is released.
+    Status take(const std::vector<client::Message>& messages) override;
+    std::uint64_t taken() const override { return printed_; }
+    void settle() override;
+    /// errors  partial: messages were printed but not deleted, and will be delivered again.
+    Status finish() override;
+
+private:
+    using Time = std::chrono::steady_clock::time_point;
+    struct Printed {
+        client::Message message;  // without its body
+        std::uint64_t end;        // of its bytes, counted from the start of the output
+        Time received;
+    };
+
+    std::size_t step() const;
+    Status deliver_step(std::span<const client::Message> messages);
+    Result<bool> print(const client::Message& message);
+    bool is_reader_gone() const { return options_.is_reader_gone && options_.is_reader_gone(); }
+    std::uint64_t taken_bytes() const;
+    bool is_urged() const;
+    bool is_late() const;  // the command has no time left
+    void delete_taken(std::uint64_t up_to);
+    void await_reader();
+    void note_absent_reader();
+    void keep_hidden(std::chrono::milliseconds moment = std::chrono::milliseconds{100});
+    void give_back(std::span<const client::Message> messages);
+
+    client::Client& client_;
+    MessagePrinter printer_;
+    Progress& progress_;
+    Options options_;
+    Deletes deletes_;
+    std::uint64_t printed_ = 0;
+    std::uint64_t before_us_ = 0;  // bytes that were in the pipe
+    bool waits_for_end_ = false;   // the reader seems to read only when this command has ended
+    bool releases_ = true;         // false: the broker did not answer to a release
+    std::span<const client::Message> left_;  // to be printed
+    Time received_at_;                       // those
+    bool renews_left_ = false;               // their leases
+    std::deque<Printed> in_pipe_;            // oldest first
+    std::size_t renewed_in_pipe_ = 0;        // the first of them
+    std::unique_ptr<Leases> leases_;         // made when the reader is slow for the first time
+    Time next_leases_;                       // when to try again to make them
+};
+
+}  // namespace cmq::cmd

@@ -1,0 +1,209 @@
+#include "flow/expecting.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "cli/arguments.h"
+#include "cli/errors.h"
+#include "flow/consuming.h"
+
+namespace cmq::cmd {
+namespace {
+
+using Verdict = expect::Judge::Verdict;
+
+std::chrono::milliseconds time_since(std::chrono::steady_clock::time_point start) {
+    return std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start);
+}
+
+}  // namespace
+
+std::string name_of(const expect::Expectation& expectation) {
+    return printable(expectation.name.empty() ? expectation.text() : expectation.name);
+}
+
+bool Expecting::Case::is_listening() const {
+    return !is_decided && health && judge.verdict_so_far() != Verdict::met;
+}
+
+Expecting::Expecting(client::Client& client, const Interrupt& interrupt,
+                     const std::vector<expect::Expectation>& expectations, Mode mode)
+    : client_(client),
+      interrupt_(interrupt),
+      mode_(mode),
+      cases_(expectations.begin(), expectations.end()) {
+    Status last;
+    for (std::size_t index = 0; index < cases_.size(); ++index) {
+        if (last || !is_silence(last.error().code)) last = start(index);
+        cases_[index].health = last;
+    }
+}
+
+/// A missing queue is no error yet: it may be created while earlier expectations are checked.
+Status Expecting::start(std::size_t index) {
+    auto& one = cases_[index];
+    if (!one.expectation.topic.empty()) {
+        client::SubscribeOptions filter;
+        filter.tags = one.expectation.tags;
+        filter.bindings = one.expectation.bindings;
+        one.live =
+            CMQ_TRY(LiveSubscription::begin(client_, one.expectation.topic, std::move(filter)));
+    }
+    const auto queue = one.queue();
+    auto& source = sources_.try_emplace(queue, Source{{client_, queue}, {}, {}, {}}).first->second;
+    source.cases.push_back(index);
+    if (source.watch.is_started()) return {};
+    const auto started = source.watch.start();
+    if (started || is_queue_missing(started.error())) return {};
+    return explained(client_, "watch", queue, started.error());
+}
+
+bool Expecting::watches_any() const {
+    return std::ranges::any_of(cases_, [](const Case& one) { return one.health.has_value(); });
+}
+
+bool Expecting::is_sampling() const {
+    return std::ranges::any_of(sources_, [this](const auto& entry) {
+        return entry.second.watch.is_sampling() && !cases_[entry.second.cases.front()].live;
+    });
+}
+
+bool Expecting::is_listening(const Source& source) const {
+    return std::ranges::any_of(source.cases,
+                               [this](std::size_t index) { return cases_[index].is_listening(); });
+}
+
+void Expecting::poll() {
+    for (auto& one : cases_)
+        if (one.live) one.live->renew(client_);
+    for (auto& [queue, source] : sources_) {
+        const bool may_retry = !source.health && !source.watch.is_started();
+        if ((!source.health && !may_retry) || !is_listening(source)) continue;
+        source.health = poll(queue, source);
+        if (!source.health && is_silence(source.health.error().code)) {
+            for (auto& other : sources_) other.second.health = source.health;
+            return;
+        }
+    }
+}
+
+Status Expecting::poll(const std::string& queue, Source& source) {
+    if (!source.watch.is_started()) CMQ_TRY(source.watch.start());
+    CMQ_TRY(source.watch.read([&](const client::PeekedMessage& message) -> Result<bool> {
+        dispatch(source, message, 0);
+        return is_listening(source) && !interrupt_.happened();
+    }));
+    return retry_deferred(queue, source);
+}
+
+Status Expecting::retry_deferred(const std::string& queue, Source& source) {
+    std::set<std::uint64_t> sequences;
+    for (const auto& [message, index] : source.deferred) sequences.insert(message.sequence);
+    const auto phases = CMQ_TRY(phases_of(client_, queue, sequences));
+    // Ready messages go first. If they are enough, the others need not be deferred again.
+    auto deferred = std::exchange(source.deferred, {});
+    for (auto& [message, index] : deferred) {
+        const auto phase = phases.find(message.sequence);
+        message.phase = phase == phases.end() ? "deleted" : phase->second;
+    }
+    std::ranges::stable_partition(deferred, [](const Deferred& one) {
+        return one.message.phase == "ready" || one.message.phase == "deleted";
+    });
+    for (const auto& [message, index] : deferred) dispatch(source, message, index);
+    return {};
+}
+
+void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
+                         std::size_t first_index) {
+    const bool is_busy = message.phase == "inflight" || message.phase == "delayed";
+    for (const auto index : source.cases) {
+        auto& one = cases_[index];
+        const auto& expectation = one.expectation;
+        if (const auto claim = one.claimed.find(message.id); claim != one.claimed.end()) {
+            claim->second = message.sequence;  // a redrive gives it a new one
+            return;
+        }
+        if (index < first_index || !one.is_listening()) continue;
+        if (message.phase == "damaged" && !expectation.conditions.empty()) {
+            if (expectation.is_none || expectation.no_extra)
+                one.health = fail(Code::corrupt, "no node can read the body of message " +
+                                                     message.id + ", which may match");
+            continue;
+        }
+        const bool consumes = mode_ == Mode::consume && !one.live;
+        if (consumes && is_busy && one.judge.needs_more() &&
+            expect::fulfils(message.body, expectation.conditions))
+            return source.deferred.push_back({message, index});
+        const bool is_timed = one.began && expectation.settle.count() > 0;
+        const auto now = is_timed ? time_since(*one.began) : std::chrono::milliseconds{0};
+        if (one.judge.take(message.id, message.body, now) && consumes) {
+            one.claimed[message.id] = message.sequence;
+            return;
+        }
+    }
+}
+
+/// The clock is read before each poll, so a verdict covers all that arrived until that time.
+Result<expect::Outcome> Expecting::check(std::size_t index) {
+    constexpr std::chrono::milliseconds poll_interval{50};
+    auto& one = cases_[index];
+    const auto began = Clock::now();
+    one.began = began;
+    auto verdict = Verdict::open;
+    Status health = one.health;
+    while (health && verdict == Verdict::open) {
+        const auto now = time_since(began);
+        poll();
+        const auto& source = sources_.at(one.queue());
+        health = one.health ? source.health : one.health;
+        if (!health && one.health && !source.watch.is_started())
+            health = explained(client_, "watch", one.queue(), health.error());
+        verdict = health ? one.judge.verdict(now) : one.judge.verdict_so_far();
+        if (health && verdict == Verdict::open && interrupt_.wait_for(poll_interval)) break;
+    }
+    one.is_decided = true;
+    if (verdict == Verdict::open) CMQ_TRY(health);
+    expect::Outcome outcome{name_of(one.expectation), {}, time_since(began)};
+    if (verdict != Verdict::met) outcome.failure = describe_failure(index);
+    return outcome;
+}
+
+std::string Expecting::describe_failure(std::size_t index) const {
+    const auto& one = cases_[index];
+    const auto& expectation = one.expectation;
+    auto text = expectation.name.empty() ? "" : printable(expectation.name) + ": ";
+    text +=
+        "expected " + printable(expectation.text()) + ", within " + show_value(expectation.within);
+    for (const auto& line : one.judge.difference()) text += "\n     " + line;
+    const auto busy =
+        std::ranges::count(sources_.at(one.queue()).deferred, index, &Deferred::index);
+    if (busy > 0)
+        text += "\n     in flight or delayed, so that --consume cannot delete them: " +
+                std::to_string(busy);
+    return text;
+}
+
+Status Expecting::consume(std::size_t index) {
+    const auto& one = cases_[index];
+    if (one.claimed.empty()) return {};
+    // All messages of the queue go at once: in a group, one may have to wait for another.
+    std::map<std::uint64_t, std::string> ids;
+    for (const auto other : sources_.at(one.queue()).cases)
+        for (const auto& [id, sequence] : cases_[other].claimed) ids[sequence] = id;
+    return cmd::consume(client_, interrupt_, one.queue(), ids, one.expectation.within);
+}
+
+Status Expecting::close() {
+    for (auto& entry : sources_)
+        if (entry.second.health) entry.second.watch.close();
+    Status all;
+    for (const auto& one : cases_) {
+        if (!one.live) continue;
+        if (auto ended = one.live->end(client_); !ended) all = std::move(ended);
+    }
+    return all;
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,89 @@
+// flow/expecting.h: checks expectations against a broker, for `cmq expect`.
+//
+// Each queue has one watch, from the start of the command, and its messages go to all expectations
+// of that queue as they are read. The verdicts come one after the other, and the time of an
+// expectation begins when the one before it is decided.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/interrupt.h"
+#include "expect/expectation.h"
+#include "flow/queue_watch.h"
+
+namespace cmq::cmd {
+
+/// Returns what an expectation is called in output and reports.
+std::string name_of(const expect::Expectation& expectation);
+
+class Expecting {
+public:
+    /// consume: a message counts for one expectation only, and only when it can be deleted.
+    enum class Mode : std::uint8_t { observe, consume };
+
+    /// Starts watching. An error is kept for the expectations that it concerns. `client` and
+    /// `interrupt` outlive this.
+    Expecting(client::Client& client, const Interrupt& interrupt,
+              const std::vector<expect::Expectation>& expectations, Mode mode);
+
+    bool watches_any() const;
+    bool is_sampling() const;  // some queue that consumers may take messages from
+    /// Reads what has arrived. Call it often while no `check` runs.
+    void poll();
+    /// Waits for the verdict on the expectation with this index; call it for each in turn.
+    /// errors  of the broker, explained: there is no verdict.
+    Result<expect::Outcome> check(std::size_t index);
+    /// Deletes the messages that met this expectation. errors  as cmd::consume.
+    Status consume(std::size_t index);
+    /// Ends watches and subscriptions. errors  a subscription is left behind.
+    Status close();
+
+private:
+    using Clock = std::chrono::steady_clock;
+
+    struct Case {
+        explicit Case(const expect::Expectation& its) : expectation(its), judge(its) {}
+        std::string queue() const { return live ? live->queue() : expectation.queue; }
+        /// Whether a message can still change its verdict, or its report.
+        bool is_listening() const;
+
+        expect::Expectation expectation;
+        expect::Judge judge;
+        std::optional<LiveSubscription> live;  // of a topic
+        Status health;                         // why it cannot be judged
+        std::optional<Clock::time_point> began;
+        bool is_decided = false;
+        std::map<std::string, std::uint64_t> claimed;  // sequences by id, to be consumed
+    };
+    /// A message that a case wants to consume, but that is in flight or delayed.
+    struct Deferred {
+        client::PeekedMessage message;
+        std::size_t index = 0;  // of the case
+    };
+    struct Source {
+        QueueWatch watch;
+        std::vector<std::size_t> cases;  // rising
+        Status health;
+        std::vector<Deferred> deferred;
+    };
+
+    Status start(std::size_t index);
+    Status poll(const std::string& queue, Source& source);
+    Status retry_deferred(const std::string& queue, Source& source);
+    void dispatch(Source& source, const client::PeekedMessage& message, std::size_t first_index);
+    bool is_listening(const Source& source) const;
+    std::string describe_failure(std::size_t index) const;
+
+    client::Client& client_;
+    const Interrupt& interrupt_;
+    Mode mode_;
+    std::vector<Case> cases_;
+    std::map<std::string, Source> sources_;  // by queue
+};
+
+}  // namespace cmq::cmd

@@ -1,0 +1,103 @@
+#include "flow/leases.h"
+
+#include <algorithm>
+
+#include "base/signals.h"
+
+namespace cmq::cmd {
+namespace {
+
+using std::chrono::seconds;
+
+/// When a lease of this length is renewed: after a third.
+std::chrono::milliseconds renewed_after(seconds length) {
+    return std::chrono::milliseconds{length} / 3;
+}
+
+/// The length of a message's first lease. Times have whole seconds.
+seconds length_of(const client::Message& message) {
+    const auto length = message.next_visible - message.first_received;
+    return std::max(seconds{1}, std::chrono::floor<seconds>(length));
+}
+
+}  // namespace
+
+client::Options renewing(client::Options broker) {
+    broker.deadline.reset();
+    broker.answer_time = broker.patience = seconds{2};
+    broker.on_clock_off = {};  // the command's own client says it
+    return broker;
+}
+
+Leases::Leases(client::Client client, std::string queue, seconds usual)
+    : client_(std::move(client)), queue_(std::move(queue)), usual_(usual) {
+    const SignalsBlocked blocked;
+    thread_ = std::thread([this] { renew(); });
+}
+
+Leases::~Leases() {
+    {
+        const std::lock_guard lock(mutex_);
+        is_over_ = true;
+    }
+    changed_.notify_one();
+    thread_.join();
+}
+
+/// Only a first receive tells how long its lease is. Others are renewed at once, to the usual
+/// length.
+void Leases::hold(const client::Message& message, Clock::time_point received) {
+    const std::lock_guard lock(mutex_);
+    if (message.receives == 1) {
+        const auto length = length_of(message);
+        held_[message.handle] = {length, received, received + renewed_after(length)};
+    } else {
+        held_[message.handle] = {usual_, received, received};
+    }
+    if (held_[message.handle].due < wakes_at_) changed_.notify_one();
+}
+
+bool Leases::let_go(const std::string& handle) {
+    const std::lock_guard lock(mutex_);
+    const auto found = held_.find(handle);
+    if (found == held_.end()) return false;
+    const auto lease = found->second;
+    held_.erase(found);
+    const auto since = Clock::now() - lease.renewed;
+    return lease.is_settled || since < 2 * renewed_after(lease.length);
+}
+
+void Leases::renew() {
+    std::unique_lock lock(mutex_);
+    while (!is_over_) {
+        const auto next =
+            std::ranges::min_element(held_, {}, [](const auto& one) { return one.second.due; });
+        wakes_at_ = next == held_.end() ? Clock::time_point::max() : next->second.due;
+        if (next == held_.end()) {
+            changed_.wait(lock);
+        } else if (next->second.due > Clock::now()) {
+            const auto due = next->second.due;  // the lease may be let go meanwhile
+            changed_.wait_until(lock, due);
+        } else {
+            renew_one(lock, std::string(next->first));
+        }
+    }
+}
+
+void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle) {
+    const auto length = std::max(held_.at(handle).length, usual_);
+    lock.unlock();
+    const auto asked = Clock::now();
+    const auto renewed = client_.change_visibility(queue_, handle, length);
+    lock.lock();
+    const auto found = held_.find(handle);
+    if (found == held_.end()) return;
+    auto& lease = found->second;
+    lease.due = asked + renewed_after(lease.length) / 4;
+    if (renewed) lease = {length, asked, asked + renewed_after(length)};
+    if (renewed || renewed.error().code != Code::not_found) return;
+    lease.is_settled = asked - lease.renewed < lease.length;
+    lease.due = Clock::time_point::max();
+}
+
+}  // namespace cmq::cmd

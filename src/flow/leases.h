@@ -1,0 +1,58 @@
+// flow/leases.h: keeps received messages hidden from others, while programs work on them and until
+// those that failed are released. A lease is renewed when a third of it has passed; an attempt that
+// fails is repeated after another twelfth.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <map>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "client/client.h"
+
+namespace cmq::cmd {
+
+/// Options of a client that renews leases: it gives up on a silent broker soon, because the next
+/// renewal may reach it.
+client::Options renewing(client::Options broker);
+
+/// Any thread. Renews on a thread and a connection of its own.
+class Leases {
+public:
+    /// usual  the queue's visibility timeout, or more: the length of renewed leases.
+    Leases(client::Client client, std::string queue, std::chrono::seconds usual);
+    Leases(const Leases&) = delete;
+    Leases& operator=(const Leases&) = delete;
+    ~Leases();
+
+    void hold(const client::Message& message,
+              std::chrono::steady_clock::time_point received = std::chrono::steady_clock::now());
+    /// Stops renewing the lease. True: it cannot have ended yet. So if the handle is no longer
+    /// valid, somebody used it to delete or release the message.
+    bool let_go(const std::string& handle);
+
+private:
+    using Clock = std::chrono::steady_clock;
+    struct Lease {
+        std::chrono::seconds length;
+        Clock::time_point renewed, due;
+        bool is_settled = false;  // somebody else deleted or released the message
+    };
+
+    void renew();
+    void renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle);
+
+    client::Client client_;  // used by the thread only
+    const std::string queue_;
+    const std::chrono::seconds usual_;
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::map<std::string, Lease> held_;                      // by handle
+    Clock::time_point wakes_at_ = Clock::time_point::min();  // when the thread wakes by itself
+    bool is_over_ = false;
+    std::thread thread_;
+};
+
+}  // namespace cmq::cmd

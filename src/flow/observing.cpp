@@ -1,0 +1,64 @@
+#include "flow/observing.h"
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "cli/attributes.h"
+#include "cli/errors.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::string_view prefix = "live-";
+constexpr std::chrono::seconds lifetime{300}, renewal_interval{60};
+
+}  // namespace
+
+Status look_through(client::Client& client, const std::string& queue, const std::string& phase,
+                    std::uint64_t& next, const TakePeeked& take) {
+    while (true) {
+        const auto page = CMQ_TRY(
+            explain(client, "look into", queue, client.peek(queue, {peeked_at_once, phase, next})));
+        for (const auto& message : page.messages) {
+            next = message.sequence + 1;
+            if (!CMQ_TRY(take(message))) return {};
+        }
+        if (!page.next) return {};
+        next = *page.next;
+    }
+}
+
+Status check_interval(std::chrono::milliseconds interval) {
+    constexpr std::chrono::milliseconds shortest{100}, longest{std::chrono::days{1}};
+    if (shortest <= interval && interval <= longest) return {};
+    return fail(Code::invalid, "--interval must be from 100ms to 1d");
+}
+
+Result<LiveSubscription> LiveSubscription::begin(client::Client& client, const std::string& topic,
+                                                 client::SubscribeOptions filter) {
+    filter = CMQ_TRY(suited(client, topic, std::move(filter)));
+    filter.lifetime = lifetime;
+    LiveSubscription begun(topic, std::string(prefix) + std::to_string(random_number()));
+    CMQ_TRY(explain(client, "subscribe to", topic,
+                    client.topics().subscribe(topic, begun.name_, filter), Advice::create));
+    return begun;
+}
+
+bool LiveSubscription::is_name(std::string_view subscription) {
+    return subscription.starts_with(prefix) && parse_digits(subscription.substr(prefix.size()));
+}
+
+void LiveSubscription::renew(client::Client& client) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - renewed_ < renewal_interval) return;
+    renewed_ = now;
+    (void)client.topics().set_subscription(topic_, name_, {});  // the next request would fail, too
+}
+
+Status LiveSubscription::end(client::Client& client) const {
+    const auto ended = client.topics().unsubscribe(topic_, name_);
+    if (ended) return {};
+    return fail(ended.error().code,
+                "the subscription ends by itself in five minutes: " + ended.error().message);
+}
+
+}  // namespace cmq::cmd

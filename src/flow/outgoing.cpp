@@ -1,0 +1,410 @@
+#include "flow/outgoing.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "base/text_input.h"
+#include "broker/limits.h"
+#include "broker/routes.h"
+#include "cli/errors.h"
+#include "cli/message_printer.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "client/answer.h"
+
+namespace cmq::cmd {
+namespace {
+
+Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
+    // Programs that keep all numbers as floating point write 5.0.
+    const auto number = value.is_number() ? value.get<double>() : -1;
+    if (number >= 0 && number <= 1'000'000 && number == std::floor(number))
+        return std::chrono::seconds{static_cast<std::int64_t>(number)};
+    if (!value.is_string())
+        return fail(Code::invalid, "delay must be seconds or a text like \"5s\"");
+    return config::parse_seconds(value.get_ref<const std::string&>());
+}
+
+bool is_from_receive(const std::string& key) {
+    static const std::set<std::string> keys{
+        "version",  "id",           "handle", "enqueued",         "first_received", "receives",
+        "sequence", "next_visible", "phase",  "dead_letter_from", "visible"};
+    return keys.contains(key);
+}
+
+Result<std::string> text_of(const std::string& key, const nlohmann::json& value) {
+    if (!value.is_string()) return fail(Code::invalid, key + " must be a text");
+    return value.get<std::string>();
+}
+
+Result<std::string> decoded_body(const std::string& key, const std::string& text) {
+    auto bytes = base64_decode(text);
+    if (!bytes) return fail(Code::invalid, key + " is not Base64");
+    return bytes;
+}
+
+Status take_tags(OutgoingMessage& message, const nlohmann::json& value) {
+    if (!value.is_array()) return fail(Code::invalid, "tags must be a list of texts");
+    message.options.tags.clear();
+    for (const auto& tag : value) message.options.tags.push_back(CMQ_TRY(text_of("a tag", tag)));
+    return {};
+}
+
+Status take_attributes(OutgoingMessage& message, const nlohmann::json& value) {
+    if (!value.is_object()) return fail(Code::invalid, "attributes must be an object of texts");
+    message.options.attributes.clear();
+    for (const auto& [name, text] : value.items()) {
+        auto its = CMQ_TRY(text_of("attribute " + name, text));
+        message.options.attributes.emplace_back(name, std::move(its));
+    }
+    return {};
+}
+
+/// Null is accepted: `cmq receive` prints it for everything that a message lacks.
+Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann::json& value) {
+    auto& options = message.options;
+    const std::map<std::string, std::string*> texts{{"body", &message.body},
+                                                    {"dedup_id", &options.dedup_id},
+                                                    {"group", &options.group},
+                                                    {"routing_key", &options.routing_key}};
+    if (is_from_receive(key) || (value.is_null() && key != "body")) return {};
+    if (key == "tags") return take_tags(message, value);
+    if (key == "attributes") return take_attributes(message, value);
+    if (key == "delay") {
+        options.delay = CMQ_TRY(delay_of(value));
+        return {};
+    }
+    if (key == "body_base64") {
+        const auto text = CMQ_TRY(text_of(key, value));
+        message.body = CMQ_TRY(decoded_body(key, text));
+        return {};
+    }
+    const auto text = texts.find(key);
+    if (text == texts.end())
+        return fail(Code::invalid, in_quotes(shortened(key, line_width)) +
+                                       " is not body, delay, dedup_id, group, tags, "
+                                       "routing_key or attributes");
+    *text->second = CMQ_TRY(text_of(key, value));
+    return {};
+}
+
+/// Checks the limits before the line is parsed: each value takes about 80 bytes of memory there.
+Status check_json_limits(std::string_view line) {
+    std::size_t depth = 0, values = 0;
+    for (std::size_t at = 0; at < line.size(); ++at) {
+        const char c = line[at];
+        if (c == '"')
+            for (++at; at < line.size() && line[at] != '"'; ++at)
+                if (line[at] == '\\') ++at;
+        if ((c == ']' || c == '}') && depth > 0) --depth;
+        if ((c == '[' || c == '{') && ++depth > ndjson_depth_max)
+            return fail(Code::invalid, "the JSON is nested more than " +
+                                           std::to_string(ndjson_depth_max) + " deep");
+        if (c == ',' && ++values == ndjson_values_max)
+            return fail(Code::invalid,
+                        "the JSON has more than " + std::to_string(ndjson_values_max) + " values");
+    }
+    return {};
+}
+
+Result<nlohmann::json> parse_json_object(std::string_view line) {
+    if (!trimmed(line).starts_with('{'))
+        return fail(Code::invalid, R"(not a JSON object such as {"body":"text"})");
+    CMQ_TRY(check_json_limits(line));
+    try {
+        return nlohmann::json::parse(line);
+    } catch (const nlohmann::json::parse_error& error) {
+        if (!is_utf8(line)) return fail(Code::invalid, std::string(not_utf8_message()));
+        if (error.byte > line.size())
+            return fail(Code::invalid, "the JSON object does not end on its line");
+        return fail(Code::invalid, "not valid JSON at column " + std::to_string(error.byte));
+    } catch (const nlohmann::json::out_of_range&) {
+        return fail(Code::invalid, "the JSON has a number that is too large");
+    }
+}
+
+/// Removes the Base64 mark, and decodes the body that it stands for. In our own output, which has
+/// a version, "body" is always as stored: a mark beside it is an attribute of that message.
+Status take_base64_mark(OutgoingMessage& message, const nlohmann::json& object) {
+    const auto attributes = object.find("attributes");
+    if (attributes == object.end() || !attributes->is_object()) return {};
+    const bool is_decoded = object.contains("body_base64") && !object["body_base64"].is_null();
+    if (!is_decoded && object.contains("version")) return {};
+    if (std::erase(message.options.attributes, base64_mark()) == 0 || is_decoded) return {};
+    message.body = CMQ_TRY(decoded_body("a body with cmq.encoding=base64", message.body));
+    return {};
+}
+
+/// What the broker would refuse without naming the limit.
+Status check(const client::SendOptions& options) {
+    const auto limit = [](const std::string& what, std::size_t most, const std::string& unit) {
+        return fail(Code::invalid, what + " has at most " + std::to_string(most) + ' ' + unit);
+    };
+    if (std::ssize(options.dedup_id) > broker::dedup_id_bytes_max)
+        return limit("a deduplication id", broker::dedup_id_bytes_max, "bytes");
+    if (options.group.size() > broker::group_bytes_max)
+        return limit("the name of a group", broker::group_bytes_max, "bytes");
+    if (options.routing_key.size() > broker::routing_key_bytes_max)
+        return limit("a routing key", broker::routing_key_bytes_max, "bytes");
+    if (options.tags.size() > broker::filters_max)
+        return limit("a message", broker::filters_max, "tags");
+    if (!std::ranges::all_of(options.tags, broker::is_tag))
+        return fail(Code::invalid, "a tag has 1 to " + std::to_string(broker::tag_characters_max) +
+                                       " characters, none of them a control character");
+    if (!broker::delay.holds(options.delay.count()))
+        return fail(Code::invalid,
+                    "a message can be delayed by up to " +
+                        config::format_duration(std::chrono::seconds{broker::delay.most}));
+    return {};
+}
+
+/// Whether they may share a batch.
+bool same(const OutgoingMessage& a, const OutgoingMessage& b) {
+    return a.options == b.options && a.options.dedup_id.empty() && a.part == b.part;
+}
+
+/// Derived from the origins of the messages; random if they have none.
+std::string dedup_id_of(const std::vector<OutgoingMessage>& messages) {
+    if (messages.front().origin.empty()) return hex_encode(random_bytes(16));
+    std::uint64_t all = 0;
+    for (const auto& message : messages) all = xxh3(message.origin, all);
+    return std::to_string(all);
+}
+
+std::string dedup_id_in(const client::Call& call) {
+    const auto found =
+        std::ranges::find(call.parameters, "dedupId", &std::pair<std::string, std::string>::first);
+    return found == call.parameters.end() ? std::string() : found->second;
+}
+
+/// How many batches like this one may be without an answer. With many, the next are prepared while
+/// the broker commits. Large ones would take too much memory, and messages that come from another
+/// queue are in doubt if the command is killed.
+std::size_t window_for(const std::vector<OutgoingMessage>& batch) {
+    constexpr std::size_t few = 16, many = 64, small_bytes = 64 << 10;
+    std::size_t bytes = 0;
+    for (const auto& message : batch) bytes += message.body.size();
+    return bytes <= small_bytes && batch.front().origin.empty() ? many : few;
+}
+
+/// Whether the error is about one message, so that others may succeed.
+bool is_about_one(const Error& error) {
+    const bool is_wrong = error.code == Code::invalid || error.code == Code::exists;
+    return is_wrong && !is_about_name(error);
+}
+
+/// Whether a failure is reported when it happens. Others end the command, and are its error.
+bool is_told(std::uint64_t number, const Error& error) { return number > 0 && is_about_one(error); }
+
+}  // namespace
+
+Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others) {
+    const auto object = CMQ_TRY(parse_json_object(line));
+    if (!object.contains("body") && !object.contains("body_base64"))
+        return fail(Code::invalid, "\"body\" is missing");
+    OutgoingMessage message{{}, std::move(others)};
+    for (const auto& [key, value] : object.items()) CMQ_TRY(take_key(message, key, value));
+    CMQ_TRY(take_base64_mark(message, object));
+    return message;
+}
+
+Status check_ndjson_start(std::string_view line) {
+    const auto wrong = [](const std::string& what, const std::string& filter) {
+        return fail(Code::invalid, "this is " + what + ", but each line must be one object; " +
+                                       "convert it with: jq -c " + filter);
+    };
+    line = trimmed(line);
+    if (line.starts_with('[')) {
+        const auto rest = trimmed(line.substr(1));
+        if (rest.empty() || rest[0] == '{' || rest[0] == '"' || rest[0] == ']')
+            return wrong("a JSON array", "'.[]'");
+    }
+    if (line.starts_with(R"({"version":1,"messages":[)"))
+        return wrong("the output of -o json", "'.messages[]'");
+    if (line == "{") return wrong("indented JSON", ".");
+    return {};
+}
+
+std::optional<std::chrono::seconds> delay_left(const client::PeekedMessage& message, Stamp now) {
+    using std::chrono::seconds;
+    if (message.phase != "delayed" || !message.visible) return {};
+    const auto left = std::chrono::ceil<seconds>(*message.visible - now);
+    return std::clamp(left, seconds{0}, seconds{broker::delay.most});
+}
+
+Status Outbox::add(OutgoingMessage message) {
+    if (const auto checked = check(message.options); !checked) {
+        note_failure(message, checked.error());
+        return {};
+    }
+    constexpr auto batch_max = static_cast<std::size_t>(broker::batch.most);
+    constexpr auto bytes_max = static_cast<std::size_t>(broker::batch_bytes_max);
+    const bool is_full = waiting_.size() == batch_max ||
+                         waiting_bytes_ + message.body.size() > bytes_max ||
+                         (!waiting_.empty() && !same(waiting_.front(), message));
+    if (is_full) CMQ_TRY(send_batch(std::exchange(waiting_, {})));
+    waiting_bytes_ += message.body.size();
+    waiting_.push_back(std::move(message));
+    return {};
+}
+
+Status Outbox::send_waiting() {
+    auto sent = send_batch(std::exchange(waiting_, {}));
+    auto settled = settle_all();
+    return sent ? settled : sent;
+}
+
+/// Returns the first error.
+Status Outbox::settle_all() {
+    Status first;
+    while (!under_way_.empty())
+        if (auto settled = settle_oldest(); !settled && first) first = std::move(settled);
+    if (std::exchange(is_cut_off_, false)) pipeline_.reset();
+    return first;
+}
+
+/// The first batch goes out alone: a wrong name or a missing queue is an error before more is read.
+Status Outbox::send_batch(std::vector<OutgoingMessage> messages) {
+    waiting_bytes_ = 0;
+    if (messages.empty()) return {};
+    // Messages of a group keep their order.
+    const bool is_ordered = pace_ == Pace::single || !messages.front().options.group.empty();
+    auto call = call_of(messages);
+    // Ids are printed in the order of the messages, also when this batch is refused here.
+    if (is_cut_off_ || is_ordered || !call) CMQ_TRY(settle_all());
+    if (!call) return settle({std::move(messages), {}}, tl::unexpected(std::move(call).error()));
+    reached_ = messages.back().number;
+    reached_line_ = messages.back().line;
+    Batch batch{std::move(messages), *std::move(call)};
+    if (!pipeline_ || is_ordered) {
+        CMQ_TRY(settle(batch, client_.put(batch.call)));
+        if (!pipeline_ && !is_ordered) pipeline_ = CMQ_TRY(client_.pipeline());
+        return {};
+    }
+    pipeline_->ask(batch.call);
+    const auto window = window_for(batch.messages);
+    under_way_.push_back(std::move(batch));
+    while (under_way_.size() >= window) CMQ_TRY(settle_oldest());
+    return {};
+}
+
+Result<client::Call> Outbox::call_of(const std::vector<OutgoingMessage>& messages) const {
+    std::vector<std::string> bodies;
+    for (const auto& message : messages) bodies.push_back(message.body);
+    auto options = messages.front().options;
+    if (options.dedup_id.empty()) options.dedup_id = dedup_id_of(messages);
+    return target_.call(bodies, options);
+}
+
+/// A batch that had no answer, or was refused for the moment, is sent again by itself. After a lost
+/// connection, the next pipeline goes to the broker that the client found then. If it found none,
+/// no other batch is sent again: the broker forgets deduplication ids after some minutes, and would
+/// store them twice.
+Status Outbox::settle_oldest() {
+    const auto batch = std::move(under_way_.front());
+    under_way_.pop_front();
+    const auto answer = pipeline_->next(target_.gives_up);
+    is_hopeless_ = is_hopeless_ || (target_.gives_up && target_.gives_up());
+    auto ids = answer ? client::decode_message_ids(*answer)
+                      : Result<std::vector<std::string>>(tl::unexpected(answer.error()));
+    if (!ids && may_pass(ids.error().code) && !is_hopeless_) {
+        is_cut_off_ = is_cut_off_ || !answer || ids.error().code == Code::unavailable;
+        auto again = client_.put(batch.call);
+        const bool may_be_stored = ids.error().code == Code::unknown_outcome;
+        is_hopeless_ = !again && may_pass(again.error().code);
+        if (!may_be_stored || !is_hopeless_) ids = std::move(again);
+    }
+    return settle(batch, std::move(ids));
+}
+
+Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) {
+    if (ids) {
+        end_run();
+        sent_ += ids->size();
+        stored_(batch.messages, *ids);
+        return {};
+    }
+    const auto& first = batch.messages.front();
+    const bool is_only = first.number == 0 && first.options.dedup_id.empty();
+    if (is_only && ids.error().code == Code::unknown_outcome)
+        ids.error().message +=
+            "; to send it again without a second copy: --dedup-id " + dedup_id_in(batch.call);
+    const bool is_about_some = is_about_one(ids.error());
+    if (is_about_some && batch.messages.size() > 1) return settle_one_by_one(batch.messages);
+    for (const auto& message : batch.messages) note_failure(message, ids.error());
+    return is_about_some ? Status{} : tl::unexpected(ids.error());
+}
+
+Status Outbox::settle_one_by_one(const std::vector<OutgoingMessage>& messages) {
+    for (auto at = messages.begin(); at != messages.end(); ++at) {
+        auto call = call_of({*at});
+        auto ids = call ? client_.put(*call)
+                        : Result<std::vector<std::string>>(tl::unexpected(call.error()));
+        const auto sent = settle({{*at}, {}}, std::move(ids));
+        if (sent) continue;
+        for (auto rest = at + 1; rest != messages.end(); ++rest) note_failure(*rest, sent.error());
+        return sent;
+    }
+    return {};
+}
+
+/// The first of several in a row is reported at once, since the input may never end.
+void Outbox::note_failure(const OutgoingMessage& message, Error error) {
+    const auto number = message.number;
+    ++failed_;
+    if (error.code == Code::unknown_outcome) unknown_.insert(number);
+    if (stopped_at_ == 0 && !is_about_one(error)) stopped_at_ = number;
+    if (run_ && run_->last + 1 == number && run_->error.message == error.message) {
+        run_->last = number;
+        return;
+    }
+    end_run();
+    if (is_told(number, error))
+        err_ << "cmq: message " << number << " not sent: " << printable(error.message)
+             << printable(place_of(message.line)) << std::endl;
+    run_ = Run{number, number, std::move(error)};
+}
+
+std::string Outbox::place_of(std::uint64_t line) const {
+    if (line == 0) return {};
+    return " (line " + std::to_string(line) + " of " + target_.input + ')';
+}
+
+void Outbox::end_run() {
+    if (!run_) return;
+    const auto& [first, last, error] = *run_;
+    const bool was_told = is_told(first, error);
+    const auto from = was_told ? first + 1 : first;
+    if (from <= last) {
+        err_ << "cmq: message " << from;
+        if (from != last) err_ << " to " << last;
+        err_ << (error.code == Code::unknown_outcome ? " may be stored or not" : " not sent")
+             << (was_told ? " either" : ": " + printable(error.message)) << std::endl;
+    }
+    run_.reset();
+}
+
+Status Outbox::finish() {
+    (void)settle_all();  // each failure is noted
+    if (failed_ == 0) return {};
+    const auto last = run_;
+    const bool is_all = sent_ == 0 && last && last->last - last->first + 1 == failed_;
+    if (!is_all) end_run();
+    if (is_all && is_told(last->first, last->error))
+        return fail(last->error.code, "could not " + target_.attempt + " \"" + target_.name +
+                                          "\": none of " + counted(failed_, "message") +
+                                          " was sent");
+    if (is_all)
+        return explained(client_, target_.attempt, target_.name, last->error, Advice::create);
+    return fail(Code::partial, "could not " + target_.attempt + " \"" + target_.name +
+                                   "\": " + std::to_string(failed_) + " of " +
+                                   counted(sent_ + failed_, "message") + " failed");
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,451 @@
+#include "flow/receiving.h"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <tuple>
+
+#include "broker/limits.h"
+#include "cli/errors.h"
+#include "cli/print.h"
+#include "client/answer.h"
+#include "config/values.h"
+
+namespace cmq::cmd {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr milliseconds poll_max = std::chrono::seconds{broker::polling_wait.most};
+constexpr milliseconds pause_first{100}, pause_most{3'000};
+
+Receiving::Time now() { return std::chrono::steady_clock::now(); }
+
+milliseconds left_until(Receiving::Time end) {
+    return std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - now()));
+}
+
+client::Call releasing(const std::string& queue, const std::string& handle, Returned returned) {
+    auto call = client::hiding(queue, handle, std::chrono::seconds{0});
+    if (returned == Returned::unseen) {
+        call.parameters.emplace_back("delaySeconds", "0");  // for a broker of an earlier release
+        call.parameters.emplace_back("uncounted", "true");
+    }
+    return call;
+}
+
+Status release(client::Client& client, const std::string& queue, const std::string& handle,
+               Returned returned) {
+    return returned == Returned::unseen ? client.unreceive(queue, handle)
+                                        : client.release(queue, handle, {});
+}
+
+Status outcome_of(const Result<std::string>& answer) {
+    return client::decode_done(CMQ_TRY(answer));
+}
+
+/// Whether the broker may have left out a message that did not fit into the answer.
+bool may_be_cut(std::span<const client::Message> messages, std::uint32_t wanted) {
+    auto bytes = static_cast<std::size_t>(broker::max_message_bytes.most);
+    for (const auto& message : messages) bytes += message.body.size();
+    return messages.size() < wanted && bytes > broker::answer_bytes_max;
+}
+
+/// Whether the broker refused a request only because too many came.
+bool is_rate_limited(const Error& error) {
+    return error.code == Code::throttled && error.message.ends_with("(10250)");
+}
+
+/// Why a drain has ended early while messages are in flight.
+std::string where_the_rest_is(const client::QueueDetails& queue) {
+    if (queue.attributes.fifo && queue.ready > 0)
+        return "a FIFO group waits while one of its messages has failed or is in flight";
+    return std::to_string(queue.in_flight) +
+           " in flight: with other consumers, or lost on their way when a node failed, and then "
+           "they come again";
+}
+
+}  // namespace
+
+bool give_back(client::Client& client, const std::string& queue,
+               std::span<const std::string> handles, Returned returned, Leases* leases) {
+    constexpr std::size_t window = 32;
+    std::unique_ptr<client::Pipeline> pipeline;
+    if (handles.size() > 1)
+        if (auto made = client.pipeline(client::Calls::settling)) pipeline = *std::move(made);
+    bool answers = true;
+    std::size_t asked = 0;
+    for (std::size_t at = 0; at < handles.size(); ++at) {
+        for (; pipeline && answers && asked < std::min(handles.size(), at + window); ++asked)
+            pipeline->ask(releasing(queue, handles[asked], returned));
+        Status done = fail(Code::unreachable, "not asked yet");
+        if (at < asked) done = outcome_of(pipeline->next());
+        if (!done && may_pass(done.error().code) && answers)
+            done = release(client, queue, handles[at], returned);
+        answers = answers && (done || !is_silence(done.error().code));
+        if (leases) leases->let_go(handles[at]);
+    }
+    return answers;
+}
+
+std::vector<std::string> handles_of(std::span<const client::Message> messages) {
+    std::vector<std::string> handles;
+    for (const auto& message : messages) handles.push_back(message.handle);
+    return handles;
+}
+
+void Deletes::add(std::vector<std::string> handles, Pace pace) {
+    constexpr std::size_t window = 8;
+    if (is_cut_off_) {  // the next pipeline goes to the endpoint that the client found
+        while (!under_way_.empty()) settle_oldest();
+        pipeline_.reset();
+        is_cut_off_ = false;
+    }
+    if (pace == Pace::ahead && !pipeline_)
+        if (auto made = client_.pipeline(client::Calls::settling)) pipeline_ = *std::move(made);
+    if (!pipeline_) return send(handles);
+    pipeline_->ask(client::deleting(queue_, handles));
+    under_way_.push_back({std::move(handles), now()});
+    if (under_way_.size() > window) settle_oldest();
+}
+
+void Deletes::send(const std::vector<std::string>& handles) {
+    const auto failed = client_.delete_messages(queue_, handles);
+    is_silent_ = !failed && is_silence(failed.error().code);
+    if (!failed) {
+        note_failure(handles.size(), failed.error());
+    } else if (!failed->empty()) {
+        note_failure(failed->size(), failed->front().error);
+    }
+}
+
+/// Deletes that had no answer are sent once more: a handle that is not valid then was deleted the
+/// first time.
+void Deletes::settle_oldest() {
+    const auto handles = std::move(under_way_.front().handles);
+    under_way_.pop_front();
+    const auto answer = pipeline_->next();
+    const auto failed =
+        answer ? client::decode_deleted(*answer)
+               : Result<std::vector<client::NotDeleted>>(tl::unexpected(answer.error()));
+    if (failed && failed->empty()) return;
+    if (failed) return note_failure(failed->size(), failed->front().error);
+    is_cut_off_ = true;
+    const auto again = is_silent_
+                           ? Result<std::vector<client::NotDeleted>>(tl::unexpected(failed.error()))
+                           : client_.delete_messages(queue_, handles);
+    is_silent_ = !again && is_silence(again.error().code);
+    if (!again) return note_failure(handles.size(), again.error());
+    for (const auto& one : *again)
+        if (one.error.code != Code::not_found) note_failure(1, one.error);
+}
+
+void Deletes::note_failure(std::uint64_t count, const Error& why) {
+    failed_ += count;
+    const auto* outcome = why.code == Code::unknown_outcome
+                              ? " but may not have been deleted, so they may be delivered again: "
+                              : " but not deleted, so they will be delivered again: ";
+    progress_.say_news(std::to_string(count) + ' ' + done_ + outcome + why.message);
+}
+
+void Deletes::settle_overdue() {
+    constexpr std::chrono::seconds patience{1};
+    while (!under_way_.empty() && now() >= under_way_.front().at + patience) settle_oldest();
+}
+
+std::uint64_t Deletes::finish() {
+    while (!under_way_.empty()) settle_oldest();
+    return failed_;
+}
+
+std::uint32_t Quota::take(std::uint32_t most) {
+    auto left = left_.load();
+    while (left > 0) {
+        const auto some = std::min<std::uint64_t>(left, most);
+        if (left_.compare_exchange_weak(left, left - some)) return static_cast<std::uint32_t>(some);
+    }
+    return 0;
+}
+
+void Quota::end_work() {
+    idle_since_ = now();
+    --busy_;
+}
+
+Status Receiving::run(Sink& sink) {
+    const auto most = std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
+    starts_ahead_ = options_.target > most;
+    while (!is_over()) {
+        if (options_.ahead && std::exchange(starts_ahead_, false)) CMQ_TRY(run_ahead(sink, most));
+        const auto wanted = is_over() ? 0 : options_.quota->take(most);
+        if (wanted == 0) break;
+        const auto goes_on = take_some(sink, wanted);
+        if (!goes_on) options_.quota->close();
+        if (!CMQ_TRY(goes_on)) break;
+    }
+    return options_.quota->leave() ? check_lost(sink) : Status{};
+}
+
+/// Messages in a lost answer stay in flight until their leases end. If none is in flight, nothing
+/// was lost: a proxy may have cut a connection that was idle.
+Status Receiving::check_lost(const Sink& sink) {
+    const bool is_short = options_.until == Until::drained && sink.taken() < options_.target;
+    const auto lost = options_.quota->lost();
+    if ((lost == 0 && !is_short) || is_over() || options_.quota->is_met()) return {};
+    const auto queue = client_.queue(options_.queue);
+    if (queue && queue->in_flight == 0) return {};
+    if (lost == 0) {
+        if (queue)
+            progress_.say_news(counted(sink.taken(), "message") + " came instead of " +
+                               std::to_string(options_.target) + "; " + where_the_rest_is(*queue));
+        return {};
+    }
+    return fail(sink.taken() == 0 ? Code::unknown_outcome : Code::partial,
+                "answers were lost; up to " + counted(lost, "message") +
+                    " in them will be delivered again after the visibility timeout");
+}
+
+/// Keeps several requests under way while messages are dealt with. Ends when the queue is empty,
+/// when dealing with messages takes so long that leases could end, at large messages, and after any
+/// failure, which the next request of `run` meets again.
+Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
+    constexpr std::size_t window = 8;
+    const auto polls = CMQ_TRY(client_.pipeline());
+    struct Asked {
+        std::uint32_t wanted;
+        Time at;
+    };
+    std::deque<Asked> asked;
+    bool asks = true;
+    bool has_gap = false;  // later answers have overtaken messages that are back in the queue
+    Status taken;
+    while (true) {
+        const bool takes = taken && !interrupt_.happened() && !options_.is_reader_gone();
+        asks = asks && takes && check_time(sink);
+        while (asks && asked.size() < window) {
+            const auto wanted = options_.quota->take(most);
+            if (wanted == 0) break;
+            polls->ask(client::receiving(options_.queue, wanted));
+            asked.push_back({wanted, now()});
+        }
+        if (asked.empty()) return taken;
+        const auto [wanted, at] = asked.front();
+        asked.pop_front();
+        auto messages = next_of(*polls, wanted);
+        asks = asks && !messages.empty();
+        const bool is_late = now() >= at + *options_.ahead / 2;  // leases may end before the delete
+        const bool is_cut = may_be_cut(messages, wanted);
+        if (is_late || has_gap) {
+            give_back(messages);
+            options_.quota->give_back(static_cast<std::uint32_t>(messages.size()));
+        } else if (takes && !messages.empty()) {
+            const auto begun = now();
+            taken = hand_over(sink, messages);
+            asks = asks && now() - begun < *options_.ahead / (2 * window);
+        } else {
+            give_back(messages);
+        }
+        has_gap = has_gap || is_cut;
+        asks = asks && !has_gap;
+    }
+}
+
+/// Returns the messages of the next answer; none if there is no answer. After a signal it waits
+/// only a moment longer.
+std::vector<client::Message> Receiving::next_of(client::Pipeline& polls, std::uint32_t wanted) {
+    const auto answer = polls.next([this] { return interrupt_.is_urgent(); });
+    if (answer) note_answer();
+    auto messages = answer ? client::decode_messages(*answer)
+                           : Result<std::vector<client::Message>>(tl::unexpected(answer.error()));
+    if (!messages && messages.error().code == Code::unknown_outcome)
+        options_.quota->note_lost(wanted);
+    starts_ahead_ = starts_ahead_ || !answer;
+    if (!messages) messages.emplace();
+    const auto came = std::min(wanted, static_cast<std::uint32_t>(messages->size()));
+    options_.quota->give_back(wanted - came);
+    return *std::move(messages);
+}
+
+/// One request. False: the wait is over.
+Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
+    if (options_.is_reader_gone())
+        return fail(Code::io, "standard output is closed; nothing more is received");
+    CMQ_TRY(check_time(sink));
+    options_.each_round();
+    sink.settle();
+    const bool is_trial = is_trying();
+    const auto idle_since = options_.quota->idle_since();
+    auto messages = client_.receive(options_.queue, {wanted, next_wait()});
+    const auto came = messages ? static_cast<std::uint32_t>(messages->size()) : 0;
+    options_.quota->give_back(wanted - std::min(wanted, came));
+    const bool is_empty = !messages && messages.error().code == Code::empty;
+    // Another receiver may have freed a FIFO group since, and ended because we held the rest of the
+    // quota. This is checked after we gave it back, so at least one of us asks again.
+    asks_again_ = is_empty && !is_trial && options_.quota->idle_since() != idle_since;
+    if (messages || is_empty) note_answer();
+    if (messages && is_over()) give_back(*messages);
+    if (is_over()) return false;
+    if (messages) {
+        CMQ_TRY(hand_over(sink, *messages));
+        return true;
+    }
+    if (is_empty) return is_trial || asks_again_ || !is_wait_over();
+    if (messages.error().code == Code::unknown_outcome) options_.quota->note_lost(wanted);
+    CMQ_TRY(failed(messages.error(), sink));
+    return true;
+}
+
+Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages) {
+    options_.quota->begin_work();
+    hide(messages);
+    auto taken = sink.take(messages);
+    options_.quota->end_work();
+    show(sink);
+    return taken;
+}
+
+void Receiving::give_back(const std::vector<client::Message>& messages) {
+    is_releasing_ = is_releasing_ &&
+                    cmd::give_back(client_, options_.queue, handles_of(messages), Returned::unseen);
+}
+
+/// Hides messages for as long as Options::hides_for says, in place of the queue's timeout. Removes
+/// those whose lease has ended already: they are not ours any more, and come again.
+void Receiving::hide(std::vector<client::Message>& messages) {
+    if (!options_.hides_for) return;
+    const auto& [queue, time] = std::tie(options_.queue, *options_.hides_for);
+    if (!hides_ && messages.size() > 1)
+        if (auto made = client_.pipeline(client::Calls::settling)) hides_ = *std::move(made);
+    for (const auto& message : messages)
+        if (hides_) hides_->ask(client::hiding(queue, message.handle, time));
+    const auto is_gone = [&](client::Message& message) {
+        Result<std::string> answer = fail(Code::unreachable, "not asked yet");
+        if (hides_) answer = hides_->next();
+        const auto until = answer ? client::decode_next_visible(*answer)
+                                  : client_.change_visibility(queue, message.handle, time);
+        if (until) message.next_visible = *until;
+        return !until && until.error().code == Code::not_found;
+    };
+    const auto gone = std::erase_if(messages, is_gone);
+    options_.quota->give_back(static_cast<std::uint32_t>(gone));
+}
+
+Status Receiving::check_time(const Sink& sink) const {
+    // A quarter is for the answer to the last request.
+    if (options_.comes_again && now() >= begun_ + *options_.comes_again * 3 / 4)
+        return fail(Code::partial,
+                    "stopped after " + counted(sink.taken(), "message") +
+                        ": with --no-ack the first ones become visible again after " +
+                        config::format_duration(*options_.comes_again) +
+                        ", and would be printed twice. Use a longer --visibility-timeout, or look "
+                        "without receiving: cmq queue peek " +
+                        options_.queue);
+    if (!options_.deadline || now() < *options_.deadline) return {};
+    return tl::unexpected(out_of_time(sink));
+}
+
+Error Receiving::out_of_time(const Sink& sink) const {
+    return {Code::timed_out, "--timeout " + config::format_duration(*options_.timeout) +
+                                 " passed after " + counted(sink.taken(), "message")};
+}
+
+/// Returns no error if the next round may go on, or will find that the reader has gone.
+Status Receiving::failed(const Error& error, const Sink& sink) {
+    if (options_.is_reader_gone()) return {};
+    if (error.code == Code::timed_out && options_.deadline && now() >= *options_.deadline)
+        return fail(Code::timed_out, out_of_time(sink).message + ": " + error.message);
+    // A rate limit is no outage: a drain goes on for as long as its messages take.
+    if (is_rate_limited(error) && (options_.until != Until::counted || is_awaited(error))) {
+        await_rate_limit(error);
+        return {};
+    }
+    if (!is_awaited(error)) {
+        auto told = error;
+        if (error.code == Code::timed_out && !options_.deadline) told.code = Code::unreachable;
+        if (error.code == Code::unknown_outcome)
+            told.message +=
+                "; messages in the answer will be delivered again after the visibility timeout";
+        return explained(client_, "receive from", options_.queue, told, Advice::create);
+    }
+    await_broker(error);
+    return {};
+}
+
+/// A broker that never answered may be a wrong address, which is reported at once. One that took
+/// the request was there: a proxy may have cut the connection because it was silent.
+bool Receiving::is_awaited(const Error& error) const {
+    using enum Code;
+    const bool has_time = options_.until == Until::counted && (options_.wait || options_.deadline);
+    const bool was_there =
+        broker_ != Broker::unknown || (error.code == unknown_outcome && has_time);
+    return was_there && may_pass(error.code) && has_patience();
+}
+
+/// Whether there is time left to wait for a broker that is gone.
+bool Receiving::has_patience() const {
+    constexpr std::chrono::seconds restart{5};
+    if (options_.until == Until::interrupted) return true;
+    if (options_.wait) return !is_wait_over();
+    if (options_.deadline) return now() < *options_.deadline;
+    const auto longest = options_.until == Until::drained ? restart : poll_max;
+    return now() < options_.quota->idle_since() + longest;
+}
+
+void Receiving::await_broker(const Error& error) {
+    if (broker_ != Broker::gone) {
+        progress_.say_news("the broker is gone; trying again: " + error.message);
+        pause_ = pause_first;
+    }
+    broker_ = Broker::gone;
+    interrupt_.wait_for(options_.deadline ? std::min(pause_, left_until(*options_.deadline))
+                                          : pause_);
+    pause_ = std::min(2 * pause_, pause_most);
+}
+
+/// The pause is short because the client has already retried with longer ones.
+void Receiving::await_rate_limit(const Error& error) {
+    note_answer();
+    progress_.say_news("the broker is throttling receives; waiting: " + error.message);
+    interrupt_.wait_for(options_.deadline ? std::min(pause_first, left_until(*options_.deadline))
+                                          : pause_first);
+}
+
+void Receiving::note_answer() {
+    if (broker_ == Broker::gone) progress_.say_news("the broker is back");
+    broker_ = Broker::there;
+}
+
+/// How long the broker may hold the next request; nothing: the setting of the queue.
+std::optional<milliseconds> Receiving::next_wait() const {
+    if (options_.until == Until::drained) return milliseconds{0};
+    if (is_trying()) return milliseconds{0};
+    auto longest = poll_max;
+    if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));
+    if (options_.until == Until::interrupted) return longest;
+    if (options_.wait) longest = std::min(longest, rest_of_wait());
+    if (options_.wait || options_.deadline) return longest;
+    if (asks_again_) return milliseconds{0};  // the queue's own wait has passed already
+    return {};
+}
+
+/// Options::wait does not run while any receiver is busy, or that one would be left to work alone.
+milliseconds Receiving::rest_of_wait() const {
+    if (options_.quota->is_busy()) return *options_.wait;
+    return left_until(options_.quota->idle_since() + *options_.wait);
+}
+
+bool Receiving::is_wait_over() const {
+    if (options_.until == Until::drained) return true;
+    if (options_.until == Until::interrupted) return false;
+    if (options_.wait) return rest_of_wait() == milliseconds{0};
+    return !options_.deadline;  // the queue's own wait is over, or the deadline decides
+}
+
+void Receiving::show(const Sink& sink) {
+    if (!progress_.is_due()) return;
+    std::optional<double> share;
+    if (options_.until != Until::interrupted) share = share_of(sink.taken(), options_.target);
+    progress_.show(sink.taken(), share);
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,206 @@
+// flow/receiving.h: takes messages out of a queue until enough have come or time is up.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "cli/interrupt.h"
+#include "cli/progress.h"
+#include "client/client.h"
+#include "flow/leases.h"
+
+namespace cmq::cmd {
+
+/// How bodies were sent: --base64 carries any bytes.
+enum class Coding { none, base64 };
+
+/// Where received messages go.
+class Sink {
+public:
+    virtual ~Sink() = default;
+
+    /// How many messages it takes at once; more would wait while their leases run.
+    virtual std::uint32_t most() const = 0;
+    /// errors  what ends the command: the others are released.
+    virtual Status take(const std::vector<client::Message>& messages) = 0;
+    /// Called before a request that may wait: nothing may need attention meanwhile.
+    virtual void settle() {}
+    /// Messages taken so far, whatever their outcome.
+    virtual std::uint64_t taken() const = 0;
+    /// errors  partial, internal: some or all messages failed.
+    virtual Status finish() = 0;
+};
+
+enum class Until { counted, drained, interrupted };
+
+/// How many messages are still wanted, and how it has gone so far. Shared by all receivers of one
+/// command; any thread may use it.
+class Quota {
+public:
+    using Time = std::chrono::steady_clock::time_point;
+
+    explicit Quota(std::uint64_t wanted, std::uint32_t receivers = 1)
+        : left_(wanted), receivers_(receivers) {}
+    std::uint32_t take(std::uint32_t most);  // 0: enough have come, or are under way
+    void give_back(std::uint32_t count) { left_ += count; }
+    bool is_met() const { return left_ == 0; }
+    /// One of the receivers cannot go on: the others end, too.
+    void close() { is_closed_ = true; }
+    bool is_closed() const { return is_closed_; }
+    bool leave() { return --receivers_ == 0; }  // true for the last receiver
+
+    /// A receiver deals with messages between these two calls.
+    void begin_work() { ++busy_; }
+    void end_work();
+    bool is_busy() const { return busy_ > 0; }
+    Time idle_since() const { return idle_since_; }  // the last end_work(), or the start
+
+    void note_lost(std::uint32_t count) { lost_ += count; }
+    std::uint64_t lost() const { return lost_; }  // messages at most, in answers that did not come
+
+private:
+    std::atomic<std::uint64_t> left_;
+    std::atomic<std::uint32_t> receivers_;
+    std::atomic<std::uint32_t> busy_ = 0;
+    std::atomic<Time> idle_since_ = Time::clock::now();
+    std::atomic<std::uint64_t> lost_ = 0;
+    std::atomic<bool> is_closed_ = false;
+};
+
+/// Deletes messages that were dealt with. Reports failures: those messages will be delivered again.
+class Deletes {
+public:
+    enum class Pace { single, ahead };  // ahead: the next are dealt with meanwhile
+
+    /// done  what was done with them: "printed". `client` and `progress` outlive this.
+    Deletes(client::Client& client, std::string queue, Progress& progress, std::string done)
+        : client_(client), queue_(std::move(queue)), progress_(progress), done_(std::move(done)) {}
+
+    void add(std::vector<std::string> handles, Pace pace);  // 1 to 16
+    bool is_silent() const { return is_silent_; }           // no answer to the last delete
+    /// Repeats deletes that have had no answer for a while. Call it before more is received: their
+    /// leases may end, and the messages would come a second time.
+    void settle_overdue();
+    std::uint64_t finish();  // how many failed
+
+private:
+    void send(const std::vector<std::string>& handles);
+    void settle_oldest();
+    void note_failure(std::uint64_t count, const Error& why);
+
+    client::Client& client_;
+    const std::string queue_;
+    Progress& progress_;
+    const std::string done_;
+    std::uint64_t failed_ = 0;
+    bool is_silent_ = false;
+    bool is_cut_off_ = false;  // the pipeline lost its connection
+    std::unique_ptr<client::Pipeline> pipeline_;
+    struct Asked {
+        std::vector<std::string> handles;
+        std::chrono::steady_clock::time_point at;
+    };
+    std::deque<Asked> under_way_;  // in the pipeline
+};
+
+class Receiving {
+public:
+    using Time = Quota::Time;
+    struct Options {
+        std::string queue;
+        Until until = Until::counted;
+        std::uint64_t target = 1;                         // not with Until::interrupted
+        std::shared_ptr<Quota> quota{};                   // shared by all receivers
+        std::function<void()> each_round = [] {};         // before each request
+        std::optional<std::chrono::milliseconds> wait{};  // for the next message
+        std::optional<std::chrono::milliseconds> timeout{};
+        std::optional<Time> deadline{};                   // timeout from the start
+        std::optional<std::chrono::seconds> hides_for{};  // in place of its visibility timeout
+        /// Sends several requests at a time, which is not for FIFO queues; nothing: one. The value
+        /// is how long messages stay hidden from others.
+        std::optional<std::chrono::milliseconds> ahead{};
+        /// Messages that are received and not deleted come again after this time, and would be
+        /// taken for others that are still to drain. So the command fails shortly before.
+        std::optional<std::chrono::milliseconds> comes_again{};
+        /// Whether the reader of the output has closed it: then nothing more may be received.
+        std::function<bool()> is_reader_gone = [] { return false; };
+    };
+
+    Receiving(client::Client& client, const Interrupt& interrupt, Progress& progress,
+              Options options)
+        : client_(client),
+          interrupt_(interrupt),
+          progress_(progress),
+          options_(std::move(options)) {}
+
+    /// Ends early without an error when it is interrupted, or the wait is over. Survives an outage
+    /// of a broker that was there before, for as long as it would wait for messages. errors
+    /// timed_out; io: the reader is gone; unknown_outcome, partial: an answer was lost, and
+    /// messages in it are hidden; those of the broker and of the sink.
+    Status run(Sink& sink);
+
+private:
+    enum class Broker { unknown, there, gone };
+
+    Result<bool> take_some(Sink& sink, std::uint32_t wanted);
+    Status run_ahead(Sink& sink, std::uint32_t most);
+    std::vector<client::Message> next_of(client::Pipeline& polls, std::uint32_t wanted);
+    Status hand_over(Sink& sink, std::vector<client::Message>& messages);
+    void hide(std::vector<client::Message>& messages);
+    void give_back(const std::vector<client::Message>& messages);
+    bool is_over() const { return interrupt_.happened() || options_.quota->is_closed(); }
+    Status check_lost(const Sink& sink);
+    Status check_time(const Sink& sink) const;
+    Error out_of_time(const Sink& sink) const;
+    Status failed(const Error& error, const Sink& sink);
+    bool is_awaited(const Error& error) const;
+    bool has_patience() const;
+    void await_broker(const Error& error);
+    void await_rate_limit(const Error& error);
+    void note_answer();
+    /// Without a limit, the first request must not be held, so that we learn soon whether the
+    /// broker answers.
+    bool is_trying() const {
+        const bool has_limit = options_.wait || options_.deadline;
+        return broker_ != Broker::there && (options_.until == Until::interrupted ||
+                                            (options_.until == Until::counted && !has_limit));
+    }
+    std::optional<std::chrono::milliseconds> next_wait() const;
+    std::chrono::milliseconds rest_of_wait() const;
+    bool is_wait_over() const;
+    void show(const Sink& sink);
+
+    client::Client& client_;
+    const Interrupt& interrupt_;
+    Progress& progress_;
+    Options options_;
+    const Time begun_ = std::chrono::steady_clock::now();
+    bool starts_ahead_ = false;  // with several requests, at first and when cut off
+    bool asks_again_ = false;    // the last answer was "empty", and may be out of date
+    bool is_releasing_ = true;   // false after a release without an answer
+    std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`
+    Broker broker_ = Broker::unknown;
+    std::chrono::milliseconds pause_{};  // before a broker that is gone is asked again
+};
+
+/// Whether the receive of a message that is given back counts towards the queue's --max-receives.
+enum class Returned {
+    failed,  // yes; it is ready after the queue's retry delay
+    unseen   // no; it is ready at once
+};
+/// Makes received messages visible to others, several at a time. Each is held in `leases`, if there
+/// are any, until the broker has answered. False: the broker does not answer any more, and the rest
+/// become visible when their leases end.
+bool give_back(client::Client& client, const std::string& queue,
+               std::span<const std::string> handles, Returned returned, Leases* leases = nullptr);
+std::vector<std::string> handles_of(std::span<const client::Message> messages);
+
+}  // namespace cmq::cmd

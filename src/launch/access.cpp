@@ -1,0 +1,39 @@
+#include "launch/access.h"
+
+#include <cstdlib>
+#include <ostream>
+
+#include "base/text.h"
+
+namespace cmq::cmd {
+
+std::vector<std::pair<std::string, std::string>> variables_of(const Access& access) {
+    std::vector<std::pair<std::string, std::string>> all{
+        {"CMQ_ENDPOINT", access.endpoint},     {"CMQ_CA_FILE", access.ca_file},
+        {"CMQ_SECRET_ID", access.secret_id},   {"CMQ_SECRET_KEY_FILE", access.secret_key_file},
+        {"CMQ_SECRET_KEY", access.secret_key}, {"CMQ_HTTP_ENDPOINT", access.http_endpoint}};
+    const auto is_set = [](const char* name) { return std::getenv(name) && *std::getenv(name); };
+    if (!access.secret_key.empty() && !access.http_endpoint.empty()) {
+        all.emplace_back("AWS_ENDPOINT_URL_SQS", access.http_endpoint);
+        all.emplace_back("AWS_ENDPOINT_URL_SNS", access.http_endpoint);
+        if (!is_set("AWS_ACCESS_KEY_ID") && !is_set("AWS_PROFILE")) {
+            all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
+            all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);
+        }
+        const char* region = is_set("AWS_REGION")           ? std::getenv("AWS_REGION")
+                             : is_set("AWS_DEFAULT_REGION") ? std::getenv("AWS_DEFAULT_REGION")
+                                                            : "us-east-1";
+        for (const auto* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})  // SDKs read one of them
+            if (!is_set(name)) all.emplace_back(name, region);
+    }
+    std::erase_if(all, [](const auto& variable) { return variable.second.empty(); });
+    return all;
+}
+
+void print_environment(std::ostream& out, const Access& access) {
+    for (const auto& [name, value] : variables_of(access))
+        out << "export " << name << '=' << shell_quoted(value) << '\n';
+    out.flush();
+}
+
+}  // namespace cmq::cmd

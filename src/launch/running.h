@@ -1,0 +1,23 @@
+// launch/running.h: how a later command finds a development broker that is already running.
+//
+// While it is ready, the broker keeps the file running.json in its data directory. The file counts
+// only as long as the process that it names holds the directory's lock.
+#pragma once
+
+#include <filesystem>
+#include <optional>
+
+#include "launch/announcing.h"
+
+namespace cmq::cmd {
+
+/// Neither call can fail: a broker also starts and stops on a full disk.
+void record_running(const Served& served);
+void clear_running(const std::filesystem::path& data);
+
+/// Returns the broker of `data` once it answers, or nothing if no broker of this machine holds the
+/// directory. Waits for a broker that is starting or stopping.
+/// errors  busy: the broker has neither answered nor ended within a minute; io.
+Result<std::optional<Served>> find_running(store::Files& files, const std::filesystem::path& data);
+
+}  // namespace cmq::cmd
