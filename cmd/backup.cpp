@@ -4,8 +4,8 @@
 //     restore  a copy of that --> is verified --> begins a cluster of its own --> gets its name
 //
 // Until then the copy is in a directory "unfinished". A backup that was killed leaves a member
-// behind, which has no vote and holds up no answer. The leader removes it (engine/membership.h), or
-// the next backup to the same directory does.
+// behind, which has no vote and holds up no answer. The leader removes it
+// (engine/members/membership.h), or the next backup to the same directory does.
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,7 +21,7 @@
 #include "cmd/commands.h"
 #include "cmd/joining.h"
 #include "config/server.h"
-#include "engine/membership.h"
+#include "engine/members/membership.h"
 #include "net/addresses.h"
 #include "node/joined.h"
 #include "node/node.h"

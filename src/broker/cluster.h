@@ -46,7 +46,7 @@ enum class NodeState : std::uint8_t { up, down, catching_up };
 /// What a node that catches up gets: a whole state (D2), the bodies that its state wants, or
 /// entries of the log.
 enum class Catching : std::uint8_t { nothing, state, bodies, log };
-/// The result of the last comparison of a node's state with the others' (engine/digests.h).
+/// The result of the last comparison of a node's state with the others' (engine/members/digests.h).
 enum class DigestMatch : std::uint8_t { unknown, matches, differs };
 
 struct NodeView {

@@ -333,7 +333,8 @@ struct RaiseFormat {
     std::vector<NodeId> heard;
 };
 /// Moves the counters of message ids, queue ids and leases past numbers that the cluster which this
-/// one was copied from may have given out (engine/sole_voter.h). Puts `skip_format` in force.
+/// one was copied from may have given out (engine/repair/sole_voter.h). Puts `skip_format` in
+/// force.
 struct SkipNumbers {
     Stamp now;  // by the wall clock; see `skipped` in broker/core.h
 };
@@ -388,7 +389,7 @@ struct Peek {
     std::uint32_t count = 1;     // in range broker::peek
     bool deleted = true;         // also those that only a rewind can bring back
 };
-/// How far a watcher has read (engine/watches.h).
+/// How far a watcher has read (engine/serve/watches.h).
 struct WatchCursor {
     std::uint64_t term = 0;   // of the leader that buffers for it
     std::uint64_t watch = 0;  // its number at that leader; 0: nothing was buffered for it

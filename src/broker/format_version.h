@@ -3,15 +3,15 @@
 // A cluster has one version in force, which is part of the state. It covers the log entries with
 // their commands, the rows of the state and so its snapshots, and the messages between nodes. It
 // only rises, by a command, once every node is known to support the next version
-// (engine/formats.h): so nodes of two releases run together during an upgrade. The version is the
-// first byte of an entry and of the state's row, and stands at the head of each message
-// (engine/journal_watch.h). Files that only one node reads, such as its log segments, have versions
-// of their own.
+// (engine/core/formats.h): so nodes of two releases run together during an upgrade. The version is
+// the first byte of an entry and of the state's row, and stands at the head of each message
+// (engine/core/journal_watch.h). Files that only one node reads, such as its log segments, have
+// versions of their own.
 //
 //     1   the first
 //     2   the key of a node in the directory; jumps of the clock
 //     3   topics and subscriptions
-//     4   remainders of log entries (engine/entry.h)
+//     4   remainders of log entries (engine/core/entry.h)
 //     5   nodes forward calls instead of HTTP requests (cluster/call_codec.h)
 //     6   messages become dead letters when it is time, without another receive
 //     7   moving and stopping the clock; transactions

@@ -379,8 +379,9 @@ bool has_whole_backlog(Core& core, Queue& queue, const WatchCursor& cursor, bool
     return tally.undeleted + (with_deleted ? tally.done : 0) == cursor.complete_from - cursor.next;
 }
 
-/// Returns the messages that are still stored; engine/watches.h adds those that it has buffered.
-/// Expired messages count as stored until the floor has risen, as only then are they buffered.
+/// Returns the messages that are still stored; engine/serve/watches.h adds those that it has
+/// buffered. Expired messages count as stored until the floor has risen, as only then are they
+/// buffered.
 Outcome on(Core& core, Namespace space, Stamp now, const Watch& question) {
     const auto found = core.look_up(space, question.queue);
     if (!found) return tl::unexpected(found.error());

@@ -1,7 +1,8 @@
 // broker/track.h: the history of messages, to be looked up later.
 //
 // Queues and topics whose attribute `trace` is on keep a track. Every replica derives the same
-// events from the same commands; they are no part of the state (engine/track_files.h has them).
+// events from the same commands; they are no part of the state (engine/storage/track_files.h has
+// them).
 #pragma once
 
 #include <cstdint>

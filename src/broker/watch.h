@@ -1,4 +1,5 @@
-// broker/watch.h: reports what leaves a watched queue, so that engine/watches.h can buffer it.
+// broker/watch.h: reports what leaves a watched queue, so that engine/serve/watches.h can buffer
+// it.
 //
 // None of this is replicated or stored, and it must not influence what a command does: only the
 // leader watches. While no queue is watched, each hook costs one comparison.

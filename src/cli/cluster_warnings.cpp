@@ -4,7 +4,7 @@
 #include <map>
 
 #include "base/text.h"
-#include "engine/membership.h"
+#include "engine/members/membership.h"
 
 namespace cmq::cmd {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "broker/cluster.h"
 #include "broker/command.h"
-#include "engine/cluster_request.h"
+#include "engine/core/cluster_request.h"
 
 namespace cmq::cluster {
 

@@ -16,7 +16,7 @@
 #include "cluster/lanes.h"
 #include "cluster/relay.h"
 #include "cluster/routing.h"
-#include "engine/request.h"
+#include "engine/core/request.h"
 
 namespace cmq::cluster {
 

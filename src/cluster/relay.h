@@ -18,7 +18,7 @@
 
 #include "base/result.h"
 #include "broker/format_version.h"
-#include "engine/request.h"
+#include "engine/core/request.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {

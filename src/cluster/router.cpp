@@ -5,7 +5,7 @@
 
 #include "broker/codec.h"
 #include "cluster/call_codec.h"
-#include "engine/held_requests.h"
+#include "engine/serve/held_requests.h"
 
 namespace cmq::cluster {
 namespace {

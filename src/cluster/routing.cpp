@@ -5,7 +5,8 @@
 namespace cmq::cluster {
 namespace {
 
-/// There is a pause between failed attempts, unless the leader changes (engine/held_requests.h).
+/// There is a pause between failed attempts, unless the leader changes
+/// (engine/serve/held_requests.h).
 constexpr unsigned attempts_max = 30;
 /// A node that held a request this long was the leader. So a later failure belongs to another
 /// change of leader, and attempts are counted anew.

@@ -2,7 +2,7 @@
 //
 // groups: consensus, state, answers; whichever thread brings work does it (base/turns.h). writer:
 // one fsync a commit. background: cold bodies, settling, the WAL pool. state writer: the
-// checkpoint. What they say to each other: engine/jobs.h.
+// checkpoint. What they say to each other: engine/core/jobs.h.
 #pragma once
 
 #include <filesystem>
@@ -11,8 +11,8 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "engine/core/request.h"
 #include "engine/group.h"
-#include "engine/request.h"
 #include "log/log.h"
 #include "store/files.h"
 
@@ -32,7 +32,7 @@ struct Options {
     std::function<void(const Error&)> fatal;
     /// Sends to another node; may lose the message. Called in the group's turn, must not block.
     std::function<void(raft::Group, const raft::Message&, const JournalNote&)> send;
-    /// Asks another node (engine/bulk.h): `answered` is called once, from any thread, after
+    /// Asks another node (engine/core/bulk.h): `answered` is called once, from any thread, after
     /// bulk_patience at the latest. Called in the group's turn, must not block.
     std::function<void(raft::Group, raft::NodeId, std::string request, BulkAnswered answered)> ask;
     /// Takes the directory of nodes, at the start and after each change. Called in the group's
@@ -57,10 +57,10 @@ public:
     ~Engine();  // stops
 
     /// Any thread. `done` is called once, by the thread that works on the groups (base/turns.h).
-    /// While no leader is known here the request is held (engine/held_requests.h). It is refused as
-    /// not_leader if it was held for too long, or once another node is known to lead; the refusal
-    /// names that node. `tried`: the node that was asked last, in vain; it is named again only
-    /// after a pause.
+    /// While no leader is known here the request is held (engine/serve/held_requests.h). It is
+    /// refused as not_leader if it was held for too long, or once another node is known to lead;
+    /// the refusal names that node. `tried`: the node that was asked last, in vain; it is named
+    /// again only after a pause.
     Ticket submit(Request request, Continuation done, raft::NodeId tried = {},
                   raft::Group group = first_group);
     void cancel(Ticket ticket);  // a parked receive whose client went away

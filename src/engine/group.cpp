@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "broker/codec.h"
-#include "engine/entry.h"
-#include "engine/track_files.h"
+#include "engine/core/entry.h"
+#include "engine/storage/track_files.h"
 
 namespace cmq::engine {
 namespace {
@@ -216,7 +216,7 @@ void Group::serve(Submit event) {
 }
 
 /// A node that stops ignores messages, as if it were gone already, unless it leads: others wait for
-/// that. One whose disk is low ignores offers of leadership (engine/succession.h).
+/// that. One whose disk is low ignores offers of leadership (engine/members/succession.h).
 void Group::receive(FromPeer event) {
     if (context_.stops && !leading_) return;
     const bool is_offer = std::holds_alternative<raft::TimeoutNow>(event.message.body);
@@ -304,8 +304,8 @@ void Group::lose_lead() {
     administration_.lose_lead();
 }
 
-/// Writes the state behind the log (engine/write_behind.h). The last flush before a stop makes the
-/// next start short.
+/// Writes the state behind the log (engine/core/write_behind.h). The last flush before a stop makes
+/// the next start short.
 void Group::flush() {
     const auto now = context_.now();
     auto& state = context_.state;
@@ -351,7 +351,7 @@ void Group::flushed(const Flushed& event) {
 
 // A whole state from the leader (D2): its pieces become a file beside the checkpoint; then the
 // log's new base is journalled; then this group ends, and the next one begins with that file
-// (engine/stores.h). A crash at any point leaves the old state, or the new one.
+// (engine/storage/stores.h). A crash at any point leaves the old state, or the new one.
 
 void Group::take_chunk(raft::NodeId from, SnapshotChunk chunk, BulkReply reply) const {
     const auto& raft = consensus_.raft();

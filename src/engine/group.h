@@ -17,9 +17,9 @@
 
 #include <optional>
 
-#include "engine/administration.h"
-#include "engine/receives.h"
-#include "engine/watches.h"
+#include "engine/members/administration.h"
+#include "engine/serve/receives.h"
+#include "engine/serve/watches.h"
 
 namespace cmq::engine {
 

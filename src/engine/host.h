@@ -15,11 +15,11 @@
 #include <optional>
 #include <vector>
 
-#include "engine/background_worker.h"
 #include "engine/group.h"
-#include "engine/log_writer.h"
-#include "engine/state_writer.h"
-#include "engine/stores.h"
+#include "engine/storage/background_worker.h"
+#include "engine/storage/log_writer.h"
+#include "engine/storage/state_writer.h"
+#include "engine/storage/stores.h"
 #include "log/archive.h"
 #include "log/log.h"
 

@@ -1,5 +1,5 @@
 // flow/queue_watch.h: reads what is undeleted in a queue at the start and all that arrives later,
-// even if a consumer deletes it at once (engine/watches.h). A broker that cannot do that is
+// even if a consumer deletes it at once (engine/serve/watches.h). A broker that cannot do that is
 // sampled.
 #pragma once
 

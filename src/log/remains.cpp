@@ -191,7 +191,7 @@ private:
 
     /// In 256 KiB, one in 2,000 damaged sectors has the checksum of a flipped bit. The chain tells
     /// them apart, unless this file lacks the entry before, or the payload is a remainder, which
-    /// begins with a zero byte (engine/entry.h). Then only a short one is trusted.
+    /// begins with a zero byte (engine/core/entry.h). Then only a short one is trusted.
     bool trusts_correction(raft::Group group, const Located& entry,
                            std::string_view payload) const {
         constexpr std::size_t unconfirmed_bytes_max = 4096;  // one in 130,000

@@ -1,7 +1,7 @@
 // node/neighbours.h: the other nodes of the cluster: who they are, links to them, what they send.
 //
 // A consensus message begins with the sender's wall clock (D8) and the end of its log (D3b):
-// i64 ms | engine/journal_watch.h | raft/wire.h.
+// i64 ms | engine/core/journal_watch.h | raft/wire.h.
 #pragma once
 
 #include <atomic>

@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "engine/bulk.h"
+#include "engine/core/bulk.h"
 #include "net/addresses.h"
 #include "net/budget.h"
 #include "node/disk_limits.h"

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "engine/sole_voter.h"
+#include "engine/repair/sole_voter.h"
 #include "log/directory.h"
 #include "net/tls.h"
 #include "node/joined.h"

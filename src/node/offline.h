@@ -8,8 +8,8 @@
 
 #include "base/result.h"
 #include "cluster/lost_identity.h"
-#include "engine/repair.h"
-#include "engine/verify.h"
+#include "engine/repair/repair.h"
+#include "engine/repair/verify.h"
 #include "log/verify.h"
 #include "store/files.h"
 

@@ -1,4 +1,4 @@
-// WatchMessages and UnwatchMessages, which are ours (engine/watches.h).
+// WatchMessages and UnwatchMessages, which are ours (engine/serve/watches.h).
 
 #include <algorithm>
 #include <array>

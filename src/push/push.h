@@ -21,8 +21,8 @@
 #include <string>
 #include <vector>
 
-#include "engine/push_watch.h"
-#include "engine/request.h"
+#include "engine/core/push_watch.h"
+#include "engine/core/request.h"
 #include "push/letter.h"
 
 namespace cmq::push {

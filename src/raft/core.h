@@ -1,7 +1,7 @@
 // raft/core.h: consensus as a pure state machine. Inputs and the time go in; what to persist, send
 // and apply comes out.
 //
-// It has no threads, clock, I/O or randomness of its own. The shell (engine/consensus.h)
+// It has no threads, clock, I/O or randomness of its own. The shell (engine/core/consensus.h)
 //   - persists `install`, `hard` and `append` of each output in one commit, in the order of the
 //     outputs, and reports each output that had any of them with one Persisted, in the same order;
 //   - sends `send` at once: messages that must wait for the disk appear there only after Persisted.

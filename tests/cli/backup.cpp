@@ -13,7 +13,7 @@
 #include "client/join.h"
 #include "cluster/join.h"
 #include "cluster/lost_identity.h"
-#include "engine/checkpoint.h"
+#include "engine/storage/checkpoint.h"
 #include "node/joined.h"
 #include "node/node.h"
 #include "node/setup.h"

@@ -12,7 +12,7 @@
 #include <string>
 #include <thread>
 
-#include "engine/checkpoint.h"
+#include "engine/storage/checkpoint.h"
 #include "tests/support/broker.h"
 #include "tests/support/process.h"
 

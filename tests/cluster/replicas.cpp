@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "broker/queue.h"
 #include "client/connection.h"
-#include "engine/checkpoint.h"
+#include "engine/storage/checkpoint.h"
 #include "tests/chaos/nodes.h"
 
 using namespace cmq;

@@ -123,7 +123,7 @@ std::optional<std::string> Cluster::finish() {
     if (faulty_) {
         heal(std::max(nodes_.size(), view_.nodes.size()) / 2 + 1);
         // In the middle of a change two may vote: then neither can be missing
-        // (engine/membership.h).
+        // (engine/members/membership.h).
         const auto is_needed = [](const auto& node) {
             return node->up() && node->machine->figures().needed;
         };

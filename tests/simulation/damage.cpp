@@ -1,6 +1,6 @@
 #include "tests/simulation/damage.h"
 
-#include "engine/verify.h"
+#include "engine/repair/verify.h"
 
 namespace cmq::simulation {
 

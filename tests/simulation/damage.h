@@ -5,7 +5,7 @@
 #include <string>
 
 #include "broker/format_version.h"
-#include "engine/repair.h"
+#include "engine/repair/repair.h"
 #include "tests/support/disk.h"
 
 namespace cmq::simulation {

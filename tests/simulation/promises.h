@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/repair.h"
+#include "engine/repair/repair.h"
 #include "tests/simulation/machine.h"
 
 namespace cmq::simulation {

@@ -10,7 +10,7 @@
 
 #include "broker/codec.h"
 #include "cluster/call_codec.h"
-#include "engine/bulk.h"
+#include "engine/core/bulk.h"
 #include "tests/support/random_fields.h"
 
 namespace cmq {

@@ -9,7 +9,7 @@
 #include "broker/codec.h"
 #include "client/client.h"
 #include "cluster/call_codec.h"
-#include "engine/entry.h"
+#include "engine/core/entry.h"
 #include "server/http_api.h"
 #include "tests/support/disk.h"
 #include "tests/unit/cluster/nodes.h"

@@ -67,7 +67,7 @@ TEST_SUITE("unit/cluster") {
         auto next = routing.refused_here(first, now);
         for (; !std::holds_alternative<Reason>(next); next = routing.refused_here(first, now)) {
             CHECK(text_of(routing.failed(Code::unreachable, now)) == "here, tried 1");
-            now += 100ms;  // the pause of engine/held_requests.h
+            now += 100ms;  // the pause of engine/serve/held_requests.h
         }
         CHECK(text_of(next) == refused(Reason::not_leader));
         CHECK(now - t0 >= 2s);

@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "broker/codec.h"
-#include "engine/entry.h"
+#include "engine/core/entry.h"
 #include "tests/unit/engine/world.h"
 
 namespace cmq::engine {

@@ -1,4 +1,4 @@
-#include "engine/bulk.h"
+#include "engine/core/bulk.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // Which replicas the leader reports, given the digests that they sent.
 
-#include "engine/digests.h"
+#include "engine/members/digests.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/directory_watch.h"
+#include "engine/members/directory_watch.h"
 
 #include "tests/unit/engine/world.h"
 

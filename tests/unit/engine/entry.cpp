@@ -1,4 +1,4 @@
-#include "engine/entry.h"
+#include "engine/core/entry.h"
 
 #include <doctest/doctest.h>
 

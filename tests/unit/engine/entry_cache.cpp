@@ -1,9 +1,9 @@
-#include "engine/entry_cache.h"
+#include "engine/core/entry_cache.h"
 
 #include <doctest/doctest.h>
 
 #include "broker/codec.h"
-#include "engine/entry.h"
+#include "engine/core/entry.h"
 
 namespace cmq::engine {
 namespace {

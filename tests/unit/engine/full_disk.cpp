@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "engine/checkpoint.h"
+#include "engine/storage/checkpoint.h"
 #include "tests/support/disk.h"
 
 using namespace cmq;

@@ -1,4 +1,4 @@
-#include "engine/group_commit.h"
+#include "engine/serve/group_commit.h"
 
 #include <doctest/doctest.h>
 

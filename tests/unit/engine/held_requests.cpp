@@ -1,4 +1,4 @@
-#include "engine/held_requests.h"
+#include "engine/serve/held_requests.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/journal_watch.h"
+#include "engine/core/journal_watch.h"
 
 #include <doctest/doctest.h>
 

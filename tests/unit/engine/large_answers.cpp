@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "broker/limits.h"
-#include "engine/shorten.h"
+#include "engine/serve/shorten.h"
 #include "tests/unit/engine/world.h"
 
 namespace cmq::engine {

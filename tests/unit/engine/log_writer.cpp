@@ -1,4 +1,4 @@
-#include "engine/log_writer.h"
+#include "engine/storage/log_writer.h"
 
 #include <doctest/doctest.h>
 

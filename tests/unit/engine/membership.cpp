@@ -1,6 +1,6 @@
 // Who votes, in clusters of one to five nodes: what a leader does, played to the end.
 
-#include "engine/membership.h"
+#include "engine/members/membership.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/missing_bodies.h"
+#include "engine/catch_up/missing_bodies.h"
 
 #include "tests/unit/engine/world.h"
 

@@ -1,4 +1,4 @@
-#include "engine/pace.h"
+#include "engine/storage/pace.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/proposals.h"
+#include "engine/serve/proposals.h"
 
 #include <doctest/doctest.h>
 

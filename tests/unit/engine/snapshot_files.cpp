@@ -1,4 +1,4 @@
-#include "engine/snapshot_files.h"
+#include "engine/storage/snapshot_files.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/stamp.h"
+#include "engine/core/stamp.h"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
-#include "engine/stragglers.h"
+#include "engine/storage/stragglers.h"
 
 #include <doctest/doctest.h>
 
-#include "engine/entry.h"
+#include "engine/core/entry.h"
 #include "tests/support/disk.h"
 #include "tests/unit/engine/world.h"
 

@@ -1,4 +1,4 @@
-#include "engine/succession.h"
+#include "engine/members/succession.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // What a leader tells the state of the time.
 
-#include "engine/timekeeper.h"
+#include "engine/core/timekeeper.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/track_files.h"
+#include "engine/storage/track_files.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "engine/waiting.h"
+#include "engine/serve/waiting.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // Watches: every message is read, or the watcher is told that some were missed.
 
-#include "engine/watches.h"
+#include "engine/serve/watches.h"
 
 #include <doctest/doctest.h>
 

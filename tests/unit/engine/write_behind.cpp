@@ -1,4 +1,4 @@
-#include "engine/write_behind.h"
+#include "engine/core/write_behind.h"
 
 #include "tests/unit/engine/world.h"
 

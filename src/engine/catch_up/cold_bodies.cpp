@@ -1,0 +1,125 @@
+#include "engine/catch_up/cold_bodies.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cmq::engine {
+namespace {
+
+constexpr std::chrono::minutes pause{10};
+constexpr std::chrono::seconds pause_after_partial_search{10};
+
+std::vector<broker::BodyAt> places_of(const broker::Outcome& outcome) {
+    std::vector<broker::BodyAt> places;
+    if (!outcome) return places;
+    if (const auto* received = std::get_if<broker::Received>(&*outcome))
+        for (const auto& delivery : received->deliveries) places.push_back(delivery.body);
+    if (const auto* peeked = std::get_if<broker::Peeked>(&*outcome))
+        for (const auto& item : peeked->items) places.push_back(item.body);
+    return places;
+}
+
+}  // namespace
+
+/// A body that cannot be had is left out: its neighbours are given all the same.
+std::vector<raft::Index> ColdBodies::answer(broker::Outcome outcome, Continuation done,
+                                            Steady now) {
+    std::vector<raft::Index> to_read;
+    Answer ready{{std::move(outcome), {}}, {}, std::move(done)};
+    ready.places = places_of(ready.answer.outcome);
+    ready.answer.bodies.resize(ready.places.size());
+    std::vector<raft::Index> cold;
+    for (std::size_t at = 0; at < ready.places.size(); ++at) {
+        const auto entry = ready.places[at].index;
+        auto body = cache_.find(ready.places[at]);
+        if (body && *body) {
+            ready.answer.bodies[at] = **std::move(body);
+        } else if (body && !is_given_up(entry, now) && !std::ranges::count(cold, entry)) {
+            cold.push_back(entry);
+        }
+    }
+    if (cold.empty()) {
+        ready.done(std::move(ready.answer));
+        return to_read;
+    }
+    ready.missing = cold.size();
+    const auto waits = std::make_shared<Answer>(std::move(ready));
+    for (const auto entry : cold) {
+        auto& line = waiting_[entry];
+        if (line.empty()) to_read.push_back(entry);
+        line.push_back(waits);
+    }
+    return to_read;
+}
+
+/// The bodies are kept at once: the cache may let go of one entry before the next one of the same
+/// answer has come.
+void ColdBodies::give(raft::Index entry) {
+    const auto line = waiting_.extract(entry);
+    if (line.empty()) return;
+    for (const auto& waits : line.mapped()) {
+        for (std::size_t at = 0; at < waits->places.size(); ++at) {
+            if (waits->places[at].index != entry) continue;
+            if (auto body = cache_.find(waits->places[at]); body && *body)
+                waits->answer.bodies[at] = **std::move(body);
+        }
+        if (--waits->missing == 0) waits->done(std::move(waits->answer));
+    }
+}
+
+void ColdBodies::came(raft::Index entry) {
+    missing_.erase(entry);
+    give(entry);
+}
+
+std::vector<Continuation> ColdBodies::take_all() {
+    std::vector<Continuation> all;
+    for (const auto& [entry, line] : std::exchange(waiting_, {}))
+        for (const auto& waits : line)
+            if (waits->done) all.push_back(std::exchange(waits->done, {}));
+    return all;
+}
+
+const ColdBodies::Missing* ColdBodies::find(raft::Index entry) const {
+    const auto found = missing_.find(entry);
+    return found == missing_.end() ? nullptr : &found->second;
+}
+
+bool ColdBodies::is_sought(raft::Index entry) const {
+    const auto* missing = find(entry);
+    return missing && missing->asked > 0;
+}
+
+bool ColdBodies::was_not_found(raft::Index entry) const {
+    const auto* missing = find(entry);
+    return missing && missing->look_again != never;
+}
+
+bool ColdBodies::is_given_up(raft::Index entry, Steady now) const {
+    return was_not_found(entry) && now < find(entry)->look_again;
+}
+
+bool ColdBodies::is_lost(raft::Index entry) const {
+    const auto* missing = find(entry);
+    return missing && missing->is_lost;
+}
+
+std::optional<raft::NodeId> ColdBodies::next_to_ask(raft::Index entry,
+                                                    const std::vector<raft::NodeId>& others) {
+    auto& missing = missing_[entry];
+    if (missing.asked == 0) missing.all_answered = true;
+    if (missing.asked < others.size()) return others[missing.asked++];
+    missing.asked = 0;
+    return {};
+}
+
+void ColdBodies::not_reached(raft::Index entry) { missing_[entry].all_answered = false; }
+
+void ColdBodies::not_found(raft::Index entry, Steady now) {
+    auto& missing = missing_[entry];
+    missing.is_lost = missing.all_answered;
+    missing.look_again = now + (missing.is_lost ? pause : pause_after_partial_search);
+    give(entry);
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,90 @@
+#include "engine/catch_up/snapshots.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+
+namespace cmq::engine {
+namespace {
+
+/// Times that a node may ask for what it was sent already.
+constexpr unsigned standstills_max = 3;
+
+}  // namespace
+
+void Snapshots::begin(raft::NodeId to) {
+    all_[to] = {group_.flushes.durable().index, {}, 0, 0};
+    group_.ports.snapshot(CopyState{to});
+}
+
+void Snapshots::take(Copied event) {
+    const auto sending = all_.find(event.to);
+    if (sending == all_.end()) return group_.ports.snapshot(DropCopy{event.to});
+    if (!event.copy) {
+        log::error("snapshot_not_made", {{"detail", event.copy.error().message}});
+        return end(event.to, false);
+    }
+    log::info("snapshot_begins", {{"node", event.to.value},
+                                  {"entry", event.copy->base.index.value},
+                                  {"bytes", event.copy->size}});
+    sending->second.from = event.copy->base.index;
+    sending->second.copy = std::move(*event.copy);
+    group_.ports.snapshot(ReadCopy{event.to, 0});
+}
+
+void Snapshots::take(CopyRead event) {
+    const auto to = event.to;
+    const auto sending = all_.find(to);
+    if (sending == all_.end() || !sending->second.copy) return;  // it is not wanted any more
+    const auto& copy = *sending->second.copy;
+    SnapshotChunk chunk{consensus_.raft().hard.term, copy.base, copy.size, event.offset,
+                        std::move(event.bytes)};
+    group_.ask(to, std::move(chunk),
+               [this, to](const Result<BulkAnswer>& answer) { taken(to, answer); });
+}
+
+void Snapshots::taken(raft::NodeId to, const Result<BulkAnswer>& answer) {
+    const auto found = all_.find(to);
+    if (found == all_.end() || !found->second.copy) return;
+    auto& sending = found->second;
+    const auto* taken = answer ? std::get_if<ChunkTaken>(&*answer) : nullptr;
+    if (!taken) {
+        log::warn("snapshot_not_taken",
+                  {{"node", to.value},
+                   {"detail", answer ? std::string("another answer") : answer.error().message}});
+        return end(to, false);
+    }
+    if (taken->next >= sending.copy->size) return end(to, true);
+    if (taken->next <= sending.next && ++sending.standstills > standstills_max)
+        return end(to, false);
+    sending.next = taken->next;
+    group_.ports.snapshot(ReadCopy{to, taken->next});
+}
+
+void Snapshots::end(raft::NodeId to, bool ok) {
+    const auto from = all_.extract(to).mapped().from;
+    if (ok) ++group_.figures.snapshots_sent;
+    group_.ports.snapshot(DropCopy{to});
+    consensus_.step(raft::SnapshotSent{to, from, ok});
+}
+
+void Snapshots::end_all() {
+    for (const auto& [to, sending] : std::exchange(all_, {}))
+        if (sending.copy) group_.ports.snapshot(DropCopy{to});
+}
+
+unsigned Snapshots::percent(raft::NodeId to) const {
+    const auto& sending = all_.at(to);
+    if (!sending.copy || sending.copy->size == 0) return 0;
+    return static_cast<unsigned>(sending.next * 100 / sending.copy->size);
+}
+
+std::optional<raft::Index> Snapshots::needed_after() const {
+    std::optional<raft::Index> needed;
+    for (const auto& [to, sending] : all_)
+        needed = std::min(needed.value_or(sending.from), sending.from);
+    return needed;
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,161 @@
+#include "engine/core/consensus.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/result.h"
+
+namespace cmq::engine {
+namespace {
+
+raft::Start with(raft::Start start, const GroupOptions& options) {
+    start.options = options.raft;
+    start.seed = options.seed;
+    return start;
+}
+
+}  // namespace
+
+Consensus::Consensus(GroupContext& group, raft::Start start, Outcomes outcomes)
+    : group_(group), raft_(with(std::move(start), group.options)), outcomes_(std::move(outcomes)) {}
+
+std::vector<raft::NodeId> Consensus::others() const {
+    const auto& [voters, learners] = raft_.configuration();
+    auto all = voters;
+    all.insert(all.end(), learners.begin(), learners.end());
+    std::erase(all, raft_.self);
+    return all;
+}
+
+void Consensus::step(const raft::Input& input) {
+    auto output = raft::step(raft_, input, group_.now());
+    if (!output.damaged.empty()) return group_.ports.fatal({Code::corrupt, output.damaged});
+    hand_out(std::move(output));
+}
+
+void Consensus::tick() {
+    if (const auto wake = raft::next_wake(raft_); wake && *wake <= group_.now()) step(raft::Tick{});
+}
+
+void Consensus::hand_out(raft::Output output) {
+    if (output.install) return outcomes_.install(std::move(output));
+    for (const auto& message : output.send) group_.ports.send(message);
+    write(output);  // second: a leader's entries take longer to reach other disks than its own
+    for (const auto& entry : output.apply) outcomes_.apply(entry);
+    outcomes_.stepped();
+    for (const auto& ready : output.reads) confirms_.answer(ready.id, ready.ok);
+    for (const auto& wanted : output.load) load(wanted);
+    for (const auto peer : output.snapshot) outcomes_.send_state(peer);
+}
+
+void Consensus::confirm_lead(std::function<void(bool)> then) {
+    const auto id = confirms_.add(std::move(then));
+    step(raft::Read{id});
+}
+
+/// One commit a step: what must be written together goes together.
+void Consensus::write(raft::Output& output) {
+    if (!output.hard && output.append.empty()) return;
+    WriteJob job;
+    job.persisted.emplace();
+    if (output.hard) job.commit.hard.emplace_back(group_.options.id, *output.hard);
+    if (auto base = group_.flushes.take_base())
+        job.commit.bases.emplace_back(group_.options.id, *std::move(base));
+    for (auto& entry : output.append) {
+        group_.flushes.log_grew(entry.payload->size());
+        job.persisted->index = entry.index;
+        job.persisted->term = entry.term;
+        job.commit.entries.emplace_back(group_.options.id, std::move(entry));
+    }
+    job.persisted->hard = raft_.hard;
+    ++group_.figures.commits;
+    write(std::move(job));
+}
+
+void Consensus::write(WriteJob job) {
+    ++writing_;
+    job.group = group_.options.id;
+    group_.ports.write(std::move(job));
+}
+
+void Consensus::write_ended() {
+    CMQ_CHECK(writing_ > 0);
+    --writing_;
+}
+
+void Consensus::take(FromPeer event) {
+    if (!listens_to(event)) return;
+    if (group_.options.planted != Planted::own_clock_rules)
+        group_.time.heard(event.message.from, event.wall);
+    step(raft::Received{std::move(event.message)});
+}
+
+/// A log that lost what was durable may have lost a vote or an acknowledgement (D3b, D13).
+bool Consensus::listens_to(const FromPeer& event) {
+    if (!event.note || group_.options.planted == Planted::notes_ignored) return true;
+    const auto node = event.message.from;
+    if (const auto format = event.note->format; format > group_.options.newest_format)
+        return group_.ports.fatal(broker::too_new(format, group_.options.newest_format)), false;
+    switch (group_.journals.heard(node, *event.note)) {
+        case JournalWatch::Verdict::listen:
+            group_.formats.heard(node, event.note->knows);
+            return true;
+        case JournalWatch::Verdict::ignore:
+            log::error("node_lost_writes",
+                       {{"node", node.value}, {"log_ends_with_row", event.note->start.value}});
+            return false;
+        case JournalWatch::Verdict::we_lost_writes:
+            group_.ports.fatal(
+                {Code::corrupt, "this node lost writes: its log began with row " +
+                                    std::to_string(group_.journals.note_for(node).start.value) +
+                                    ", but it told node " + std::to_string(node.value) +
+                                    " of row " + std::to_string(event.note->yours.value) +
+                                    ". Its disk lost them, or another copy of its data directory "
+                                    "ran meanwhile. It cannot go on: `cmq cluster replace` takes a "
+                                    "new node in"});
+            return false;
+    }
+    return false;
+}
+
+JournalNote Consensus::note_for(raft::NodeId to) const {
+    auto note = group_.journals.note_for(to);
+    note.knows = group_.options.newest_format;
+    note.format = group_.formats.in_force();
+    return note;
+}
+
+/// The archive does not have what lies in the segment that is being written: that is in memory.
+void Consensus::take(raft::Loaded event) {
+    std::size_t bytes = 0;
+    const auto* entry = event.previous_term == raft::Term{}
+                            ? nullptr
+                            : group_.cache.find_whole(raft::next(event.previous));
+    for (; event.gone && entry; entry = group_.cache.find_whole(raft::next(entry->index))) {
+        bytes += raft::weight_of(*entry);
+        if (!event.entries.empty() && bytes > group_.options.raft.append_bytes_max) break;
+        event.entries.push_back(*entry);
+    }
+    event.gone = event.gone && event.entries.empty();
+    step(event);
+}
+
+/// From memory as far as it reaches; else the background worker looks into what is sealed.
+void Consensus::load(const raft::Load& wanted) {
+    raft::Loaded loaded{wanted.peer, wanted.previous, {}, {}, false};
+    auto previous_term = raft_.log.term_at(wanted.previous);
+    if (wanted.previous == raft::Index{}) previous_term = raft::Term{};
+    if (const auto* before = group_.cache.find_entry(wanted.previous)) previous_term = before->term;
+    std::size_t bytes = 0;
+    const auto* entry = group_.cache.find_whole(raft::next(wanted.previous));
+    if (!entry || !previous_term) return group_.ports.background(ReadRange{wanted, previous_term});
+    for (; entry; entry = group_.cache.find_whole(raft::next(entry->index))) {
+        bytes += raft::weight_of(*entry);
+        if (!loaded.entries.empty() && bytes > wanted.entries_bytes_max) break;
+        loaded.entries.push_back(*entry);
+    }
+    loaded.previous_term = *previous_term;
+    step(loaded);
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,61 @@
+// engine/core/consensus.h: runs the rules of Raft (src/raft) for one group, and does what they ask
+// for.
+//
+//     messages, time, proposals ──► raft::step ──► write, send, load
+//                                        └───────► apply what is committed
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "engine/core/context.h"
+#include "raft/core.h"
+
+namespace cmq::engine {
+
+class Consensus {
+public:
+    /// What a step leads to besides writes and messages, in this order.
+    struct Outcomes {
+        std::function<void(const raft::Entry&)> apply;  // committed
+        std::function<void()> stepped;                  // role and copies may have changed
+        std::function<void(raft::NodeId)> send_state;   // to a peer that is too far behind
+        /// Called alone: a state from the leader replaces ours, and the log.
+        std::function<void(raft::Output)> install;
+    };
+    Consensus(GroupContext& group, raft::Start start, Outcomes outcomes);
+
+    const raft::State& raft() const { return raft_; }
+    bool leads() const { return raft::leads(raft_); }
+    std::vector<raft::NodeId> others() const;  // members of the group, voters first
+    unsigned writing() const { return writing_; }
+
+    void step(const raft::Input& input);
+    void tick();  // if it is time
+    /// Tells `then` whether a majority confirms that this node leads. By then all that was answered
+    /// before this call is applied here.
+    void confirm_lead(std::function<void(bool)> then);
+    void confirm_nothing() { confirms_.answer_all(false); }
+
+    void take(FromPeer event);
+    void take(raft::Loaded event);
+
+    void write(WriteJob job);
+    void write_ended();  // one of them
+    /// Goes with each message to another node.
+    JournalNote note_for(raft::NodeId to) const;
+
+private:
+    void hand_out(raft::Output output);
+    void write(raft::Output& output);
+    void load(const raft::Load& wanted);
+    bool listens_to(const FromPeer& event);
+
+    GroupContext& group_;
+    raft::State raft_;
+    const Outcomes outcomes_;
+    unsigned writing_ = 0;      // write jobs not answered
+    Callbacks<bool> confirms_;  // requests that must know whether we still lead
+};
+
+}  // namespace cmq::engine

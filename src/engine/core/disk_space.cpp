@@ -1,0 +1,44 @@
+#include "engine/core/disk_space.h"
+
+#include <array>
+#include <cstdio>
+#include <utility>
+
+#include "base/log.h"
+
+namespace cmq::engine {
+
+void DiskSpace::looked(const log::Room& room) {
+    if (stops_log_) return;  // though room is reported: a quota, or no inodes
+    const bool was_low = is_low();
+    why_.clear();
+    if (room.scarce || room.free_bytes < reserve_bytes_)
+        why_ = rounded_size(room.free_bytes) + " are free in " + directory_ + ", and " +
+               rounded_size(reserve_bytes_) + " are kept in reserve";
+    if (is_low() && !was_low)
+        log::warn("disk_low", {{"detail", why_ + "; sends are refused until there is room"}});
+    if (was_low && !is_low()) log::info("disk_has_room", {{"detail", "sends are accepted again"}});
+}
+
+void DiskSpace::log_waits(const std::string& why) {
+    why_ = why;
+    if (std::exchange(stops_log_, true)) return;
+    log::error("log_waits_for_room", {{"detail", why_ + "; requests are refused meanwhile"}});
+}
+
+void DiskSpace::log_goes_on() {
+    if (std::exchange(stops_log_, false)) log::info("log_has_room");
+}
+
+std::string rounded_size(std::uint64_t bytes) {
+    constexpr std::array units{" bytes", " KiB", " MiB", " GiB", " TiB"};
+    std::size_t unit = 0;
+    auto value = static_cast<double>(bytes);
+    for (; value >= 1024 && unit + 1 < units.size(); ++unit) value /= 1024;
+    std::array<char, 16> digits{};
+    const bool needs_fraction = value < 10 && unit > 0;
+    std::snprintf(digits.data(), digits.size(), needs_fraction ? "%.1f" : "%.0f", value);
+    return digits.data() + std::string(units[unit]);
+}
+
+}  // namespace cmq::engine

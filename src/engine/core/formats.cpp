@@ -1,0 +1,42 @@
+#include "engine/core/formats.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+
+namespace cmq::engine {
+
+Status Formats::take(broker::FormatVersion in_force) {
+    if (in_force == in_force_) return {};
+    if (in_force > newest_) return tl::unexpected(broker::too_new(in_force, newest_));
+    log::info("format_raised", {{"from", in_force_.value}, {"to", in_force.value}});
+    in_force_ = in_force;
+    return {};
+}
+
+std::optional<broker::FormatVersion> Formats::known_by(raft::NodeId node) const {
+    const auto said = knows_.find(node);
+    if (said == knows_.end()) return {};
+    return said->second;
+}
+
+/// A node that was not heard counts as one that knows only the oldest version.
+std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group,
+                                                  const std::vector<broker::NodeEntry>& directory) {
+    broker::RaiseFormat raise{newest_, {}};
+    const auto take = [&](raft::NodeId node, bool is_heard) {
+        if (node == group.leader) return;
+        const auto knows = is_heard ? known_by(node) : std::nullopt;
+        raise.to = std::min(raise.to, knows.value_or(broker::oldest_format));
+    };
+    for (const auto& peer : group.peers) take(peer.id, peer.heard);
+    for (const auto& node : directory) {
+        take(raft::NodeId{node.node.value}, true);
+        raise.heard.push_back(node.node);
+    }
+    if (raise.to <= in_force_) return {};
+    is_rising_ = true;
+    return raise;
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,28 @@
+#include "engine/core/request.h"
+
+#include "broker/codec.h"
+
+namespace cmq::engine {
+
+Request request_of(const broker::Command& command, std::optional<std::chrono::seconds> wait) {
+    if (const auto* receive = std::get_if<broker::Receive>(&command.action))
+        return Poll{.space = command.space,
+                    .queue = std::string(receive->queue),
+                    .wait = wait,
+                    .caller = std::string(command.caller),
+                    .visibility_timeout = receive->visibility_timeout,
+                    .attempt = receive->attempt,
+                    .count = receive->count,
+                    .sqs_rules = receive->sqs_rules};
+    constexpr std::size_t usual_head_bytes = 128, length_bytes = 3;
+    const auto& bodies = broker::bodies_of(command.action);
+    auto bytes = usual_head_bytes;
+    for (const auto body : bodies) bytes += length_bytes + body.size();
+    Proposal proposal;
+    proposal.stores = !bodies.empty();
+    proposal.command.reserve(bytes);
+    broker::encode(command, proposal.command);
+    return proposal;
+}
+
+}  // namespace cmq::engine

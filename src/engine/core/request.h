@@ -1,0 +1,63 @@
+// engine/core/request.h: requests to an engine, and how they are answered.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/clock.h"
+#include "broker/command.h"
+#include "broker/reply.h"
+#include "engine/core/cluster_request.h"
+
+namespace cmq::engine {
+
+using Ticket = Id<struct TicketTag>;
+
+/// A command for the log, encoded (broker/codec.h).
+struct Proposal {
+    std::string command;
+    bool stores = false;  // sends bodies: refused when the disk is nearly full
+};
+
+/// A receive. With nothing to give it waits outside the log, until `wait` after `asked`, whichever
+/// nodes led meanwhile.
+struct Poll {
+    broker::Namespace space;
+    std::string queue;
+    std::optional<std::chrono::seconds> wait;  // nothing: as the queue's attribute says
+    std::optional<Steady> asked{};             // when its client asked; nothing: now
+    std::string caller{};                      // as in broker::Command
+    std::int64_t visibility_timeout = 0;       // these four as in broker::Receive
+    std::uint64_t attempt = 0;
+    std::uint32_t count = 1;
+    bool sqs_rules = false;
+    bool relayed = false;  // by another node, which can ask elsewhere
+};
+
+/// A question; writes nothing to the log. `owner` keeps alive what the query points into.
+struct Look {
+    broker::Query query;
+    std::shared_ptr<const void> owner;
+};
+
+using Request = std::variant<Proposal, Poll, Look, ClusterRequest>;
+
+/// Encodes on the caller's thread, so that the group need not.
+Request request_of(const broker::Command& command, std::optional<std::chrono::seconds> wait);
+
+/// Called once, while the group works; must not block.
+using Continuation = std::function<void(broker::Answer)>;
+
+/// Receives whose answer did not reach its client.
+struct GiveBack {
+    broker::Namespace space;
+    std::string queue;
+    std::vector<std::uint64_t> handles;
+};
+
+}  // namespace cmq::engine

@@ -1,0 +1,126 @@
+#include "engine/core/timekeeper.h"
+
+#include <utility>
+
+#include "base/log.h"
+
+namespace cmq::engine {
+namespace {
+
+constexpr std::chrono::seconds look_interval{1};
+constexpr std::chrono::seconds format_patience{1};
+constexpr std::chrono::milliseconds format_interval{10};
+
+}  // namespace
+
+Timekeeper::Timekeeper(const Clock& clock, raft::NodeId self, const broker::State& state,
+                       bool development)
+    : clock_(clock),
+      state_(state),
+      development_(development),
+      walls_(clock, self),
+      stamper_(clock, state.clock()) {}
+
+/// A follower steers its time to the leader's. Otherwise a clock that is a little fast would be far
+/// ahead one day, and leases would end early once its node leads.
+void Timekeeper::applied() {
+    const bool stood_still = std::exchange(stood_still_, stands_still());
+    if (stood_still || stood_still_) stamper_ = Stamper(clock_, state_.clock());
+    if (stood_still && !stood_still_) next_look_ = clock_.steady();  // wall clocks went on
+    stamper_.raise(state_.clock());
+    if (!leads_) stamper_.steer(state_.clock() - stamper_.now());
+    if (continuous_) return;  // from there on our steady clock knows
+    const auto then = state_.time().wall(state_.clock());
+    continuous_ = std::chrono::abs(clock_.wall() - then) <= clock_step_min;
+}
+
+std::chrono::milliseconds Timekeeper::stopped_for() const {
+    if (!stands_still()) return {};
+    const auto stopped_at = state_.time().wall(state_.clock());
+    return walls_.median(stopped_at) - stopped_at;
+}
+
+void Timekeeper::lead_gained() {
+    leads_ = true;
+    sure_ = telling_ = false;
+    next_look_ = holds_since_ = clock_.steady();
+    format_until_ = next_look_ + format_patience;
+}
+
+void Timekeeper::told() {
+    telling_ = false;
+    next_look_ = clock_.steady();
+}
+
+void Timekeeper::say_if_off() {
+    const bool is_off = leads_ && std::chrono::abs(own_error_) > clock_error_max;
+    if (std::exchange(is_off_, is_off) == is_off) return;
+    if (is_off)
+        log::error("clock_off", {{"milliseconds", own_error_.count()}});
+    else
+        log::info("clock_right", {});
+}
+
+std::optional<broker::SetTime> Timekeeper::look(std::span<const raft::NodeId> voters) {
+    next_look_ = clock_.steady() + look_interval;
+    if (telling_) return {};
+    if (stands_still()) {
+        be_sure();
+        return {};
+    }
+    const bool is_new = state_.clock() == Stamp{};  // nothing is older
+    if (is_new) stamper_.raise(walls_.median(stamper_.now()));
+    const auto now = stamper_.now();
+    const auto expected = state_.time().wall(now);
+    const auto wall = walls_.median(expected);
+    own_error_ = clock_.wall() - wall;
+    const auto step = wall - expected;
+    if (std::chrono::abs(step) > clock_step_min) return after_step(now, step);
+    // Time passed while nobody led, too. If it were made up for by degrees, leases given meanwhile
+    // would end too early.
+    const bool is_gap = !sure_ && step.count() > 0;
+    if (is_gap) stamper_.raise(now + step);
+    stamper_.steer(is_gap ? std::chrono::milliseconds{0} : step);
+    be_sure();
+    return confirmation(now, voters);
+}
+
+void Timekeeper::be_sure() { sure_ = continuous_ = true; }
+
+std::optional<broker::SetTime> Timekeeper::after_step(Stamp now, std::chrono::milliseconds step) {
+    holds_since_ = clock_.steady();
+    const bool was_off = !continuous_ && step.count() > 0;
+    const auto later = was_off ? now + step : now;
+    if (state_.format() < broker::timed_format) {
+        // Nodes of the release before this one would not understand.
+        if (!sure_ && clock_.steady() < format_until_) {
+            next_look_ = clock_.steady() + format_interval;
+        } else {
+            stamper_.raise(later);
+            be_sure();
+        }
+        return {};
+    }
+    if (was_off)
+        log::info("time_resumed", {{"milliseconds", step.count()}});
+    else
+        log::warn("clock_stepped", {{"milliseconds", step.count()}});
+    return tell({later, state_.time().wall(now) + step});
+}
+
+std::optional<broker::SetTime> Timekeeper::confirmation(Stamp now,
+                                                        std::span<const raft::NodeId> voters) {
+    const auto wall = state_.time().wall(now);
+    const auto steady = clock_.steady();
+    if (!state_.time().is_open() || !walls_.agree(wall, voters)) holds_since_ = steady;
+    if (steady - holds_since_ < time_holds) return {};
+    log::info("time_confirmed", {});
+    return tell({now, wall, true});
+}
+
+std::optional<broker::SetTime> Timekeeper::tell(broker::SetTime news) {
+    telling_ = true;
+    return news;
+}
+
+}  // namespace cmq::engine

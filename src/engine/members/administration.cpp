@@ -1,0 +1,375 @@
+#include "engine/members/administration.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+
+namespace cmq::engine {
+namespace {
+
+constexpr std::chrono::seconds change_patience{10};
+/// How long a node that is about to stop waits for another to get a vote and lead.
+constexpr std::chrono::seconds leave_patience{1};
+/// How often a change of members that has to wait is tried again.
+constexpr std::chrono::milliseconds member_interval{50};
+/// How often silent nodes are told where this one is.
+constexpr std::chrono::seconds tell_pause{1};
+
+raft::NodeId raft_id(broker::NodeId node) { return raft::NodeId{node.value}; }
+
+broker::Answer done_answer() { return {broker::Reply{broker::Done{}}, {}}; }
+
+std::string text_of(const std::vector<raft::NodeId>& nodes) {
+    std::string text;
+    for (const auto node : nodes) text += (text.empty() ? "" : ",") + std::to_string(node.value);
+    return text;
+}
+
+broker::SetNode command_for(const broker::NodeEntry& row) {
+    return {row.node, row.peer_address, row.endpoint, row.zone, row.key};
+}
+
+}  // namespace
+
+void Administration::advance() {
+    tell_directory();
+    tell_push();
+    correct_own_row();
+    tell_the_silent();
+    change_members();
+    raise_format();
+    repair_query_limits();
+    digests_.advance();
+    end_transfers();
+    give_up_lead();
+}
+
+std::optional<Steady> Administration::next_wake() const {
+    if (membership_.is_busy()) return group_.now() + member_interval;
+    if (raft::leader(consensus_.raft()) == raft::NodeId{}) return tell_again_;
+    return std::nullopt;
+}
+
+void Administration::submit(ClusterRequest request, Continuation done) {
+    if (!consensus_.leads()) return commands_.refuse(done, broker::Reason::not_leader);
+    std::visit([&](const auto& kind) { begin(kind, done); }, request);
+}
+
+void Administration::begin(const broker::DescribeCluster&, const Continuation& done) {
+    done(broker::Answer{broker::Reply{cluster_view()}, {}});
+}
+
+void Administration::begin(const AddNode& add, const Continuation& done) {
+    const broker::AddNode row{add.token, add.token_expires, add.peer_address, add.endpoint,
+                              add.zone,  add.replaces,      add.knows,        add.key};
+    const auto added = [this, done](broker::Answer answer) {
+        if (!answer.outcome) return done(std::move(answer));
+        const auto node = raft_id(std::get<broker::NodeAdded>(*answer.outcome).node);
+        const auto changed = [done, answer](const broker::Answer& change) {
+            done(change.outcome ? answer : change);
+        };
+        membership_.ask(
+            {Membership::Request::Kind::add, node, changed, group_.now() + change_patience});
+    };
+    commands_.enqueue(broker::Command{{}, row}, Origin{added, {}, 0});
+}
+
+void Administration::begin(const broker::RemoveNode& remove, const Continuation& done) {
+    const auto cluster = cluster_view();
+    if (std::ranges::find(cluster.nodes, remove.node, &broker::NodeView::id) == cluster.nodes.end())
+        return commands_.refuse(done, broker::Reason::node_missing);
+    if (!remove.force && broker::would_leave_one_zone(cluster, remove.node))
+        return commands_.refuse(done, broker::Reason::one_zone);
+    membership_.ask({Membership::Request::Kind::remove, raft_id(remove.node), done,
+                     group_.now() + change_patience});
+}
+
+void Administration::begin(const broker::TransferLead& transfer, const Continuation& done) {
+    if (raft_id(transfer.node) == consensus_.raft().self) return done(done_answer());
+    if (!give_lead(raft_id(transfer.node), change_patience))
+        return commands_.refuse(done, broker::Reason::not_caught_up);
+    membership_.await_transfer(done);
+}
+
+void Administration::begin(const broker::DrainNode& drain, const Continuation& done) {
+    const auto node = raft_id(drain.node);
+    if (node != consensus_.raft().self) {
+        if (!raft::is_member(consensus_.raft().configuration(), node))
+            return commands_.refuse(done, broker::Reason::node_missing);
+        return group_.ask(node, StandBack{}, [this, done](const Result<BulkAnswer>& answer) {
+            answer ? done(done_answer()) : commands_.refuse(done, broker::Reason::not_caught_up);
+        });
+    }
+    consensus_.step(raft::StandBack{});
+    if (!give_lead({}, change_patience))
+        return commands_.refuse(done, broker::Reason::not_caught_up);
+    membership_.await_transfer(done);
+}
+
+void Administration::answer(raft::NodeId, const StandBack&, const BulkReply& reply) {
+    consensus_.step(raft::StandBack{});
+    (void)give_lead({}, change_patience);
+    reply(StandsBack{});
+}
+
+void Administration::leave() {
+    consensus_.step(raft::Leave{});
+    (void)give_lead({}, leave_patience);  // if nobody takes it, this node leads to its end
+}
+
+/// Hands leadership to `to`, or to the best successor if 0. A node without a vote gets one first.
+/// Returns false if no other node can lead.
+bool Administration::give_lead(raft::NodeId to, std::chrono::milliseconds patience) {
+    consensus_.step(raft::Transfer{to});
+    if (!consensus_.leads()) return true;
+    for (const auto node : stand_ins()) {
+        if (to != raft::NodeId{} && to != node) continue;
+        membership_.let_lead(node, group_.now() + patience);
+        return true;
+    }
+    return false;
+}
+
+/// Nodes without a vote that could lead if they had one, sorted.
+std::vector<raft::NodeId> Administration::stand_ins() const {
+    std::vector<raft::NodeId> nodes;
+    for (const auto& member : group_view().members)
+        if (!member.votes && is_well(member) && !member.stands_back) nodes.push_back(member.id);
+    std::ranges::sort(nodes);
+    return nodes;
+}
+
+/// If our disk is bad, hands over to a node that is in sync, because its disk is well.
+void Administration::give_up_lead() {
+    const auto now = group_.now();
+    succession_.outpaced(raft::is_outpaced(consensus_.raft()), now);
+    const bool is_slow = succession_.is_disk_slow(now);
+    if (!(group_.disk.is_low() || is_slow) || group_.stops || !consensus_.leads()) return;
+    auto nodes = raft::successors(consensus_.raft(), now);
+    if (nodes.empty()) nodes = stand_ins();
+    const auto to = succession_.next(nodes, now);
+    if (!to) return;
+    log::warn(is_slow ? "disk_slow_gives_up_lead" : "disk_low_gives_up_lead", {{"to", to->value}});
+    (void)give_lead(*to, change_patience);
+}
+
+/// Refuses the requests for a handover that failed: this node leads again.
+void Administration::end_transfers() {
+    if (!consensus_.leads() || membership_.lets_lead()) return;
+    for (const auto& done : membership_.take_transfers())
+        commands_.refuse(done, broker::Reason::not_caught_up);
+}
+
+void Administration::lose_lead() {
+    digests_.lose_lead();
+    for (const auto& done : membership_.take_transfers()) done(done_answer());
+    for (auto& request : membership_.end()) {
+        // Still a member: the removal has not begun, or was rolled back. The next leader does it.
+        const bool stays = request.kind == Membership::Request::Kind::remove &&
+                           raft::is_member(consensus_.raft().configuration(), request.node);
+        if (!stays) commands_.refuse(request.done, broker::Reason::unknown_outcome);
+        const broker::RemoveNode again{broker::NodeId{request.node.value},
+                                       true};  // zones were checked
+        if (stays) commands_.hold(Submit{{}, ClusterRequest{again}, std::move(request.done)});
+    }
+}
+
+GroupView Administration::group_view() const {
+    const auto& raft = consensus_.raft();
+    GroupView view;
+    view.leader = raft.self;
+    view.all_vote = group_.options.raft.copies == raft::Copies::all;
+    view.now = group_.now();
+    const auto& configuration = raft.configuration();
+    view.members.push_back({raft.self, raft::is_voter(configuration, raft.self)});
+    for (const auto& peer : raft.leading.peers) {
+        const auto silent = view.now - peer.heard;
+        view.members.push_back({peer.id, raft::is_voter(configuration, peer.id),
+                                silent < group_.options.raft.election,
+                                peer.copy != raft::Peer::Copy::out, peer.stands_back, silent});
+    }
+    for (const auto& node : group_.state.nodes()) {
+        view.directory.push_back(raft_id(node.node));
+        const auto member = std::ranges::find(view.members, view.directory.back(), &Member::id);
+        if (member == view.members.end()) continue;
+        member->is_copier = node.endpoint == copier_endpoint;
+        member->zone = node.zone;
+    }
+    return view;
+}
+
+/// One change at a time: the next when the last is committed [4.1].
+void Administration::change_members() {
+    const auto& raft = consensus_.raft();
+    if (group_.stops || !consensus_.leads() || !membership_.is_due(group_.now())) return;
+    if (raft.configurations.back().first > raft.commit) return;
+    auto move = membership_.next(group_view());
+    if (move) std::visit([this](auto& kind) { make(std::move(kind)); }, *move);
+}
+
+void Administration::make(const raft::Change& change) {
+    if (!raft::may_change(consensus_.raft(), change.configuration)) return;
+    log::info("members_change", {{"voters", text_of(change.configuration.voters)},
+                                 {"learners", text_of(change.configuration.learners)}});
+    consensus_.step(change);
+}
+
+void Administration::make(const raft::Transfer& transfer) { consensus_.step(transfer); }
+
+void Administration::make(Forget forget) {
+    const broker::DropNode drop{broker::NodeId{forget.node.value}};
+    commands_.enqueue(broker::Command{{}, drop}, Origin{std::move(forget.done), {}, 0});
+}
+
+void Administration::make(const Settled& settled) {
+    if (!settled.done) return;
+    settled.done(settled.refusal ? broker::Answer{tl::unexpected(*settled.refusal), {}}
+                                 : done_answer());
+}
+
+broker::ClusterView Administration::cluster_view() const {
+    const auto status = raft::status(consensus_.raft(), group_.now());
+    broker::ClusterView view;
+    for (const auto& node : group_.state.nodes()) view.nodes.push_back(view_of(node, status));
+    view.copies_in_sync = raft::copies_in_sync(consensus_.raft(), group_.now());
+    view.leader = broker::NodeId{status.leader.value};
+    view.term = status.term.value;
+    view.commit = status.commit.value;
+    view.format = group_.formats.in_force();
+    return view;
+}
+
+broker::NodeView Administration::view_of(const broker::NodeEntry& node,
+                                         const raft::GroupStatus& status) const {
+    broker::NodeView view;
+    view.id = node.node;
+    view.address = node.peer_address;
+    view.endpoint = node.endpoint;
+    view.zone = node.zone;
+    const auto id = raft_id(node.node);
+    const bool is_self = id == consensus_.raft().self;
+    if (const auto knows = group_.formats.known_by(id)) view.knows = *knows;
+    if (is_self) view.knows = group_.options.newest_format;
+    view.digest = digests_.match_of(id);
+    const auto peer = std::ranges::find(status.peers, id, &raft::PeerStatus::id);
+    if (peer == status.peers.end()) {
+        view.role = broker::NodeRole::learner;
+        view.state = broker::NodeState::down;
+        return view;
+    }
+    view.role = is_self       ? broker::NodeRole::leader
+                : peer->voter ? broker::NodeRole::voter
+                              : broker::NodeRole::learner;
+    view.lag = status.commit.value - std::min(status.commit, peer->match).value;
+    view.in_sync = peer->in_sync && peer->heard;
+    view.state = !peer->heard               ? broker::NodeState::down
+                 : peer->in_sync || is_self ? broker::NodeState::up
+                                            : broker::NodeState::catching_up;
+    if (view.state != broker::NodeState::catching_up) return view;
+    const bool takes_state = snapshots_.is_under_way(id);
+    view.catching = takes_state      ? broker::Catching::state
+                    : peer->complete ? broker::Catching::log
+                                     : broker::Catching::bodies;
+    if (takes_state) view.percent = snapshots_.percent(id);
+    return view;
+}
+
+void Administration::tell_directory() {
+    if (!group_.ports.directory) return;
+    if (auto news = directory_.news(group_.state)) group_.ports.directory(*std::move(news));
+}
+
+void Administration::tell_push() {
+    auto news = push_.news(group_.state, commands_.is_open() && !group_.stops);
+    if (news && group_.ports.push) group_.ports.push(*std::move(news));
+}
+
+/// Only the leader can write the row; the first one founds the directory. Other nodes ask the
+/// leader, once the version in force tells that all know this request.
+void Administration::correct_own_row() {
+    const bool leads = consensus_.leads();
+    const auto leader = raft::leader(consensus_.raft());
+    const bool can_ask =
+        leader != raft::NodeId{} && group_.formats.in_force() >= broker::FormatVersion{2};
+    if (group_.stops || (!leads && !can_ask)) return;
+    const auto row = directory_.correction(group_.state, group_.now());
+    if (!row) return;
+    if (!leads) return group_.ask(leader, OwnRow{*row}, [](const Result<BulkAnswer>&) {});
+    commands_.enqueue(broker::Command{{}, command_for(*row)}, {});
+}
+
+/// Nodes that do not hear each other may have moved; without a leader that may be any of them. So
+/// each goes on telling those that it can still reach where it is.
+void Administration::tell_the_silent() {
+    const auto now = group_.now();
+    if (now < tell_again_) return;
+    tell_again_ = now + tell_pause;
+    if (raft::leader(consensus_.raft()) == raft::NodeId{})
+        for (const auto& row : directory_.view(group_.state).nodes)
+            if (row.node != self().node) reached(raft_id(row.node));
+    for (const auto& peer : consensus_.raft().leading.peers)
+        if (now - peer.heard >= group_.options.raft.election) reached(peer.id);
+}
+
+/// Tells `node` where this one is, and learns from it where others are. An older release answers
+/// with an error.
+void Administration::reached(raft::NodeId node) {
+    if (group_.stops || self().peer_address.empty()) return;
+    group_.ask(node, OwnRow{self()}, [this](const Result<BulkAnswer>& answer) {
+        const auto* found = answer ? std::get_if<DirectoryFound>(&*answer) : nullptr;
+        if (found) directory_.heard(group_.state, found->directory);
+    });
+}
+
+void Administration::answer(raft::NodeId from, const OwnRow& own, const BulkReply& reply) {
+    const auto& row = own.row;
+    if (row.node.value != from.value) return reply(fail(Code::invalid, "the row of another node"));
+    directory_.heard(group_.state, row);
+    const bool is_right = std::ranges::count(group_.state.nodes(), row) > 0;
+    const bool can_write =
+        consensus_.leads() && group_.formats.in_force() >= broker::FormatVersion{2};
+    if (is_right || !can_write) return reply(DirectoryFound{directory_.view(group_.state)});
+    const auto written = [reply](const broker::Answer& answer) {
+        if (answer.outcome) return reply(RowTaken{});
+        reply(fail(Code::unavailable, "it was not taken"));
+    };
+    commands_.enqueue(broker::Command{{}, command_for(row)}, Origin{written, {}, 0});
+}
+
+void Administration::answer(raft::NodeId, const DirectoryWanted&, const BulkReply& reply) {
+    reply(DirectoryFound{directory_.view(group_.state)});
+}
+
+void Administration::answer(raft::NodeId, const DigestsWanted&, const BulkReply& reply) {
+    reply(DigestsFound{digests_.latest()});
+}
+
+/// The state remembers which queues need the repair, so the next leader finishes what one began.
+void Administration::repair_query_limits() {
+    if (!checks_query_limits_ || group_.stops || !consensus_.leads()) return;
+    if (group_.formats.in_force() < broker::digest_format) return;
+    checks_query_limits_ = false;
+    auto repair = group_.state.query_limits_to_repair();
+    if (repair.limits.empty()) return;
+    log::info("query_limits_repair", {{"queues", repair.limits.size()}});
+    commands_.enqueue(
+        broker::Command{{}, std::move(repair)},
+        Origin{[this](const broker::Answer&) { checks_query_limits_ = true; }, {}, 0});
+}
+
+void Administration::raise_format() {
+    auto& formats = group_.formats;
+    if (!formats.may_rise() || group_.stops || !consensus_.leads()) return;
+    auto raise = formats.raise(raft::status(consensus_.raft(), group_.now()), group_.state.nodes());
+    if (!raise) return;
+    commands_.enqueue(broker::Command{{}, *std::move(raise)},
+                      Origin{[&formats](const broker::Answer&) { formats.raised(); }, {}, 0});
+}
+
+bool Administration::take_format() {
+    const auto taken = group_.formats.take(group_.state.format());
+    if (!taken) group_.ports.fatal(taken.error());
+    return taken.has_value();
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,29 @@
+// engine/repair/sole_voter.h: makes a member of a cluster its only one. Offline.
+//
+// It appends entries to the node's log that give it the only vote, and remove the others from the
+// directory. The next start applies them like anything else that was agreed on.
+//
+// The others may have gone on after the end of this log. Their message ids and receipt handles must
+// not be given out again: an old handle would delete a new message, and a cluster that messages are
+// pushed to would drop new ones as repetitions (broker/streams.h). So the entries also skip
+// those numbers (broker::SkipNumbers).
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+
+#include "base/ids.h"
+#include "base/result.h"
+#include "raft/types.h"
+#include "store/files.h"
+
+namespace cmq::engine {
+
+/// Entries after the last committed one are kept, and become committed. So use it only for a node
+/// that never meets the others again.
+/// errors  unavailable: it has no whole copy yet (D2), so nothing was done; corrupt; exists: of a
+///         newer format than this program knows; busy, io, disk_full.
+Status make_sole_voter(store::Files& files, const std::filesystem::path& directory,
+                       raft::NodeId self, std::uint64_t incarnation, Stamp now);
+
+}  // namespace cmq::engine

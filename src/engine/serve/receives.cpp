@@ -1,0 +1,271 @@
+#include "engine/serve/receives.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "broker/codec.h"
+#include "broker/limits.h"
+#include "engine/serve/shorten.h"
+
+namespace cmq::engine {
+namespace {
+
+/// How long after its deadline a receive still looks behind damaged messages.
+constexpr std::chrono::seconds damage_patience{5};
+
+/// Points into `poll`.
+broker::Receive receive_of(const Poll& poll) {
+    return {poll.queue, poll.count, poll.visibility_timeout, poll.sqs_rules, poll.attempt};
+}
+
+}  // namespace
+
+void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
+    const auto refuse = [&](broker::Reason reason) { commands_.refuse(done, reason); };
+    const auto& state = group_.state;
+    if (!consensus_.leads()) return refuse(broker::Reason::not_leader);
+    if (group_.disk.stops_log()) return refuse(broker::Reason::disk_low);
+    if (raft::lacks_copies(consensus_.raft())) return refuse(broker::Reason::copies_missing);
+    if (broker::version_of(receive_of(poll)) > group_.formats.in_force())
+        return refuse(broker::Reason::format_too_old);
+    const auto queue = state.find(poll.space, poll.queue);
+    if (!queue) return refuse(broker::Reason::queue_missing);
+    const auto wait = poll.wait.value_or(
+        std::chrono::seconds{state.attributes(*queue).value_or(broker::Attributes{}).polling_wait});
+    const bool begins_anew = group_.options.planted == Planted::polls_begin_anew;
+    const auto deadline = (begins_anew ? group_.now() : *poll.asked) + wait;
+    const bool is_over = deadline <= group_.now();
+    Waiter waiter{ticket, std::move(poll), *queue, deadline, std::move(done)};
+    const auto due = state.next_due();
+    // In any queue: a delay or a lease is over, but it takes a log entry to end it.
+    const bool is_due = due && *due <= group_.time.now();
+    const bool may_get_one = is_due || state.ready(*queue) > waiting_.promised(*queue);
+    // Receives that are parked already come first. One that keeps a temporary subscription alive
+    // goes through the log even without a message, and so does one that is repeated.
+    if ((may_get_one && !waiting_.has(*queue)) || state.wants_renewal(*queue) ||
+        state.repeats_receive(*queue, waiter.poll.attempt))
+        return enqueue(std::move(waiter));
+    // Promised messages may be left over: a receive may get another one, or leadership may be lost.
+    // So only the log can say "no message" then.
+    const bool all_promised = is_over && state.ready(*queue) > 0;
+    if (all_promised) return enqueue(std::move(waiter));
+    if (is_over) return say_empty(std::move(waiter));
+    waiting_.park(std::move(waiter));
+}
+
+void Receives::cancel(Ticket ticket) {
+    if (!waiting_.take(ticket)) commands_.abandon(ticket);
+}
+
+Continuation Receives::counting(Continuation done) const {
+    return [this, done = std::move(done)](broker::Answer answer) {
+        auto* counted =
+            answer.outcome ? std::get_if<broker::QueuesCounted>(&*answer.outcome) : nullptr;
+        if (counted)
+            for (auto& queue : counted->queues) queue.parked = waiting_.size(queue.id);
+        done(std::move(answer));
+    };
+}
+
+void Receives::enqueue(Waiter waiter) {
+    waiting_.promise(waiter.queue, waiter.poll.count);
+    const auto poll = waiter.poll;  // the command points into it
+    commands_.enqueue(broker::Command{poll.space, receive_of(poll), poll.caller},
+                      Origin{{}, std::move(waiter), 0});
+}
+
+/// After leadership was lost nobody would propose it here, and a stop would wait for it: the lease
+/// ends by itself.
+void Receives::give_back(const GiveBack& receives) {
+    if (!consensus_.leads()) return;
+    commands_.enqueue({receives.space, broker::Unreceive{receives.queue, receives.handles}}, {});
+}
+
+/// If leadership is lost during the commit, the receive may take a message that nobody gets before
+/// its lease ends. So it stays out where that would make the message a dead letter.
+void Receives::expect(const Proposal& proposal) {
+    if (waiting_.size() == 0 || !proposal.stores || commands_.refuses(proposal)) return;
+    const auto decoded = broker::decode(proposal.command);
+    const auto* send = decoded ? std::get_if<broker::Send>(&decoded->action) : nullptr;
+    if (!send || broker::kind_of(decoded->space) == broker::Kind::transaction) return;
+    const auto queue = group_.state.find(decoded->space, send->queue);
+    if (!queue || !waiting_.has(*queue)) return;
+    const auto attributes = *group_.state.attributes(*queue);
+    const bool is_delayed = send->delay > 0 || (attributes.delay > 0 && !send->skips_delay);
+    if (is_delayed || attributes.max_receives == 1) return;
+    expected_[*queue] += send->bodies.size();
+    commands_.hurry();
+}
+
+/// A send may still be refused, be a duplicate, or wait for its group: then the receive finds
+/// nothing, and is parked again.
+void Receives::join_commit() {
+    if (!commands_.has_pending()) expected_.clear();
+    if (expected_.empty() || !consensus_.leads() || !commands_.may_propose()) return;
+    for (const auto& [queue, messages] : std::exchange(expected_, {}))
+        for (std::uint64_t wanted = 0; wanted < messages && waiting_.has(queue);) {
+            auto waiter = waiting_.take_first(queue);
+            wanted += waiter.poll.count;
+            enqueue(std::move(waiter));
+        }
+}
+
+/// A receive that found nothing goes back to its place in the line.
+void Receives::settle(raft::Index index, Waiter waiter, broker::Outcome outcome) {
+    waiting_.end_promise(waiter.queue, waiter.poll.count);
+    if (!waiter.done) return give_back(waiter, outcome);
+    const bool is_empty = !outcome && outcome.error().reason == broker::Reason::no_message;
+    if (is_empty && waiter.deadline > group_.now())
+        return group_.stops ? stop(waiter) : waiting_.park_again(std::move(waiter));
+    commands_.answer_once_secured(index, std::move(outcome), give_what_fits(std::move(waiter)));
+}
+
+/// The client has gone, or was told that the disk is full, so the messages go back. With an attempt
+/// they stay leased: a repetition may have got the same ones.
+void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {
+    const auto* received = outcome ? std::get_if<broker::Received>(&*outcome) : nullptr;
+    if (!received || waiter.poll.attempt != 0) return;
+    GiveBack given{waiter.poll.space, waiter.poll.queue, {}};
+    for (const auto& delivery : received->deliveries)
+        given.handles.push_back(delivery.handle.value);
+    give_back(given);
+}
+
+/// What does not fit into one answer is given back before the client is answered: it may ask for
+/// the rest at once, and must not hear that there is nothing. If it cannot be given back, the
+/// leases end by themselves.
+Continuation Receives::give_what_fits(Waiter waiter) {
+    return [this, waiter = std::move(waiter)](broker::Answer answer) {
+        const auto behind_damage = leave_out_damage(waiter, answer);
+        auto others = shorten(answer);
+        others.insert(others.end(), behind_damage.begin(), behind_damage.end());
+        if (others.empty() || group_.disk.stops_log() || !consensus_.leads())
+            return give(waiter, std::move(answer));
+        const broker::Command back{waiter.poll.space, broker::Unreceive{waiter.poll.queue, others}};
+        commands_.enqueue(
+            back, {[this, waiter, answer](const broker::Answer&) { give(waiter, answer); }, {}, 0});
+    };
+}
+
+void Receives::give(const Waiter& waiter, broker::Answer answer) {
+    if (answer.outcome && answer.bodies.empty()) return receive_again(waiter);
+    waiter.done(std::move(answer));
+}
+
+/// Returns the handles of the messages that have to wait for a damaged one. It stays leased, and so
+/// blocks its group or subscription, until it is given up or its lease ends.
+std::vector<std::uint64_t> Receives::leave_out_damage(const Waiter& waiter,
+                                                      broker::Answer& answer) {
+    if (std::ranges::none_of(answer.bodies, &broker::Body::is_damaged)) return {};
+    const auto attributes = group_.state.attributes(waiter.queue);
+    const bool may_overtake = attributes && !attributes->fifo &&
+                              broker::kind_of(waiter.poll.space) != broker::Kind::subscription;
+    auto behind = may_overtake ? std::vector<std::uint64_t>{} : end_at_damage(answer);
+    set_aside(waiter, take_damaged(answer));
+    return behind;
+}
+
+/// Damaged messages would come back at the end of each lease, and be in the way of others. Those
+/// that an unreachable node may still have do come back.
+void Receives::set_aside(const Waiter& waiter, std::vector<broker::Delivery> damaged) {
+    std::erase_if(damaged, [this](const broker::Delivery& delivery) {
+        return !bodies_.is_lost(delivery.body.index);
+    });
+    if (damaged.empty()) return;
+    group_.figures.messages_set_aside += damaged.size();
+    log::error("messages_set_aside", {{"queue", waiter.poll.queue}, {"messages", damaged.size()}});
+    if (group_.disk.stops_log() || !consensus_.leads()) return;
+    for (const auto& delivery : damaged) set_aside(waiter, delivery.handle.value);
+}
+
+/// Hides a damaged message for as long as a lease may last. For a subscription, and in a queue with
+/// groups, it is given up, as those after it may have to wait for it.
+void Receives::set_aside(const Waiter& waiter, std::uint64_t handle) {
+    const auto space = waiter.poll.space;
+    const auto& queue = waiter.poll.queue;
+    const auto attributes = group_.state.attributes(waiter.queue);
+    if (attributes && attributes->fifo) {
+        commands_.enqueue({space, broker::DeleteMessages{queue, {handle}}}, {});
+    } else if (broker::kind_of(space) == broker::Kind::subscription) {
+        const std::string_view why = "the message is damaged on every node";
+        commands_.enqueue({space, broker::Settle{queue, {}, {}, handle, -1, why}}, {});
+    } else {
+        const broker::ChangeVisibility hide{queue, handle, broker::visibility_timeout.most};
+        commands_.enqueue({space, hide}, {});
+    }
+}
+
+/// Damage has left the receive without a message. Others may be ready, or come while it waits. It
+/// follows `set_aside` in the log, which may free a group.
+void Receives::receive_again(Waiter waiter) {
+    if (!consensus_.leads()) return commands_.refuse(waiter.done, broker::Reason::not_leader);
+    if (group_.disk.stops_log()) return commands_.refuse(waiter.done, broker::Reason::disk_low);
+    if (group_.stops || group_.now() > waiter.deadline + damage_patience)
+        return commands_.refuse(waiter.done, broker::Reason::no_message);
+    // A repeated attempt, or a receive that hides nothing, would get the same messages each time.
+    auto& poll = waiter.poll;
+    poll.attempt = 0;
+    if (poll.visibility_timeout == broker::unhidden)
+        poll.visibility_timeout = broker::visibility_timeout.least;
+    enqueue(std::move(waiter));
+}
+
+void Receives::wake() {
+    for (const auto queue : group_.state.take_woken()) wake(queue);
+}
+
+void Receives::wake(broker::QueueId queue) {
+    if (!waiting_.has(queue)) return;
+    if (!group_.state.attributes(queue)) {
+        for (auto& waiter : waiting_.take_all(queue))
+            commands_.refuse(waiter.done, broker::Reason::queue_missing);
+        return;
+    }
+    // Each of them is promised one message at least.
+    const auto ready = group_.state.ready(queue);
+    while (waiting_.has(queue) && ready > waiting_.promised(queue))
+        enqueue(waiting_.take_first(queue));
+}
+
+void Receives::lose_lead() {
+    for (auto& waiter : waiting_.take_all()) commands_.hold(std::move(waiter));
+    waiting_.promise_nothing();
+}
+
+void Receives::stop() {
+    for (const auto& waiter : waiting_.take_all()) stop(waiter);
+}
+
+/// Ends a receive early, because this node stops. One that another node relayed can wait elsewhere.
+void Receives::stop(const Waiter& waiter) {
+    commands_.refuse(waiter.done,
+                     waiter.poll.relayed ? broker::Reason::stopping : broker::Reason::no_message);
+}
+
+/// While the log waits nobody knows whether a message is due.
+void Receives::expire() {
+    for (auto& waiter : waiting_.take_expired(group_.now())) {
+        if (group_.disk.stops_log()) {
+            commands_.refuse(waiter.done, broker::Reason::disk_low);
+        } else {
+            say_empty(std::move(waiter));
+        }
+    }
+}
+
+/// Another node may lead by now, and have messages that this one does not know.
+void Receives::say_empty(Waiter waiter) {
+    consensus_.confirm_lead(
+        [this, waiter = std::move(waiter)](bool leads) { say_empty(waiter, leads); });
+}
+
+void Receives::say_empty(Waiter waiter, bool led) {
+    if (!led || !consensus_.leads()) return commands_.hold(std::move(waiter));
+    if (!group_.state.attributes(waiter.queue))
+        return commands_.refuse(waiter.done, broker::Reason::queue_missing);
+    if (group_.state.ready(waiter.queue) > 0) return enqueue(std::move(waiter));
+    commands_.refuse(waiter.done, broker::Reason::no_message);
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,67 @@
+// engine/serve/receives.h: receives: answered at once, parked, woken, ended.
+//
+// A receive with nothing to give waits outside the log; the message that arrives wakes it, in order
+// of arrival (D6). It is proposed only when there may be something for it: behind a send, in the
+// same commit, or once a message is ready. Until it is applied, the messages that it may take are
+// promised to it. Nobody is told "no message" before a majority agrees that this node still leads.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/serve/commands.h"
+#include "engine/serve/waiting.h"
+
+namespace cmq::engine {
+
+class Receives {
+public:
+    Receives(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
+        : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
+
+    void submit(Poll poll, Ticket ticket, Continuation done);
+    void cancel(Ticket ticket);
+    void give_back(const GiveBack& receives);
+
+    /// Notes for which parked receives the next commit has messages.
+    void expect(const Proposal& proposal);
+    /// Adds these receives to that commit, if it begins now.
+    void join_commit();
+
+    /// The receive of `waiter` was applied, with this outcome.
+    void settle(raft::Index index, Waiter waiter, broker::Outcome outcome);
+    /// After an entry: messages may have come.
+    void wake();
+    void expire();
+    std::optional<Steady> next_deadline() const { return waiting_.next_deadline(); }
+    std::size_t parked() const { return waiting_.size(); }
+    /// For an answer to broker::CountQueues: adds how many receives are parked for each queue.
+    Continuation counting(Continuation done) const;
+
+    void lose_lead();  // what is parked here is held until the next leader is known
+    void stop();       // this node does
+
+private:
+    void enqueue(Waiter waiter);  // for the next commit, not in the line of those that are parked
+    void give_back(const Waiter& waiter, const broker::Outcome& outcome);
+    Continuation give_what_fits(Waiter waiter);
+    void give(const Waiter& waiter, broker::Answer answer);
+    std::vector<std::uint64_t> leave_out_damage(const Waiter& waiter, broker::Answer& answer);
+    void set_aside(const Waiter& waiter, std::vector<broker::Delivery> damaged);
+    void set_aside(const Waiter& waiter, std::uint64_t handle);
+    void receive_again(Waiter waiter);
+    void wake(broker::QueueId queue);
+    void stop(const Waiter& waiter);
+    void say_empty(Waiter waiter);
+    void say_empty(Waiter waiter, bool led);
+
+    GroupContext& group_;
+    Consensus& consensus_;
+    Commands& commands_;
+    Bodies& bodies_;
+    Waiting waiting_;
+    std::map<broker::QueueId, std::uint64_t> expected_;  // messages in the next commit
+};
+
+}  // namespace cmq::engine

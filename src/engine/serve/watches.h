@@ -1,0 +1,95 @@
+// engine/serve/watches.h: lets clients read every message of a queue, however fast its consumers
+// are.
+//
+// A watcher pages through the queue by sequence number (broker::Watch). A message that leaves the
+// queue before a watcher has read it is copied into a buffer, and the page is merged from both.
+//
+// Watches and buffers exist only in the leader's memory, and can be dropped at any time: when the
+// leader changes, a buffer is full, or a watcher is silent. That is safe because sequence numbers
+// are replicated and have no holes. A cursor whose watch is gone starts a new one, and the first
+// sequence number that is neither stored nor buffered is refused with Reason::watch_gap.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "engine/serve/commands.h"
+
+namespace cmq::engine {
+
+inline constexpr std::chrono::seconds watch_timeout{60};  // without a read
+inline constexpr std::size_t watches_max = 10'000;  // beyond it the longest unused one is dropped
+inline constexpr std::size_t watch_buffer_bytes_max = std::size_t{64} << 20;    // of one queue
+inline constexpr std::size_t watch_buffers_bytes_max = std::size_t{256} << 20;  // of all queues
+
+class Watches {
+public:
+    Watches(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
+        : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
+
+    /// Answers a broker::Watch, once a majority agrees that this node leads.
+    void submit(Look look, Continuation done);
+    /// Call after each log entry: buffers the messages that it removed.
+    void applied();
+    void expire();
+    std::optional<Steady> next_deadline() const;
+    void drop_all();
+
+private:
+    using Number = std::uint64_t;  // of a watch; rises, and is never 0
+
+    struct Watcher {
+        broker::QueueId queue;
+        std::uint64_t from = 0;  // the client has read all sequences below
+        std::uint64_t epoch = 0;
+        std::optional<std::uint64_t> rewound_to;  // until the client has a cursor of `epoch`
+        std::string_view gap_cause;               // reported if a message turns out to be missing
+        Steady deadline;
+        std::list<Number>::iterator place;  // in by_deadline_
+    };
+    struct Buffered {
+        broker::Peeked::Item item;
+        Number newest_watch = 0;           // when it was removed; later ones started without it
+        std::optional<broker::Body> body;  // nothing: it is being read from disk
+        std::size_t bytes = 0;
+    };
+    /// Shared by all watchers of a queue.
+    struct Buffer {
+        std::set<std::pair<std::uint64_t, Number>> watchers;  // by Watcher::from
+        std::map<std::uint64_t, Buffered> messages;           // by sequence
+        std::size_t bytes = 0;
+    };
+
+    void serve(const broker::Query& query, Continuation done);
+    Watcher* find(const broker::Query& query);
+    Number start(const broker::WatchCursor& cursor, std::string_view gap_cause);
+    void move(Number number, std::uint64_t from);
+    void drop(Number number);
+    void trim(broker::QueueId queue);
+    void merge(broker::Watched& watched) const;
+    void answer(broker::Watched watched, Continuation done);
+    void rewind(broker::QueueId queue, std::uint64_t to, std::uint64_t epoch);
+    void keep(broker::QueueId queue, broker::Peeked::Item item);
+    void keep_body(broker::QueueId queue, std::uint64_t sequence, const broker::Body& body);
+    void resize(Buffer& buffer, Buffered& message, std::size_t bytes);
+    void enforce_limits(broker::QueueId queue);
+
+    GroupContext& group_;
+    Consensus& consensus_;
+    Commands& commands_;
+    Bodies& bodies_;
+    std::map<Number, Watcher> watchers_;
+    std::list<Number> by_deadline_;
+    std::map<broker::QueueId, Buffer> buffers_;
+    std::size_t bytes_ = 0;  // of all buffers
+    Number newest_ = 0;
+};
+
+}  // namespace cmq::engine

@@ -1,0 +1,318 @@
+#include "engine/storage/background_worker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "engine/core/entry.h"
+
+namespace cmq::engine {
+namespace {
+
+/// How much is read at each look, to find damage while other nodes still have copies.
+constexpr std::uint64_t scrub_bytes = 4u << 20;
+constexpr std::chrono::hours scrub_interval{24};
+/// A round leaves out files that are younger than this when it begins. Most of those are dropped
+/// soon, and a round that followed a busy log would never end.
+constexpr std::chrono::minutes scrub_age{5};
+/// After a change of segment, until the commits that waited for it are written.
+constexpr std::chrono::milliseconds change_pause{20};
+
+Status unless_full(const Error& error) {
+    if (error.code == Code::disk_full) return {};
+    return tl::unexpected(error);
+}
+
+/// Reads entries for a follower, except those in the segment that is being written. If the first
+/// one was dropped, the follower needs a snapshot.
+Result<raft::Loaded> read_range(log::Archive& archive, raft::Group group, const ReadRange& range) {
+    const auto& wanted = range.what;
+    raft::Loaded loaded{wanted.peer, wanted.previous, {}, {}, false};
+    auto previous_term = range.previous_term;
+    if (!previous_term) {
+        const auto before = archive.read(group, wanted.previous);
+        if (!before && before.error().code == Code::disk_full)
+            return tl::unexpected(before.error());
+        if (before) previous_term = before->term;
+    }
+    std::size_t bytes = 0;
+    for (auto index = raft::next(wanted.previous);
+         previous_term && bytes < wanted.entries_bytes_max; index = raft::next(index)) {
+        auto entry = archive.read(group, index);
+        // The entry is not gone: for lack of disk space it cannot be read now.
+        if (!entry && loaded.entries.empty() && entry.error().code == Code::disk_full)
+            return tl::unexpected(entry.error());
+        if (!entry || is_remainder(*entry)) break;
+        bytes += raft::weight_of(*entry);
+        loaded.entries.push_back(*std::move(entry));
+    }
+    loaded.previous_term = previous_term.value_or(raft::Term{});
+    loaded.gone = loaded.entries.empty();
+    return loaded;
+}
+
+/// Which entries are in no sealed file.
+Result<MissingFound> find_missing(log::Archive& archive, raft::Group group,
+                                  const FindMissing& wanted) {
+    MissingFound found;
+    for (const auto first : wanted.stripes)
+        for (auto index = first; index.value < first.value + live_stripe && index <= wanted.last;
+             ++index.value)
+            if (index.value > 0 && !CMQ_TRY(archive.holds(group, index)))
+                found.indexes.push_back(index);
+    return found;
+}
+
+/// Reads what another node wants, up to bodies_bytes_max.
+/// errors  corrupt: ours is damaged; not_found: this node lacks bodies, too, the first one among
+/// them; io.
+Result<BodiesFound> find_bodies(log::Archive& archive, raft::Group group,
+                                const ReadBodies& wanted) {
+    BodiesFound found{wanted.applied, 0, {}};
+    std::size_t bytes = 0;
+    auto at_hand = wanted.at_hand.begin();
+    for (const auto index : wanted.indexes) {
+        if (bytes >= bodies_bytes_max) break;
+        ++found.looked_at;
+        if (std::ranges::binary_search(wanted.lost, index)) continue;
+        while (at_hand != wanted.at_hand.end() && at_hand->index < index) ++at_hand;
+        auto entry = at_hand != wanted.at_hand.end() && at_hand->index == index
+                         ? Result<raft::Entry>(*at_hand)
+                         : archive.read(group, index);
+        if (!entry && entry.error().code == Code::not_found && wanted.has_all) continue;
+        if (!entry && found.looked_at > 1) {  // returns what it has; the rest is asked for again
+            --found.looked_at;
+            break;
+        }
+        found.entries.push_back(CMQ_TRY(std::move(entry)));
+        bytes += raft::weight_of(found.entries.back());
+    }
+    return found;
+}
+
+}  // namespace
+
+bool LiveStripes::any(raft::Index from, raft::Index to) const {
+    const auto base = first.value / live_stripe;
+    const auto last = to.value / live_stripe;
+    for (auto stripe = std::max(from.value / live_stripe, base); stripe <= last; ++stripe) {
+        if (stripe - base >= magnitudes.size()) return true;  // younger than the flush
+        if (magnitudes[stripe - base] > 0) return true;
+    }
+    return false;
+}
+
+std::uint64_t LiveStripes::most(raft::Index at) const {
+    const auto stripe = at.value / live_stripe, base = first.value / live_stripe;
+    if (stripe < base) return 0;
+    if (stripe - base >= magnitudes.size()) return UINT32_MAX;
+    return (std::uint64_t{1} << magnitudes[stripe - base]) - 1;
+}
+
+BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock, Options options,
+                                   Ports ports)
+    : archive_(archive),
+      clock_(clock),
+      options_(options),
+      ports_(std::move(ports)),
+      next_scrub_(clock.steady() + scrub_age),
+      last_to_scrub_(archive.newest_file()) {}
+
+BackgroundWorker::Tidying& BackgroundWorker::tidying_of(raft::Group group) {
+    const auto found = groups_.find(group);
+    if (found != groups_.end()) return found->second;
+    return groups_.emplace(group, Tidying{{}, Stragglers(group, options_.segment_bytes)})
+        .first->second;
+}
+
+/// A job that lacked disk space has done nothing, and is put off.
+Status BackgroundWorker::run(BackgroundWork work) {
+    const auto done = std::visit([&](auto& kind) { return on(work.group, kind); }, work.job);
+    if (done || done.error().code != Code::disk_full) return done;
+    log::warn("read_put_off", {{"detail", done.error().message}});
+    put_off_.push_back(std::move(work));
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group, Adopt& job) {
+    archive_.adopt(std::move(job.sealed));
+    pace_.sealed(clock_.steady());
+    fill_from_ = clock_.steady() + change_pause;  // the segment after it took what was there
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const VoidFrom& job) {
+    archive_.void_from(group, job.from);
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const TakeState& job) {
+    if (job.lacked_room) {
+        put_off_.push_back({group, TakeState{job.base}});
+        return {};
+    }
+    std::erase_if(put_off_, [group](const BackgroundWork& work) { return work.group == group; });
+    groups_.erase(group);
+    ports_.state({group, job});
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const ReadEntry& job) {
+    auto entry = archive_.read(group, job.index);
+    if (!entry && entry.error().code == Code::disk_full) return tl::unexpected(entry.error());
+    ports_.tell(group, EntryRead{job.index, std::move(entry)});
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const ReadRange& job) {
+    auto loaded = CMQ_TRY(read_range(archive_, group, job));
+    ports_.tell(group, std::move(loaded));
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, Tidy& job) {
+    auto& tidy = tidying_of(group).tidy;
+    if (tidy) job.thinned = std::move(tidy->thinned);
+    tidy = std::move(job);
+    return {};
+}
+
+/// Tidying goes on with what was found and the latest flush. The flush before the search would not
+/// do: entries that came after it may be in sealed files by now, and are not live as far as it
+/// knows.
+Status BackgroundWorker::on(raft::Group group, FoundLiving& job) {
+    const auto found = groups_.find(group);
+    if (found == groups_.end()) return {};  // the group has another state by now
+    auto& tidying = found->second;
+    tidying.finds_living = false;
+    if (!tidying.tidy) tidying.tidy = std::exchange(tidying.done, {});
+    if (tidying.tidy) tidying.tidy->thinned = std::move(job.thinned);
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const FindMissing& job) {
+    auto found = CMQ_TRY(find_missing(archive_, group, job));
+    ports_.tell(group, std::move(found));
+    return {};
+}
+
+Status BackgroundWorker::on(raft::Group group, const ReadBodies& job) {
+    auto found = find_bodies(archive_, group, job);
+    if (!found && found.error().code == Code::corrupt)
+        ports_.tell(group, Damaged{job.indexes.front(), found.error(), false});
+    job.reply(std::move(found));
+    return {};
+}
+
+Steady BackgroundWorker::next_work() const {
+    const bool tidies =
+        std::ranges::any_of(groups_, [](const auto& one) { return one.second.tidy.has_value(); });
+    return std::min(fill_from_, tidies ? tidy_from_ : Steady::max());
+}
+
+/// One bounded piece of each, so that reads need not wait long. The pool comes first: the log goes
+/// slower without it. A group is tidied to the end before the next one begins.
+Status BackgroundWorker::work() {
+    if (fill_from_ <= clock_.steady()) CMQ_TRY(fill_pool());
+    if (clock_.steady() < tidy_from_) return {};
+    auto next = groups_.lower_bound(tidied_last_);
+    for (std::size_t looked_at = 0; looked_at < groups_.size(); ++looked_at, ++next) {
+        if (next == groups_.end()) next = groups_.begin();
+        if (!next->second.tidy) continue;
+        tidied_last_ = next->first;
+        return tidy(next->first, next->second);
+    }
+    return {};
+}
+
+/// The file that the log needs next is written without pauses.
+Status BackgroundWorker::fill_pool() {
+    fill_from_ = Steady::max();
+    const auto has_time = archive_.has_spare_file();
+    if (!has_time) return unless_full(has_time.error());
+    const auto now = clock_.steady(), last = std::exchange(filled_at_, now);
+    const auto filled = archive_.fill_pool(*has_time ? pace_.piece_bytes(last, now) : UINT64_MAX);
+    if (!filled) return unless_full(filled.error());
+    if (*filled) fill_from_ = *has_time ? clock_.steady() + Pace::pause : Steady{};
+    return {};
+}
+
+/// Segments die in bunches, at each flush of the state. The pool keeps as many of their files as
+/// the log has used recently. So a busy log goes round in the same files, instead of deleting some
+/// and writing others. Extra files are given up well before sends would be refused for their sake.
+Status BackgroundWorker::limit_pool() {
+    const auto usage = archive_.usage();
+    if (!usage) return unless_full(usage.error());
+    const bool has_plenty = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    const auto limited =
+        archive_.keep_extra_files(has_plenty ? pace_.recent_segments(clock_.steady()) : 0);
+    return limited ? limited : unless_full(limited.error());
+}
+
+Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
+    CMQ_TRY(limit_pool());  // body files can use up the reserve between two looks
+    auto& tidy = *tidying.tidy;
+    auto last = tidy.durable_applied;
+    if (tidy.keep_log_bytes > 0) last = std::min(last, archive_.behind(group, tidy.keep_log_bytes));
+    if (tidy.needed_after) last = std::min(last, *tidy.needed_after);
+    const auto live = [&](raft::Group, raft::Index from, raft::Index to) {
+        return tidy.live.any(from, to);
+    };
+    const auto more = archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned);
+    if (more && *more) return {};
+    if (more && !tidying.finds_living)
+        if (auto wanted = tidying.stragglers.look(archive_, tidy)) {
+            tidying.finds_living = true;
+            ports_.state({group, *std::move(wanted)});
+        }
+    if (!more && more.error().code == Code::disk_full) {
+        tidy_from_ = clock_.steady() + room_interval;
+        return {};
+    }
+    tidying.done = std::exchange(tidying.tidy, {});
+    if (ports_.tidied) ports_.tidied();
+    if (more) return {};
+    const auto damaged = archive_.damaged();
+    if (!damaged || more.error().code != Code::corrupt) return tl::unexpected(more.error());
+    ports_.tell(damaged->first, Damaged{damaged->second, more.error(), true});
+    return {};
+}
+
+Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes,
+                                                       std::uint64_t last_file) {
+    auto scrubbed = CMQ_TRY(archive_.scrub(bytes, last_file));
+    for (const auto& [group, index] : scrubbed.damaged)
+        ports_.tell(group, Damaged{index,
+                                   {Code::corrupt, "entry " + std::to_string(index.value) +
+                                                       ": found while reading what lies still"},
+                                   false});
+    return scrubbed;
+}
+
+/// A round a day, in small pieces.
+Status BackgroundWorker::scrub_daily() {
+    if (clock_.steady() + scrub_age < next_scrub_) last_to_scrub_ = archive_.newest_file();
+    if (clock_.steady() < next_scrub_) return {};
+    const auto scrubbed = scrub(scrub_bytes, last_to_scrub_);
+    if (!scrubbed) return unless_full(scrubbed.error());  // the next look goes on
+    if (scrubbed->round_ends) next_scrub_ = clock_.steady() + scrub_interval;
+    return {};
+}
+
+Status BackgroundWorker::look_around(std::uint64_t commits) {
+    for (auto& work : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(work)));
+    if (fill_from_ == Steady::max()) fill_from_ = {};
+    CMQ_TRY(scrub_daily());
+    if (marked_commits_ != commits) {  // the mark is for power cuts; an idle log needs none
+        const auto marked = archive_.sync_mark();
+        if (!marked) CMQ_TRY(unless_full(marked.error()));
+        if (marked) marked_commits_ = commits;
+    }
+    CMQ_TRY(limit_pool());
+    const auto usage = archive_.usage();
+    if (!usage) return unless_full(usage.error());
+    ports_.tell_all(usage->room);
+    return {};
+}
+
+}  // namespace cmq::engine

@@ -1,0 +1,91 @@
+// engine/storage/background_worker.h: reads, tidies and checks sealed log files, on a thread of its
+// own.
+//
+//     reads entries for answers, for followers, and for nodes that lack bodies
+//     tidies: deletes files that hold nothing live, and rewrites those that hold little
+//     fills and trims the pool of files from which the log takes its next segment
+//     checks free disk space once a second, and reads everything once a day to find damage
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/core/jobs.h"
+#include "engine/storage/pace.h"
+#include "engine/storage/stragglers.h"
+#include "log/archive.h"
+
+namespace cmq::engine {
+
+/// How often free disk space is checked, also by a writer that waits for some.
+inline constexpr std::chrono::seconds room_interval{1};
+
+class BackgroundWorker {
+public:
+    struct Ports {
+        std::function<void(raft::Group, Event)> tell;
+        std::function<void(const Event&)> tell_all;  // each group
+        std::function<void(StateWork)> state;        // to the state writer
+        std::function<void()> tidied;                // disk space may have been freed
+    };
+    struct Options {
+        std::uint64_t segment_bytes = 0;
+        std::uint64_t disk_reserve_bytes = 0;  // with less free space, sends are refused
+    };
+    /// `archive` outlives it.
+    BackgroundWorker(log::Archive& archive, const Clock& clock, Options options, Ports ports);
+
+    // errors  only those that must end the process. What lacks disk space is done later.
+    Status run(BackgroundWork work);
+    /// Does one bounded piece of work that nobody waits for. Due at `next_work`; max: never.
+    Status work();
+    Steady next_work() const;
+    /// Call once a second. `commits`: how many the log has written.
+    Status look_around(std::uint64_t commits);
+    /// Reads the next `bytes` of the archive, to find damage.
+    Result<log::Archive::Scrubbed> scrub(std::uint64_t bytes, std::uint64_t last_file = UINT64_MAX);
+
+private:
+    /// What there is to tidy for one group.
+    struct Tidying {
+        std::optional<Tidy> tidy;
+        Stragglers stragglers;
+        bool finds_living = false;   // the state writer searches, or has failed
+        std::optional<Tidy> done{};  // the latest that was completed
+    };
+    Tidying& tidying_of(raft::Group group);
+
+    Status on(raft::Group group, Adopt& job);
+    Status on(raft::Group group, const VoidFrom& job);
+    Status on(raft::Group group, const ReadEntry& job);
+    Status on(raft::Group group, const ReadRange& job);
+    Status on(raft::Group group, Tidy& job);
+    Status on(raft::Group group, FoundLiving& job);
+    Status on(raft::Group group, const FindMissing& job);
+    Status on(raft::Group group, const ReadBodies& job);
+    Status on(raft::Group group, const TakeState& job);
+
+    Status fill_pool();
+    Status limit_pool();
+    Status tidy(raft::Group group, Tidying& tidying);
+    Status scrub_daily();
+
+    log::Archive& archive_;
+    const Clock& clock_;
+    const Options options_;
+    const Ports ports_;
+    std::vector<BackgroundWork> put_off_;  // for lack of disk space
+    std::map<raft::Group, Tidying> groups_;
+    raft::Group tidied_last_;
+    Steady tidy_from_;  // after a lack of disk space
+    Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
+    Steady filled_at_;  // when its last piece began
+    Pace pace_{options_.segment_bytes};
+    Steady next_scrub_;
+    std::uint64_t last_to_scrub_;       // the last file of that round
+    std::uint64_t marked_commits_ = 0;  // when the mark was synced last
+};
+
+}  // namespace cmq::engine
