@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "broker/record.h"
+#include "broker/rows/record.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

@@ -5,7 +5,7 @@
 //
 // The cluster's secret is needed to make a token and to check one. The joining node does not have
 // it yet: it only reads the fingerprint, with which it recognises the right CA. That each token is
-// used only once is enforced elsewhere (broker/directory.h).
+// used only once is enforced elsewhere (broker/catalog/directory.h).
 #pragma once
 
 #include <string>

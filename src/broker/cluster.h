@@ -1,7 +1,8 @@
 // broker/cluster.h: requests about the cluster itself, and their answers.
 //
 // None of these is a command of the state machine: who votes is in the log's configuration, and
-// only the leader knows who is in sync. The directory (broker/directory.h) adds the addresses.
+// only the leader knows who is in sync. The directory (broker/catalog/directory.h) adds the
+// addresses.
 #pragma once
 
 #include <chrono>

@@ -27,8 +27,9 @@ using MessageId = Id<struct MessageTag>;    // 10 bits of group, 53 bits counter
 using Handle = Id<struct HandleTag>;        // receipt handle, 1 .. 2^63-1
 
 /// Each customer's namespace has three hidden ones beside it, which no access key can name: for
-/// topics; for the queues in which messages wait for subscriptions (broker/topics.h); and for the
-/// queues in which messages wait for the end of a transaction, named like the queue they serve.
+/// topics; for the queues in which messages wait for subscriptions (broker/catalog/topics.h); and
+/// for the queues in which messages wait for the end of a transaction, named like the queue they
+/// serve.
 enum class Kind : std::uint8_t { queue, topic, subscription, transaction };
 inline constexpr int kind_shift = 62;
 constexpr Namespace space_of(Namespace space, Kind kind) {
@@ -137,7 +138,7 @@ struct RewindQueue {
     Stamp to;
 };
 /// Numbers the messages that another cluster pushes, so that repeated ones are recognised
-/// (broker/streams.h).
+/// (broker/catalog/streams.h).
 struct Stream {
     std::string_view source{};               // names the sender; empty: this is no stream
     std::vector<std::uint64_t> positions{};  // rising, one per body
@@ -304,7 +305,8 @@ struct MoveClock {
     std::optional<bool> still{};
 };
 
-// The directory of nodes (broker/directory.h). No client asks for these: a leader proposes them.
+// The directory of nodes (broker/catalog/directory.h). No client asks for these: a leader proposes
+// them.
 /// Adds a node. Its token is valid once, until it expires by the entry's stamp. A client that
 /// missed the answer gets it by asking again with the same key.
 struct AddNode {
@@ -336,7 +338,7 @@ struct RaiseFormat {
 /// one was copied from may have given out (engine/repair/sole_voter.h). Puts `skip_format` in
 /// force.
 struct SkipNumbers {
-    Stamp now;  // by the wall clock; see `skipped` in broker/core.h
+    Stamp now;  // by the wall clock; see `skipped` in broker/apply/core.h
 };
 /// Gives all replicas the same `max_queries`. Before `digest_format` a node lost it when it loaded
 /// its state, so the leader proposes its own values once that version is in force. A queue whose

@@ -9,9 +9,9 @@
 //                              ^                    |                    |
 //                              +--- time is up -----+      rewind -------+ (back to ready)
 //
-// Messages lie in blocks of 64 (broker/block.h). Only those that are in flight, delayed or returned
-// have a record of their own in memory (broker/held.h); the queue's cursor accounts for all others.
-// So memory grows with the messages in use, not with the backlog.
+// Messages lie in blocks of 64 (broker/queue/block.h). Only those that are in flight, delayed or
+// returned have a record of their own in memory (broker/queue/held.h); the queue's cursor accounts
+// for all others. So memory grows with the messages in use, not with the backlog.
 #pragma once
 
 #include <cstdint>

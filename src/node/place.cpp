@@ -9,7 +9,7 @@
 namespace cmq::node {
 namespace {
 
-/// The same rule as in broker/apply_nodes.cpp.
+/// The same rule as in broker/apply/apply_nodes.cpp.
 Status check_word(std::string_view what, std::string_view word, std::int64_t bytes_max) {
     const auto is_plain = [](char c) { return c > ' ' && c <= '~'; };
     if (std::ranges::all_of(word, is_plain) && std::ssize(word) <= bytes_max) return {};

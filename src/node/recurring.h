@@ -1,4 +1,4 @@
-// node/recurring.h: sends messages that recur (broker/schedules.h), on the leader.
+// node/recurring.h: sends messages that recur (broker/catalog/schedules.h), on the leader.
 //
 // A run is missed if there was no leader, or none that could be reached, until the next run was
 // due, or for a minute. It is logged and counted, but not sent later. While this node leads without

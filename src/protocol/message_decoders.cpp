@@ -23,7 +23,7 @@ Decoded<std::int64_t> delay_of(const Fields& fields) {
 /// Seconds until the producer of a transaction is first asked about it; 0: the queue's setting.
 constexpr broker::Range first_query{0, broker::query_interval.most, 0};
 
-/// Ours: where messages that another cluster pushes come from (broker/streams.h).
+/// Ours: where messages that another cluster pushes come from (broker/catalog/streams.h).
 Decoded<broker::Stream> stream_of(const Fields& fields) {
     broker::Stream stream{fields.find("streamId").value_or("")};
     if (stream.source.size() > broker::stream_source_bytes_max)

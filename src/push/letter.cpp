@@ -108,7 +108,7 @@ void add_header(Letter& letter, std::string name, std::string value) {
     letter.request.headers.emplace_back(std::move(name), std::move(value));
 }
 
-/// "https://HOST/QUEUE", with the key "ID:SECRET" (broker/streams.h).
+/// "https://HOST/QUEUE", with the key "ID:SECRET" (broker/catalog/streams.h).
 Letter stream_letter(const broker::PushTarget& target, const Url& url,
                      std::span<const Parcel> parcels, const broker::Properties& properties,
                      Stamp now) {

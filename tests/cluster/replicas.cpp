@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
-#include "broker/queue.h"
+#include "broker/queue/queue.h"
 #include "client/connection.h"
 #include "engine/storage/checkpoint.h"
 #include "tests/chaos/nodes.h"

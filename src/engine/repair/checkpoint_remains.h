@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "broker/row_map.h"
+#include "broker/rows/row_map.h"
 #include "engine/storage/checkpoint.h"
 
 namespace cmq::engine {

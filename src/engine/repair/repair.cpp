@@ -5,11 +5,11 @@
 #include <set>
 
 #include "base/clock.h"
-#include "broker/audit.h"
-#include "broker/chunk.h"
 #include "broker/codec.h"
 #include "broker/node_id.h"
-#include "broker/queue.h"
+#include "broker/queue/chunk.h"
+#include "broker/queue/queue.h"
+#include "broker/repair/audit.h"
 #include "engine/core/entry.h"
 #include "engine/group.h"
 #include "engine/repair/checkpoint_remains.h"

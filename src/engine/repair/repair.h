@@ -3,7 +3,7 @@
 //
 // The log is repaired file by file (log/repair.h). When a message or a command is lost with it, or
 // the state is damaged itself, the state is written anew: from its rows as far as they can be read
-// (broker/mend.h), and from the log.
+// (broker/repair/mend.h), and from the log.
 //
 // A member of a cluster keeps its state, and gets from the others what its old log files lack. If
 // more than these is damaged, it may have forgotten a vote, and must be replaced (D13), or go on
@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/mend.h"
+#include "broker/repair/mend.h"
 #include "engine/core/jobs.h"
 #include "log/repair.h"
 

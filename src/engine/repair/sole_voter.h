@@ -5,7 +5,7 @@
 //
 // The others may have gone on after the end of this log. Their message ids and receipt handles must
 // not be given out again: an old handle would delete a new message, and a cluster that messages are
-// pushed to would drop new ones as repetitions (broker/streams.h). So the entries also skip
+// pushed to would drop new ones as repetitions (broker/catalog/streams.h). So the entries also skip
 // those numbers (broker::SkipNumbers).
 #pragma once
 

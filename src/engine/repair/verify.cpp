@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "broker/audit.h"
+#include "broker/repair/audit.h"
 #include "engine/core/context.h"
 #include "engine/storage/snapshot_files.h"
 #include "engine/storage/stores.h"

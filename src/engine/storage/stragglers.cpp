@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/log.h"
-#include "broker/block.h"
-#include "broker/stripes.h"
+#include "broker/queue/block.h"
+#include "broker/queue/stripes.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {

@@ -1,4 +1,4 @@
-#include "broker/audit.h"
+#include "broker/repair/audit.h"
 
 #include <doctest/doctest.h>
 

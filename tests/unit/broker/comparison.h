@@ -7,7 +7,7 @@
 #include <deque>
 #include <sstream>
 
-#include "broker/audit.h"
+#include "broker/repair/audit.h"
 #include "broker_in_memory.h"
 #include "model.h"
 

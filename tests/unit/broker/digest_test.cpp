@@ -6,7 +6,7 @@
 #include <functional>
 #include <random>
 
-#include "broker/queue.h"
+#include "broker/queue/queue.h"
 #include "tests/unit/broker/broker_in_memory.h"
 
 namespace cmq::broker::test {

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "broker/handle.h"
+#include "broker/queue/handle.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

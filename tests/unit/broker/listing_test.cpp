@@ -1,7 +1,7 @@
 // Lists in pages, and the indexes that keep them and the creation of queues linear.
 #include <doctest/doctest.h>
 
-#include "broker/core.h"
+#include "broker/apply/core.h"
 #include "news.h"
 
 namespace cmq::broker::test {

@@ -1,4 +1,4 @@
-#include "broker/mend.h"
+#include "broker/repair/mend.h"
 
 #include <doctest/doctest.h>
 

@@ -5,8 +5,8 @@
 #include <set>
 #include <sstream>
 
-#include "broker/audit.h"
 #include "broker/limits.h"
+#include "broker/repair/audit.h"
 #include "comparison.h"
 
 namespace cmq::broker::test {

@@ -11,8 +11,8 @@
 #include <regex>
 #include <set>
 
-#include "broker/core.h"
-#include "broker/row_map.h"
+#include "broker/apply/core.h"
+#include "broker/rows/row_map.h"
 #include "tests/support/random_fields.h"
 
 namespace cmq::broker::test {

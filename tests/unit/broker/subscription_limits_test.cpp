@@ -4,8 +4,8 @@
 #include <map>
 #include <random>
 
-#include "broker/audit.h"
 #include "broker/limits.h"
+#include "broker/repair/audit.h"
 #include "news.h"
 
 namespace cmq::broker::test {

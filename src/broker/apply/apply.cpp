@@ -1,0 +1,262 @@
+// Commands on queues and on the clock; other commands are in the other apply_*.cpp.
+#include <algorithm>
+#include <chrono>
+
+#include "base/text.h"
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr std::size_t secret_bytes = 32;
+
+void clear(Core& core, Queue& queue, Stamp now) {
+    if (auto* undecided = core.undecided(queue)) {
+        clear(core, *undecided, now);
+        if (core.format >= digest_format) core.reschedule(*undecided);  // as a restart would
+    }
+    raise_floor(core.store, queue, queue.next, now);
+    core.store.flush.touch(queue);
+    queue.due.retention = never;
+    queue.due.rewind = never;
+    queue.due.sweep = now;
+    if (core.format < FormatVersion{2} || !queue.dedup.sends || queue.dedup.sends->empty()) return;
+    // A client that sends the same again after a purge wants it stored: forget the dedupIds, too.
+    queue.dedup.first = queue.dedup.next;
+    queue.dedup.sends->forget_before(queue.dedup.first);
+}
+
+/// Checks the dead-letter queue in `attributes`. Nothing: it can take dead letters of `queue`,
+/// which is null while it is created.
+std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namespace space,
+                                          std::string_view name, const Attributes& attributes,
+                                          const AttributeChanges& changes) {
+    const auto& to = attributes.dead_letters;
+    if (to.empty()) return std::nullopt;
+    const auto refused = [](std::string why) {
+        return Refusal{Reason::dead_letters, std::move(why)};
+    };
+    if (to == name) return refused("a queue cannot take its own dead letters");
+    const auto* target = core.find(space, to);
+    if (!target) return refused("there is no queue \"" + to + "\" to take them");
+    if (!target->attributes.dead_letters.empty())
+        return refused("queue \"" + to +
+                       "\" has a dead-letter queue itself, and there are no chains: "
+                       "choose one without");
+    if (queue && !core.dead_letter_sources.of(*queue).empty())
+        return refused("this queue takes dead letters itself");
+    const auto& others = core.dead_letter_sources.of(*target);
+    if (!changes.sqs_ranges && others.size() >= dead_letter_sources_max &&
+        !(queue && others.contains(queue->id())))
+        return refused("queue \"" + to + "\" takes those of " +
+                       std::to_string(dead_letter_sources_max) + " queues already");
+    return std::nullopt;
+}
+
+/// Returns whether `changes` give a queue a delay that none of its messages would outlive. A queue
+/// that got such a delay from an older release may still be changed in other ways.
+bool delays_beyond_retention(const Core& core, const Attributes& attributes,
+                             const AttributeChanges& changes) {
+    return core.format >= content_format && (changes.delay || changes.retention) &&
+           attributes.delay >= attributes.retention;
+}
+
+/// Messages are older than was thought: makes ticks look for expired ones, a bounded amount each.
+void look_again(Core& core) {
+    for (auto& [id, queue] : core.queues) {
+        core.store.flush.touch(queue);
+        if (queue.due.retention != never)
+            queue.due.retention = std::min(queue.due.retention, core.clock);
+        if (queue.due.rewind != never) queue.due.rewind = std::min(queue.due.rewind, core.clock);
+        if (queue.due.age != never) queue.due.age = std::min(queue.due.age, core.clock);
+        core.reschedule(queue);
+    }
+}
+
+/// Plans anew what depends on age, subscriptions and dedupIds, after ages changed.
+void date_anew(Core& core) {
+    for (auto& [id, queue] : core.queues)
+        if (const auto* subscription = core.topics.subscription(queue.id())) {
+            core.attend_later(*subscription);
+        } else if (queue.dedup.sends) {
+            core.reschedule(queue);
+        }
+}
+
+}  // namespace
+
+Outcome on(Core& core, const Context&, const FoundCluster& found) {
+    if (found.secret.size() != secret_bytes) return refuse(Reason::out_of_range, "secret");
+    if (!core.secret.empty()) return Done{};  // handles that are out must stay valid
+    core.secret = found.secret;
+    for (auto& [id, queue] : core.queues) queue.handles.emplace(core.secret, queue.id());
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const CreateQueue& command) {
+    if (auto refusal = core.check_new(context.space, command.queue))
+        return tl::unexpected(std::move(*refusal));
+    auto usual = usual_attributes();
+    usual.fifo = is_fifo_name(command.queue) || command.attributes.fifo.value_or(false);
+    const auto attributes = changed(usual, command.attributes);
+    if (!attributes) return tl::unexpected(attributes.error());
+    if (delays_beyond_retention(core, *attributes, command.attributes))
+        return refuse(Reason::delay_out_of_range, "retention");
+    if (auto refusal = check_dead_letters(core, nullptr, context.space, command.queue, *attributes,
+                                          command.attributes))
+        return tl::unexpected(std::move(*refusal));
+    auto& queue = core.create(context.space, command.queue);
+    core.set_attributes(queue, *attributes);
+    if (attributes->fifo) queue.groups = std::make_unique<Groups>();
+    queue.created = context.now;
+    queue.modified = context.now;
+    core.adapt_undecided(queue, command.attributes);
+    core.feed(queue);
+    core.reschedule(queue);
+    return QueueCreated{queue.id()};
+}
+
+Outcome on(Core& core, const Context& context, const SetQueueAttributes& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    const auto attributes = changed(queue.attributes, command.attributes);
+    if (!attributes) return tl::unexpected(attributes.error());
+    if (delays_beyond_retention(core, *attributes, command.attributes))
+        return refuse(Reason::delay_out_of_range, "retention");
+    if (auto refusal = check_dead_letters(core, &queue, queue.space, queue.name, *attributes,
+                                          command.attributes))
+        return tl::unexpected(std::move(*refusal));
+    core.store.flush.touch(queue);
+    const bool drops_rewindable = queue.attributes.rewind > 0 && attributes->rewind == 0;
+    if (drops_rewindable) raise_rewind_floor(core.store, queue, queue.next);
+    const bool keeps_more = attributes->rewind > queue.attributes.rewind;
+    core.set_attributes(queue, *attributes);
+    queue.modified = context.now;
+    if (const auto* topic = core.topics.find(queue.id()))
+        for (const auto& [id, subscription] : topic->subscriptions) {
+            auto& waiting = core.queues.at(id.value);
+            auto its = waiting.attributes;
+            its.trace = attributes->trace;
+            core.set_attributes(waiting, its);
+        }
+    core.adapt_undecided(queue, command.attributes);
+    recheck_floors(core.store, queue, context.now);
+    if (keeps_more) {
+        // The rest is swept by ticks.
+        const auto budget = core.format < budget_format ? 65'536 : core.due_at_once();
+        sweep(core.store, queue, context.now, budget);
+        lower_rewind_floor(core.store, queue, context.now);
+    }
+    if (queue.groups) {
+        core.fire_due(queue, context.now);
+        core.wake(queue);
+    }
+    core.feed(queue);
+    core.reschedule(queue);
+    return AttributesSet{queue.id(), queue.attributes};
+}
+
+Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    const auto* topic = core.topics.find((*reached)->id());
+    if (topic && !topic->subscriptions.empty()) return refuse(Reason::topic_in_use, "topicName");
+    if (const auto& sources = core.dead_letter_sources.of(**reached); !sources.empty())
+        return refuse(Reason::dead_letters,
+                      '"' + core.queues.at(sources.begin()->value).name +
+                          "\" sends its dead letters to this queue: set another there "
+                          "first, or none");
+    core.track(**reached, {}, Happening::purged, "the queue was deleted");
+    clear(core, **reached, context.now);
+    if (auto* undecided = core.undecided(**reached)) core.end(*undecided, context.now);
+    core.end(**reached, context.now);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const ClearQueue& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    core.track(**reached, {}, Happening::purged);
+    clear(core, **reached, context.now);
+    core.feed(**reached);
+    core.reschedule(**reached);
+    return Done{};
+}
+
+tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,
+                                                  Stamp to, Stamp now) {
+    if (queue.attributes.rewind == 0) return refuse(Reason::cannot_rewind);
+    const auto& time = core.store.time;
+    const auto earliest = time.born_by(now, seconds(queue.attributes.rewind));
+    // Clients count in whole seconds, so the earliest possible time may arrive up to 1 s too early.
+    const bool too_early = time.wall(to) < std::chrono::floor<seconds>(time.wall(earliest));
+    if (too_early || to > now) return refuse(Reason::rewind_time, "startConsumeTime");
+    const auto before = to - std::chrono::milliseconds(1);
+    auto from = first_born_after(core.store, queue, before);
+    if (core.store.options.planted == Planted::short_rewind) from += block_messages;
+    if (core.store.options.planted == Planted::long_rewind) from = 0;
+    from = std::clamp(from, floors.rewind, queue.next);
+    if (!queue.rewinds.fits(from)) return refuse(Reason::too_many_rewinds);
+    return from;
+}
+
+Outcome on(Core& core, const Context& context, const RewindQueue& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    const auto to = core.store.time.at_wall(command.to);
+    const auto from = rewind_start(core, queue, queue.floors, to, context.now);
+    if (!from) return tl::unexpected(from.error());
+    if (const auto revived = rewind_to(core.store, queue, *from); revived > 0) {
+        core.track(queue, {}, Happening::rewound, "to ", to_rfc3339(command.to), ": ", revived,
+                   revived == 1 ? " message" : " messages");
+        if (queue.groups) queue.due.sweep = context.now;  // they take their places at once
+        core.wake(queue);
+    }
+    if (queue.attributes.max_age > 0) {
+        core.store.flush.touch(queue);
+        const bool is_over = context.now - queue.young.since > seconds(queue.attributes.max_age);
+        queue.young.from = is_over ? *from : std::min(queue.young.from, *from);
+        queue.young.since = context.now;
+        queue.due.age = std::min(queue.due.age, context.now);
+    }
+    core.reschedule(queue);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const SetTime& command) {
+    auto& time = core.store.time;
+    const auto from = std::exchange(core.clock, std::max(core.clock, command.now));
+    const bool jumps = core.clock > from && core.store.options.planted != Planted::jumps_age;
+    if (jumps) time.jump(from, core.clock);
+    time.set_wall(command.now, command.wall);
+    if (command.confirmed && time.confirm()) look_again(core);
+    if (core.format >= topic_format) date_anew(core);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const MoveClock& command) {
+    if (!clock_move.holds(command.by)) return refuse(Reason::out_of_range, "milliseconds");
+    const std::chrono::milliseconds by{command.by};
+    core.clock += by;
+    core.store.time.move(by, command.still);
+    core.schedules.move(by);
+    // Only the clock moved: clients that renewed their subscriptions are still there.
+    for (const auto& [id, queue] : core.queues)
+        if (auto* subscription = core.topics.subscription(queue.id())) {
+            core.topics.renew(*subscription, subscription->renewed + by);
+            core.attend_later(*subscription);
+        }
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const Tick&) {
+    core.tick(context.now);
+    return Done{};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,163 @@
+#include <chrono>
+
+#include "base/text.h"
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+Delivery delivery(Store& store, const Queue& queue, const Held& held) {
+    const auto sequence = held.sequence();
+    return Delivery{
+        held.stored.id,   queue.handles->handle(held.lease),
+        held.stored.body, held.stored.born,
+        held.until,       *held.first_received,
+        held.receives,    store.blocks.get(queue.id(), sequence / block_messages).origin(sequence)};
+}
+
+/// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as
+/// long.
+std::string id_of_attempt(std::uint64_t attempt) {
+    return std::string(group_bytes_max + dedup_id_bytes_max + 1, '\0') + std::to_string(attempt);
+}
+
+/// Remembers the leases that a receive got. Their numbers follow each other.
+void remember_attempt(Core& core, Queue& queue, std::uint64_t attempt,
+                      const std::vector<Held*>& leased, Stamp now) {
+    const Sent leases{{leased.front()->lease}, static_cast<std::uint32_t>(leased.size())};
+    core.remember(queue, id_of_attempt(attempt), {leases, attempt}, now);
+}
+
+}  // namespace
+
+std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
+    if (attempt == 0 || !queue.dedup.sends) return {};
+    const auto earlier = queue.dedup.sends->find(id_of_attempt(attempt), now);
+    if (!earlier) return {};
+    std::vector<Held*> leased;
+    for (std::uint32_t at = 0; at < earlier->sent.count; ++at) {
+        const auto handle = queue.handles->handle(earlier->sent.first.value + at);
+        auto* held = find_leased(queue, handle.value, now);
+        if (held == nullptr) break;  // perhaps these did not fit into the answer
+        leased.push_back(held);
+    }
+    return leased;
+}
+
+Outcome on(Core& core, const Context& context, const Receive& receive) {
+    const auto reached = core.reach(context, receive.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (!batch.holds(receive.count)) return refuse(Reason::out_of_range, "numOfMsg");
+    const auto timeout = receive.visibility_timeout;
+    const bool is_unhidden = receive.sqs_rules && timeout == unhidden;
+    if (timeout != 0 && !is_unhidden && !visibility_timeout.holds(timeout))
+        return refuse(Reason::out_of_range, "visibilityTimeout");
+    if (queue.is_blocked()) return refuse(Reason::no_message);
+    auto leased = leased_by(queue, receive.attempt, context.now);
+    const bool is_repeated = !leased.empty();
+    if (!is_repeated) leased = lease_some(core.store, queue, receive, context.now);
+    if (!is_repeated && !leased.empty() && receive.attempt != 0)
+        remember_attempt(core, queue, receive.attempt, leased, context.now);
+    const auto hides_for = is_unhidden    ? 0
+                           : timeout != 0 ? timeout
+                                          : queue.attributes.visibility_timeout;
+    Received received;
+    for (auto* held : leased) {
+        // One that does not fit into the answer must be given back before it becomes a dead letter.
+        const bool needs_time =
+            !receive.sqs_rules || (held != leased.front() && is_spent(queue, *held));
+        const auto until =
+            context.now + seconds(std::max(hides_for, needs_time ? visibility_timeout.least : 0));
+        if (held->until != until) extend(core.store, queue, *held, until);
+        received.deliveries.push_back(delivery(core.store, queue, *held));
+        if (!core.caller.empty())  // for pushed messages Settle says it all
+            core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
+    }
+    if (queue.groups && !received.deliveries.empty()) core.wake(queue);
+    core.reschedule(queue);
+    if (!received.deliveries.empty()) return received;
+    const bool at_cap = queue.groups ? core.ready(queue.id()) > 0 : queue.tally.ready() > 0;
+    return refuse(at_cap ? Reason::too_many_held : Reason::no_message);
+}
+
+Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (!batch.holds(static_cast<std::int64_t>(command.handles.size()))) {
+        return refuse(Reason::batch_size, "receiptHandle");
+    }
+    const bool was_full = !has_room(queue, 1);
+    Deleted deleted;
+    for (const auto handle : command.handles) {
+        auto* held = command.may_be_late ? find_received(queue, handle)
+                                         : find_leased(queue, handle, context.now);
+        if (held == nullptr) {
+            deleted.failed.push_back(handle);
+        } else {
+            core.track(queue, held->stored.id, Happening::deleted);
+            finish(core.store, queue, *held);
+        }
+    }
+    if (queue.in_order || queue.groups) core.wake(queue);  // these may have held up others
+    if (was_full && has_room(queue, 1)) core.feed(queue);
+    core.reschedule(queue);
+    return deleted;
+}
+
+Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
+    const auto reached = core.reach(context, change.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (change.timeout < 0 || change.timeout > visibility_timeout.most) {
+        return refuse(Reason::out_of_range, "visibilityTimeout");
+    }
+    auto* held = find_leased(queue, change.handle, context.now);
+    if (held == nullptr) return refuse(Reason::handle_invalid, "receiptHandle");
+    constexpr Range delays{0, visibility_timeout.most, 0};
+    if (change.delay && (!delays.holds(*change.delay) || change.timeout > 0))
+        return refuse(Reason::delay_out_of_range, "delaySeconds");
+    auto until = context.now + seconds(change.timeout);
+    const auto id = held->stored.id;
+    if (change.timeout > 0) {
+        extend(core.store, queue, *held, until);
+        if (queue.attributes.trace)
+            core.track(queue, id, Happening::extended, "until ",
+                       to_rfc3339(core.store.time.wall(until)));
+        core.reschedule(queue);
+        return VisibilityChanged{until};
+    }
+    std::optional<seconds> wait;
+    if (change.delay) wait = seconds{*change.delay};
+    const auto sequence = held->sequence();
+    core.come_back(queue, *held, context.now, Happening::released, wait);
+    if (core.format >= burial_format) core.look_at_ages(queue);
+    held = queue.held.find(sequence);  // null: it became a dead letter
+    if (held && held->phase == HeldPhase::delayed) until = held->until;
+    core.wake(queue);
+    core.reschedule(queue);
+    return VisibilityChanged{until};
+}
+
+Outcome on(Core& core, const Context& context, const Unreceive& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    for (const auto handle : command.handles) {
+        // If the lease has ended meanwhile, the receive counts: the message may be in flight again.
+        auto* held = find_leased(queue, handle, context.now);
+        if (held == nullptr) continue;
+        core.track(queue, held->stored.id, Happening::unheard);
+        take_back(core.store, queue, *held);
+        if (core.format >= burial_format) core.look_at_ages(queue);
+        core.wake(queue);
+    }
+    core.reschedule(queue);
+    return Done{};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,336 @@
+// What takes a message out of its queue without a consumer: dead letters, moves, cancelling.
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+/// When a ready message will have been ready for max_age.
+Stamp old_at(Store& store, Queue& queue, std::uint64_t sequence) {
+    const auto* held = queue.held.find(sequence);
+    auto since =
+        held ? held->eligible
+             : store.blocks.get(queue.id(), sequence / block_messages).stored(sequence).born;
+    if (sequence >= queue.young.from) since = std::max(since, queue.young.since);
+    return store.time.aged(since, seconds(queue.attributes.max_age));
+}
+
+/// The group as in Member; 0: the message has none, and neither has its queue.
+std::uint64_t group_of(Store& store, Queue& queue, std::uint64_t sequence) {
+    const auto* member = store.blocks.get(queue.id(), sequence / block_messages).member(sequence);
+    return member ? member->group : 0;
+}
+
+std::string times_received(const Held& held) {
+    const auto times = held.receives - held.earlier;
+    return "received " + std::to_string(times) + (times == 1 ? " time" : " times");
+}
+
+/// Whether it is deleted, even if a rewind can bring it back.
+bool is_over(Store& store, Queue& queue, std::uint64_t sequence) {
+    const auto& block = store.blocks.get(queue.id(), sequence / block_messages);
+    const auto masks = block.masks(queue.rewinds, queue.floors);
+    return ((masks.done | masks.gone) & block.bit(sequence)) != 0;
+}
+
+/// `message` of a transaction is gone for good, so that its producer may send it again.
+void free_dedup_id(Core& core, Queue& waiting, std::uint64_t message) {
+    if (core.format >= resend_format && waiting.dedup.sends)
+        waiting.dedup.sends->withdraw(core.store.flush, message);
+}
+
+/// Moves a message to the dead-letter queue. False: there is no room now. `why` is for people.
+bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& why) {
+    if (kind_of(queue.space) == Kind::transaction && queue.attributes.dead_letters.empty()) {
+        core.track(queue, held.stored.id, Happening::dropped,
+                   "its transaction was never committed or rolled back");
+        free_dedup_id(core, queue, held.stored.id.value);
+        finish(core.store, queue, held, Fate::gone);
+        return true;
+    }
+    auto* to = core.find(space_of(queue.space, Kind::queue), queue.attributes.dead_letters);
+    if (!to || !takes(*to, group_of(core.store, queue, held.sequence()))) return false;
+    const bool was_full = !has_room(queue, 1);
+    ++core.dead_letters;
+    core.track(queue, held.stored.id, Happening::dead, "to ", to->name, ": ", why);
+    core.move(queue, held, *to, now,
+              std::make_shared<const Origin>(Origin{queue.name, held.stored.born, held.receives}));
+    if (was_full) core.feed(queue);
+    return true;
+}
+
+/// Moves messages to the dead-letter queue that were received as often as they may be. False: there
+/// is no room now. It looks at a bounded number; any others go after their next receive.
+bool bury_spent(Core& core, Queue& queue, Stamp now, std::int64_t& budget) {
+    std::vector<std::uint64_t> spent;
+    const auto& all = queue.held.by_sequence();
+    auto left = queue.attributes.max_receives > 0 ? due_at_once_max : 0;
+    for (auto at = all.lower_bound(queue.floors.retention); at != all.end() && left > 0; ++at) {
+        --left;
+        if (at->second.phase != HeldPhase::leased && is_spent(queue, at->second))
+            spent.push_back(at->first);
+    }
+    for (const auto sequence : spent) {
+        if (budget <= 0) return true;
+        --budget;
+        auto& held = *queue.held.find(sequence);
+        if (!bury(core, queue, held, now, times_received(held))) return false;
+    }
+    return true;
+}
+
+std::int64_t bury_aged(Core& core, Queue& queue, Stamp now, std::int64_t budget) {
+    core.store.flush.touch(queue);
+    for (; budget > 0; --budget) {
+        const auto sequence = first_ready(core.store, queue);
+        queue.due.age = sequence ? old_at(core.store, queue, *sequence) : never;
+        if (queue.due.age > now) return budget;
+        if (!bury(core, queue, *take_ready(core.store, queue, *sequence), now,
+                  "ready for too long")) {
+            queue.due.age = now + move_pause;
+            return budget;
+        }
+    }
+    return budget;
+}
+
+}  // namespace
+
+void Core::set_attributes(Queue& queue, const Attributes& attributes) {
+    store.flush.touch(queue);
+    dead_letter_sources.remove(queue);
+    tracked += int{attributes.trace} - int{queue.attributes.trace};
+    const bool had_age = std::exchange(queue.attributes, attributes).max_age > 0;
+    dead_letter_sources.add(queue);
+    const bool has_age = attributes.max_age > 0;
+    const bool has_limit = format >= burial_format && attributes.max_receives > 0;
+    queue.due.age = has_age || has_limit ? clock : never;
+    if (had_age == has_age) return;
+    // A new age limit counts from now for messages that are there already.
+    queue.young.from = has_age ? 0 : Group::none;
+    queue.young.since = has_age ? clock : Stamp{};
+}
+
+void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
+                std::shared_ptr<const Origin> origin) {
+    // Ids and times only rise within a queue, so the message gets new ones. Clients see its old id.
+    const auto id = next_id(1);
+    const auto sequence = held.sequence();
+    track(to, held.stored.id, Happening::arrived, "from ", from.name);
+    put(*this, to,
+        {1,
+         {held.stored.body, id, now},
+         id.value - held.stored.id.value,
+         group_of(store, from, sequence),
+         std::move(origin)});
+    finish(store, from, held, Fate::gone);
+}
+
+void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
+                     std::optional<seconds> wait) {
+    const bool is_dead = is_spent(queue, held);
+    const auto pause = wait.value_or(retry_pause(queue, held));
+    if (is_dead || pause.count() == 0)
+        track(queue, held.stored.id, why);
+    else
+        track(queue, held.stored.id, why, "comes again after ",
+              static_cast<std::uint64_t>(pause.count()), " s");
+    if (is_dead && bury(*this, queue, held, clock, times_received(held))) return;
+    if (is_dead && format >= burial_format) {
+        store.flush.touch(queue);
+        queue.due.age = std::min(queue.due.age, clock + move_pause);
+    }
+    const auto lease = held.lease;
+    broker::come_back(store, queue, held, at, pause);
+    if (format >= sqs_format && kind_of(queue.space) == Kind::queue)
+        queue.held.keep_lease(held, lease);  // for DeleteMessages::may_be_late
+}
+
+void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
+    for (; budget > 0; --budget) {
+        const auto first = queue.held.first_waking();
+        if (!first || first->first > now) return;
+        auto& held = *queue.held.find(first->second);
+        if (held.phase == HeldPhase::leased) {
+            come_back(queue, held, first->first, Happening::lapsed);
+        } else {
+            const auto lease = held.lease;
+            give_back(store, queue, held);
+            queue.held.keep_lease(held, lease);
+        }
+        look_at_ages(queue);
+        wake(queue);
+    }
+}
+
+void Core::look_at_ages(Queue& queue) {
+    if (queue.attributes.max_age == 0) return;
+    store.flush.touch(queue);
+    queue.due.age = std::min(queue.due.age, clock);
+}
+
+std::int64_t Core::bury_due(Queue& queue, Stamp now, std::int64_t budget) {
+    if (format < burial_format) return bury_aged(*this, queue, now, budget);
+    store.flush.touch(queue);
+    const bool has_room = bury_spent(*this, queue, now, budget);
+    queue.due.age = queue.attributes.max_age > 0 ? now : never;
+    if (queue.attributes.max_age > 0) budget = bury_aged(*this, queue, now, budget);
+    if (!has_room) queue.due.age = std::min(queue.due.age, now + move_pause);
+    if (budget <= 0) queue.due.age = now;  // there may be more
+    return budget;
+}
+
+Outcome on(Core& core, const Context& context, const CancelMessage& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (command.delay && !delay.holds(*command.delay))
+        return refuse(Reason::delay_out_of_range, "delaySeconds");
+    const auto sequence = find_message(core.store, queue, queue.floors, command.id);
+    auto* held = sequence ? queue.held.find(*sequence) : nullptr;
+    const bool is_ready = sequence && !held && !is_over(core.store, queue, *sequence);
+    if (command.delay && (is_ready || (held && held->phase == HeldPhase::returned)))
+        return refuse(Reason::not_delayed, "delaySeconds");
+    if (is_ready && core.format >= burial_format) {
+        const auto& block = core.store.blocks.get(queue.id(), *sequence / block_messages);
+        if (block.receives(*sequence) > 0) return refuse(Reason::not_delayed, "msgId");
+    }
+    if (is_ready) held = take_ready(core.store, queue, *sequence);
+    const bool is_unread = held && held->phase != HeldPhase::leased && held->receives == 0;
+    if (!is_unread) return refuse(Reason::not_delayed, "msgId");
+    const auto due = context.now + seconds(command.delay.value_or(0));
+    if (!command.delay) {
+        const bool was_full = !has_room(queue, 1);
+        core.track(queue, command.id, Happening::cancelled);
+        finish(core.store, queue, *held, Fate::gone);
+        if (queue.groups) core.wake(queue);  // it may have held up others
+        if (was_full) core.feed(queue);
+        core.reschedule(queue);
+        return Done{};
+    }
+    if (core.format >= content_format &&
+        due >= core.store.time.aged(held->stored.born, seconds(queue.attributes.retention)))
+        return refuse(Reason::delay_out_of_range, "retention");
+    const auto until = to_rfc3339(core.store.time.wall(due));
+    core.track(queue, command.id, Happening::postponed, "until ", until);
+    queue.held.delay_until(core.store.flush, *held, due);
+    core.reschedule(queue);
+    return VisibilityChanged{due};
+}
+
+Queue* Core::undecided(const Queue& queue) {
+    if (kind_of(queue.space) != Kind::queue) return nullptr;
+    return find(space_of(queue.space, Kind::transaction), queue.name);
+}
+
+void Core::adapt_undecided(const Queue& queue, const AttributeChanges& changes) {
+    auto* waiting = undecided(queue);
+    if (!waiting && (changes.query_interval || changes.max_queries)) {
+        waiting = &create(space_of(queue.space, Kind::transaction), queue.name);
+        waiting->created = waiting->modified = clock;
+        waiting->attributes.visibility_timeout = query_interval.usual;
+        waiting->attributes.max_receives = max_queries.usual;
+    }
+    if (!waiting) return;
+    // The node that asks the producer holds a lease on the message until the next question.
+    auto its = usual_attributes();
+    its.visibility_timeout =
+        changes.query_interval.value_or(waiting->attributes.visibility_timeout);
+    its.max_receives = changes.max_queries.value_or(waiting->attributes.max_receives);
+    its.retention = retention.most;
+    its.max_messages = queue.attributes.max_messages;
+    its.max_message_bytes = queue.attributes.max_message_bytes;
+    its.dead_letters = queue.attributes.dead_letters;
+    its.trace = queue.attributes.trace;
+    if (its != waiting->attributes) set_attributes(*waiting, its);
+    if (changes.max_queries) repair_limit(*this, *waiting, *changes.max_queries);
+    if (format >= digest_format) reschedule(*waiting);  // as a restart would
+}
+
+/// A committed message can be received at once, however full the queue is.
+Outcome on(Core& core, const Context& context, const EndTransactions& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    const auto count = command.committed.size() + command.rolled_back.size();
+    if (!batch.holds(static_cast<std::int64_t>(count))) return refuse(Reason::batch_size, "msgId");
+    auto* waiting = core.undecided(**reached);
+    if (waiting) core.fire_due(*waiting, context.now);
+    Deleted ended;
+    std::set<std::uint64_t> named;
+    const auto end = [&](std::uint64_t id, bool is_committed) {
+        if (!named.insert(id).second) return;  // the first decision counts
+        const auto sequence =
+            waiting ? find_message(core.store, *waiting, waiting->floors, MessageId{id})
+                    : std::nullopt;
+        if (!sequence || is_over(core.store, *waiting, *sequence))
+            return ended.failed.push_back(id);
+        auto* held = waiting->held.find(*sequence);
+        if (!held) held = take_ready(core.store, *waiting, *sequence);
+        core.track(
+            *waiting, held->stored.id, is_committed ? Happening::moved : Happening::cancelled,
+            is_committed ? "its transaction was committed" : "its transaction was rolled back");
+        if (is_committed)
+            core.move(*waiting, *held, **reached, context.now);
+        else
+            finish(core.store, *waiting, *held, Fate::gone);
+        if (!is_committed) free_dedup_id(core, *waiting, id);
+    };
+    for (const auto id : command.committed) end(id, true);
+    for (const auto id : command.rolled_back) end(id, false);
+    if (waiting) core.reschedule(*waiting);
+    core.reschedule(**reached);
+    return ended;
+}
+
+Outcome on(Core& core, const Context& context, const MoveMessages& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (!redrive.holds(command.count)) return refuse(Reason::out_of_range, "numOfMsg");
+    auto* chosen = command.to.empty() ? nullptr : core.find(context.space, command.to);
+    if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
+    if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
+    const bool was_full = !has_room(queue, 1);
+    Moved moved;
+    auto looked_at = due_at_once_max;
+    auto sequence = std::max(command.from, queue.floors.retention);
+    for (; moved.count < command.count && looked_at > 0; ++sequence, --looked_at) {
+        const auto number = next_block(queue, sequence / block_messages);
+        if (!number) break;
+        sequence = std::max(sequence, *number * block_messages);
+        if (sequence >= queue.next) break;
+        if (is_over(core.store, queue, sequence)) continue;
+        const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
+        auto* to = chosen || !origin ? chosen : core.find(context.space, origin->queue);
+        const auto group = group_of(core.store, queue, sequence);
+        if (to && !takes(*to, group)) {
+            moved.full = to->name;
+            break;
+        }
+        // A message stays while earlier ones of its group are left.
+        const bool waits = queue.groups && (queue.regroup_from != Group::none ||
+                                            !queue.groups->is_first(sequence, group));
+        auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
+        if (!to) ++moved.left_alone;
+        if (!held) continue;
+        core.track(queue, held->stored.id, Happening::redriven, "to ", to->name);
+        core.move(queue, *held, *to, context.now);
+        ++moved.count;
+    }
+    if (next_block(queue, sequence / block_messages) && sequence < queue.next)
+        moved.next = sequence;
+    if (queue.groups) core.wake(queue);  // those that left may have held up others
+    if (was_full && has_room(queue, 1)) core.feed(queue);
+    core.reschedule(queue);
+    return moved;
+}
+
+}  // namespace cmq::broker

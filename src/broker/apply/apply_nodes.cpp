@@ -1,0 +1,150 @@
+// Commands on the directory of nodes, and on the cluster as a whole.
+#include <algorithm>
+
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+void mark_limits_for_repair(Core& core) {
+    for (auto& [id, queue] : core.queues) {
+        if (queue.ended || kind_of(queue.space) != Kind::transaction) continue;
+        core.store.flush.touch(queue);
+        queue.limit_needs_repair = true;
+    }
+}
+
+void raise_format(Core& core, FormatVersion to) {
+    if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
+    core.format = std::max(core.format, to);
+    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
+}
+
+/// Printable, without blanks: it stands in tables and in lines that scripts read.
+bool is_plain(std::string_view text, std::int64_t bytes_max) {
+    return text.size() <= static_cast<std::size_t>(bytes_max) &&
+           std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; });
+}
+
+/// The directory entry that `command` describes, checked.
+template <class Describes>
+tl::expected<NodeEntry, Refusal> entry_of(NodeId node, const Describes& command) {
+    if (command.peer_address.empty() || !is_plain(command.peer_address, node_address_bytes_max))
+        return refuse(Reason::out_of_range, "peerAddress");
+    if (command.endpoint.empty() || !is_plain(command.endpoint, node_address_bytes_max))
+        return refuse(Reason::out_of_range, "endpoint");
+    if (!is_plain(command.zone, zone_bytes_max)) return refuse(Reason::out_of_range, "zone");
+    if (!command.key.empty() && command.key.size() != node_key_bytes)
+        return refuse(Reason::out_of_range, "key");
+    return NodeEntry{node, std::string(command.peer_address), std::string(command.endpoint),
+                     std::string(command.zone), std::string(command.key)};
+}
+
+tl::expected<void, Refusal> check_token(const AddNode& command, Stamp now) {
+    if (command.token.size() != token_id_bytes) return refuse(Reason::out_of_range, "token");
+    if (!command.key.empty() && command.key.size() != node_key_bytes)
+        return refuse(Reason::out_of_range, "key");
+    if (command.token_expires <= now) return refuse(Reason::token_expired, "token");
+    return {};
+}
+
+/// Answers a repeated AddNode. Only the node itself has its key, so a token that somebody else
+/// found is worth nothing.
+Outcome added_before(const Directory& directory, const Directory::Use& use,
+                     const AddNode& command) {
+    const auto entry = CMQ_TRY(entry_of(use.node, command));
+    if (command.key.empty() || command.key != use.key || !directory.holds(entry))
+        return refuse(Reason::token_used, "token");
+    return NodeAdded{use.node};
+}
+
+tl::expected<NodeId, Refusal> next_id(const Directory& directory, NodeId replaces) {
+    if (replaces == NodeId{}) return directory.next_number();
+    if (!directory.holds(replaces)) return refuse(Reason::node_missing, "replaces");
+    const auto next = directory.next_incarnation(replaces);
+    if (!next) return refuse(Reason::out_of_range, "replaces");
+    return *next;
+}
+
+}  // namespace
+
+Outcome on(Core& core, const Context& context, const AddNode& command) {
+    auto& directory = core.directory;
+    if (!directory.is_founded()) return refuse(Reason::node_missing, "node");
+    if (command.knows < core.format) return refuse(Reason::node_too_old);
+    directory.forget_tokens(core.store.time, context.now);
+    CMQ_TRY(check_token(command, core.store.time.wall(context.now)));
+    if (const auto* use = directory.use_of(command.token))
+        return added_before(directory, *use, command);
+    if (directory.tokens() >= used_tokens_max) return refuse(Reason::too_many_nodes, "token");
+    if (directory.size() >= nodes_max) return refuse(Reason::too_many_nodes);
+    const auto node = CMQ_TRY(next_id(directory, command.replaces));
+    auto entry = CMQ_TRY(entry_of(node, command));
+    if (core.format < FormatVersion{2}) entry.key.clear();
+    directory.add(std::move(entry));
+    directory.use({std::string(command.token), core.store.time.at_wall(command.token_expires), node,
+                   std::string(command.key)});
+    return NodeAdded{node};
+}
+
+Outcome on(Core& core, const Context&, const SetNode& command) {
+    auto& directory = core.directory;
+    if (!is_node_id(command.node)) return refuse(Reason::out_of_range, "node");
+    if (directory.is_founded() && !directory.holds(command.node))
+        return refuse(Reason::node_missing, "node");
+    auto entry = CMQ_TRY(entry_of(command.node, command));
+    if (directory.is_founded()) {
+        directory.set(std::move(entry));
+    } else {
+        directory.found(std::move(entry));
+    }
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const DropNode& command) {
+    if (!core.directory.holds(command.node)) return refuse(Reason::node_missing, "node");
+    core.directory.drop(command.node);
+    return Done{};
+}
+
+/// Refused if a node is not in `heard`: it joined meanwhile, and may not know the new version.
+Outcome on(Core& core, const Context&, const RaiseFormat& command) {
+    if (command.to < oldest_format || command.to > format_max)
+        return refuse(Reason::out_of_range, "format");
+    for (const auto& node : core.directory.nodes())
+        if (std::ranges::find(command.heard, node.node) == command.heard.end())
+            return refuse(Reason::change_under_way);
+    raise_format(core, command.to);
+    return Done{};
+}
+
+void repair_limit(Core& core, Queue& undecided, std::int64_t limit) {
+    if (!undecided.limit_needs_repair) return;
+    auto attributes = undecided.attributes;
+    attributes.max_receives = max_queries.holds(limit) ? limit : max_queries.usual;
+    core.set_attributes(undecided, attributes);
+    undecided.limit_needs_repair = false;
+    // Replicas that disagreed about the limit also planned their housekeeping differently.
+    recheck_floors(core.store, undecided, core.clock);
+    core.reschedule(undecided);
+}
+
+Outcome on(Core& core, const Context&, const RepairQueryLimits& repair) {
+    for (const auto& [id, limit] : repair.limits)
+        if (auto* undecided = core.find(id)) repair_limit(core, *undecided, limit);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const SkipNumbers& skip) {
+    raise_format(core, skip_format);
+    core.next_message = skipped(core.next_message, skip.now);
+    core.next_queue = skipped(core.next_queue, skip.now);  // it is the key of its handles
+    for (auto& [id, queue] : core.queues) {
+        core.store.flush.touch(queue);
+        queue.next_lease = skipped(queue.next_lease, skip.now);
+    }
+    return Done{};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,91 @@
+// Commands on messages that recur.
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "broker/apply/core.h"
+#include "broker/attributes.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+
+Outcome on(Core& core, const Context& context, const AddSchedule& command) {
+    if (!is_plain_name(command.name)) return refuse(Reason::out_of_range, "scheduleName");
+    if (core.schedules.find(context.space, command.name))
+        return refuse(Reason::schedule_exists, "scheduleName");
+    const auto is_own = [&](const auto& entry) { return entry.second.view.space == context.space; };
+    if (std::ranges::count_if(core.schedules.all(), is_own) >= schedules_max)
+        return refuse(Reason::too_many_schedules);
+    const auto queue = core.look_up(context.space, command.queue);
+    if (!queue) return tl::unexpected(queue.error());
+    if (command.body.empty()) return refuse(Reason::body_empty, "msgBody");
+    if (command.body.size() > schedule_body_bytes_max)
+        return refuse(Reason::body_too_large, "msgBody");
+    if (core.format >= content_format) {
+        const auto& attributes = (*queue)->attributes;
+        if (std::ssize(command.body) > attributes.max_message_bytes)
+            return refuse(Reason::body_too_large, "msgBody");
+        if (attributes.delay >= attributes.retention)
+            return refuse(Reason::delay_out_of_range, "retention");
+    }
+    auto& view = core.schedules.add(core.next_queue++).view;
+    view.space = context.space;
+    view.name = command.name;
+    view.queue = command.queue;
+    view.body = command.body;
+    view.every = command.every;
+    view.cron = command.cron;
+    view.time_zone = command.time_zone;
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const RemoveSchedule& command) {
+    auto* schedule = core.schedules.find(context.space, command.name);
+    if (!schedule) return refuse(Reason::schedule_missing, "scheduleName");
+    core.schedules.remove(*schedule);
+    return Done{};
+}
+
+/// How many runs were missed between `due` and `next`.
+std::uint64_t missed_between(const Core& core, const ScheduleView& schedule,
+                             const RunSchedule& command) {
+    if (core.format < burial_format || schedule.every == 0) return 1;
+    const auto runs = (command.next - command.due) / std::chrono::seconds(schedule.every);
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(runs, 0));
+}
+
+/// The text is part of the state, so new ones depend on the format in force.
+std::string_view failure_of_run(const Core& core, Reason reason) {
+    if (reason == Reason::queue_missing) return "the queue is missing";
+    if (reason == Reason::queue_full) return "the queue is full";
+    if (core.format >= content_format && reason == Reason::body_too_large)
+        return "the message is larger than the queue allows";
+    if (core.format >= content_format && reason == Reason::delay_out_of_range)
+        return "the queue's delay is not shorter than its --retention";
+    return "the queue refused it";
+}
+
+Outcome on(Core& core, const Context& context, const RunSchedule& command) {
+    auto* schedule = core.schedules.find(command.id);
+    if (!schedule || schedule->view.next != command.due) return Done{};  // reported before
+    core.schedules.change(*schedule, command.failure ? command.due : command.next);
+    auto& view = schedule->view;
+    if (command.failure) {
+        view.failure = *command.failure;
+        return Done{};
+    }
+    if (command.bodies.empty()) {
+        if (command.due != Stamp{}) view.missed += missed_between(core, view, command);
+        return Done{};
+    }
+    const Context of_owner{view.space, context.now, context.index, context.slot};
+    const auto asked = std::exchange(core.caller, "schedule " + view.name);
+    const auto sent = on(core, of_owner, Send{view.queue, 0, {}, command.bodies});
+    core.caller = asked;
+    view.failure = sent ? "" : failure_of_run(core, sent.error().reason);
+    ++(sent ? view.runs : view.missed);
+    view.last = command.due;
+    return Done{};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,471 @@
+// Commands that add messages: sends, and publishes, which do the same for each subscriber.
+#include <algorithm>
+#include <chrono>
+#include <span>
+#include <type_traits>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/apply/core.h"
+#include "broker/apply/subscription_limits.h"
+#include "broker/limits.h"
+#include "broker/policy.h"
+#include "broker/routes.h"
+#include "broker/trace_context.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+using Bodies = std::vector<std::string_view>;
+
+/// What the attributes of a message may be.
+struct AttributeLimits {
+    std::size_t name_bytes = attribute_name_bytes_max;
+    bool become_headers = false;  // so they are short, and have no tabs or line breaks
+    bool has_notes = true;
+    bool counts_content_only = false;  // not trace context, nor the overhead of Base64
+};
+
+AttributeLimits limits_of(const Core& core, const Queue& queue) {
+    if (core.format < sqs_format) return {64, true, false};
+    return {.become_headers = kind_of(queue.space) == Kind::topic,
+            .counts_content_only = core.format >= content_format};
+}
+
+bool is_attribute_name(std::string_view name, std::size_t bytes_max) {
+    constexpr std::string_view others = "-_.";
+    return !name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, [&](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || others.find(c) != others.npos;
+    });
+}
+
+bool is_attribute_value(std::string_view value, const AttributeLimits& limits) {
+    if (limits.become_headers) return !has_control_characters(value);
+    return std::ranges::none_of(
+        value, [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; });
+}
+
+/// Returns how many bytes Base64 adds to the binary attributes of SQS, which counts them decoded.
+/// Without this allowance, a message that SQS accepted could be too large to be copied.
+std::int64_t base64_overhead(const Properties& properties) {
+    std::size_t bytes = 0;
+    for (const auto& [name, type] : properties.attributes)
+        if (name.starts_with(type_note) && type.starts_with("Binary")) {
+            const auto own_name = name.substr(type_note.size());
+            const auto value = properties.find(own_name);
+            if (!own_name.starts_with(note_prefix) && !is_trace_context(own_name, value))
+                bytes += value.size() / 4;
+        }
+    return static_cast<std::int64_t>(bytes);
+}
+
+/// Returns how many bytes of the message are attributes.
+tl::expected<std::int64_t, Refusal> check(const Properties& properties,
+                                          const AttributeLimits& limits) {
+    const auto& [key, tags, group, attributes] = properties;
+    if (group.size() > group_bytes_max || has_control_characters(group))
+        return refuse(Reason::out_of_range, "msgGroup");
+    struct {
+        std::size_t count = 0;
+        std::int64_t bytes = 0;
+    } own, notes, trace;
+    for (auto at = attributes.begin(); at != attributes.end(); ++at) {
+        const auto& [name, value] = *at;
+        const bool is_note = limits.has_notes && name.starts_with(note_prefix);
+        const bool is_trace = limits.counts_content_only && is_trace_context(name, value);
+        auto& sum = is_note ? notes : is_trace ? trace : own;
+        sum.bytes += static_cast<std::int64_t>(name.size() + value.size());
+        const auto same = [&](const auto& other) { return other.first == at->first; };
+        if (++sum.count > (is_note ? notes_max : message_attributes_max) ||
+            !is_attribute_name(name, limits.name_bytes + (is_note ? type_note.size() : 0)) ||
+            std::any_of(attributes.begin(), at, same))
+            return refuse(Reason::out_of_range, "msgAttributeName");
+        if (!is_attribute_value(value, limits))
+            return refuse(Reason::out_of_range, "msgAttributeValue");
+    }
+    if (notes.bytes > note_bytes_max || (limits.become_headers && own.bytes > attribute_bytes_max))
+        return refuse(Reason::out_of_range, "msgAttributeValue");
+    return own.bytes - (limits.counts_content_only ? base64_overhead(properties) : 0);
+}
+
+/// Nothing: the values are in range.
+template <class Sending>
+std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending& sending,
+                             std::span<const std::string_view> bodies,
+                             std::int64_t counted_bytes = 0) {
+    const auto beside = check(sending.properties, limits_of(core, queue));
+    if (!beside) return beside.error();
+    if (!batch.holds(static_cast<std::int64_t>(bodies.size())))
+        return Refusal{Reason::batch_size, "msgBody"};
+    if (sending.dedup_id.size() > static_cast<std::size_t>(dedup_id_bytes_max))
+        return Refusal{Reason::out_of_range, "dedupId"};
+    if (sending.dedup_by == DedupBy::content && !queue.attributes.dedup_by_content)
+        return Refusal{Reason::out_of_range, "dedupBy"};
+    std::int64_t sum = 0;
+    for (const auto body : bodies) {
+        const auto bytes = static_cast<std::int64_t>(body.size());
+        if (bytes == 0) return Refusal{Reason::body_empty, "msgBody"};
+        if ((counted_bytes > 0 ? counted_bytes : bytes + *beside) >
+            queue.attributes.max_message_bytes)
+            return Refusal{Reason::body_too_large, "msgBody"};
+        sum += bytes;
+    }
+    if (counted_bytes == 0 && sum + *beside > batch_bytes_max)
+        return Refusal{Reason::batch_too_large, "msgBody"};
+    return std::nullopt;
+}
+
+/// Returns whether a message that is delayed by `wait` seconds would expire before its delivery.
+bool expires_first(const Core& core, const Queue& queue, std::int64_t wait) {
+    return core.format >= content_format && wait >= queue.attributes.retention;
+}
+
+/// Nothing: there is room.
+std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, std::int64_t wait) {
+    if (!has_room(queue, send.bodies.size())) return Refusal{Reason::queue_full, {}};
+    if (wait > 0 && !may_hold(core.store, queue.tally.delayed, send.bodies.size()))
+        return Refusal{Reason::too_many_held, {}};
+    if (queue.groups && queue.groups->size() >= groups_max &&
+        !queue.groups->has(digest_of_group(send.properties.group)))
+        return Refusal{Reason::too_many_groups, "msgGroup"};
+    return std::nullopt;
+}
+
+/// Plans when to look for messages that are too old.
+void foresee(Queue& queue, Stamp now) {
+    const auto& attributes = queue.attributes;
+    if (attributes.max_age > 0 && queue.due.age == never)
+        queue.due.age = now + seconds(attributes.max_age);
+    if (queue.due.retention == never) queue.due.retention = now + seconds(attributes.retention);
+    if (attributes.rewind > 0 && queue.due.rewind == never)
+        queue.due.rewind = now + seconds(attributes.rewind);
+}
+
+std::uint64_t group_of(const Properties& properties) {
+    return properties.group.empty() ? 0 : digest_of_group(properties.group);
+}
+
+/// Gives ids to new messages, and returns the first of these.
+Stored number(Core& core, const Context& context, const Bodies& bodies) {
+    return {BodyAt{context.index, context.slot}, core.next_id(bodies.size()), context.now};
+}
+
+Stored behind(const Stored& first, std::uint32_t places) {
+    return {BodyAt{first.body.index, first.body.slot + places}, MessageId{first.id.value + places},
+            first.born};
+}
+
+/// How many messages at the start of `stream` the queue has taken before.
+std::size_t taken_before(const Core& core, const Queue& queue, const Stream& stream) {
+    if (stream.source.empty()) return 0;
+    const auto last = core.streams.last(queue.id(), stream.source);
+    return static_cast<std::size_t>(std::ranges::upper_bound(stream.positions, last) -
+                                    stream.positions.begin());
+}
+
+/// The tags and routing key by which subscriptions choose, for the track.
+std::string choice_of(const Properties& properties) {
+    std::string text;
+    for (const auto tag : properties.tags)
+        text.append(text.empty() ? ", tagged " : " ").append(tag);
+    if (!properties.routing_key.empty()) text.append(", by ").append(properties.routing_key);
+    return text;
+}
+
+/// Appends messages that are ready after `wait` seconds.
+void put_later(Core& core, Queue& queue, const Arrival& arrival, std::int64_t wait) {
+    if (wait == 0) return put(core, queue, arrival);
+    const auto sequence = queue.next;
+    const auto now = arrival.first.born;
+    append(core.store, queue, arrival);
+    for (std::uint32_t at = 0; at < arrival.count; ++at)
+        hold_until(core.store, queue, sequence + at, behind(arrival.first, at),
+                   now + seconds(wait));
+    foresee(queue, now);
+    core.reschedule(queue);
+}
+
+/// Stores all bodies but the first `skipped`.
+Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& send,
+                  std::int64_t wait, std::size_t skipped) {
+    const auto count = static_cast<std::uint32_t>(send.bodies.size() - skipped);
+    auto first = number(core, context, send.bodies);
+    first = behind(first, static_cast<std::uint32_t>(skipped));
+    put_later(core, queue, {count, first, 0, group_of(send.properties)}, wait);
+    return {first.id, count, false};
+}
+
+/// A digest of the content, the same on every node.
+std::uint64_t digest_of(const Bodies& texts, std::uint64_t seed) {
+    for (const auto text : texts) seed = xxh3(text, seed);
+    return seed;
+}
+std::uint64_t content_of(const Send& send) {
+    const auto seed = static_cast<std::uint64_t>(send.delay);
+    return digest_of(send.bodies, send.block.empty() ? seed : xxh3(send.block, seed));
+}
+std::uint64_t content_of(const Publish& publish) {
+    const auto& properties = publish.properties;
+    const auto seed = digest_of(properties.tags, xxh3(properties.routing_key));
+    return digest_of(publish.bodies, xxh3(publish.block, seed));
+}
+
+/// Replaces content_of from content_format on: it leaves out the trace context.
+template <class Sending>
+std::uint64_t untraced_content_of(const Sending& sending) {
+    const auto& [key, tags, group, attributes] = sending.properties;
+    auto digest = xxh3(group, digest_of(tags, xxh3(key, tags.size())));
+    for (const auto& [name, value] : attributes)
+        if (!is_trace_context(name, value)) digest = xxh3(value, xxh3(name, digest));
+    if constexpr (std::is_same_v<Sending, Send>)
+        digest += static_cast<std::uint64_t>(sending.delay);
+    return digest_of(sending.bodies, digest + sending.bodies.size());
+}
+
+/// The first attempt may have been made before content_format came into force.
+template <class Sending>
+bool has_content(const Core& core, const Sending& sending, std::uint64_t digest) {
+    return (core.format >= content_format && digest == untraced_content_of(sending)) ||
+           digest == content_of(sending);
+}
+
+/// The name under which its dedupId is remembered.
+template <class Sending>
+std::string dedup_key(const Queue& queue, const Sending& sending) {
+    if (!queue.attributes.dedup_by_group) return std::string(sending.dedup_id);
+    return std::string(sending.properties.group).append(1, '\0').append(sending.dedup_id);
+}
+
+/// Nothing: its dedupId was not used in the last minutes, or it has none.
+template <class Sending>
+std::optional<Outcome> sent_before(const Core& core, const Queue& queue, const Sending& sending,
+                                   Stamp now) {
+    if (sending.dedup_id.empty() || !queue.dedup.sends) return std::nullopt;
+    const auto earlier = queue.dedup.sends->find(dedup_key(queue, sending), now);
+    if (!earlier) return std::nullopt;
+    if (sending.dedup_by == DedupBy::id_and_content && earlier->content &&
+        !has_content(core, sending, *earlier->content))
+        return refuse(Reason::dedup_id_used, "dedupId");
+    return earlier->sent;
+}
+
+template <class Sending>
+void remember(Core& core, Queue& queue, const Context& context, const Sending& sending, Sent sent) {
+    if (sending.dedup_id.empty()) return;
+    Dedup::Earlier earlier{sent, {}};
+    if (core.format >= content_format) {
+        earlier.content = untraced_content_of(sending);
+    } else if (core.format >= FormatVersion{2}) {
+        earlier.content = content_of(sending);
+    }
+    core.remember(queue, dedup_key(queue, sending), earlier, context.now);
+}
+
+/// Nothing: the topic accepts these tags and this routing key.
+std::optional<Refusal> check(const Properties& properties, FilterType type) {
+    if (properties.tags.size() > filters_max) return Refusal{Reason::too_many_filters, "msgTag"};
+    if (!std::ranges::all_of(properties.tags, is_tag))
+        return Refusal{Reason::out_of_range, "msgTag"};
+    const auto& key = properties.routing_key;
+    if (key.size() > routing_key_bytes_max) return Refusal{Reason::out_of_range, "routingKey"};
+    if (std::ranges::count(key, '.') > routing_key_dots_max)
+        return Refusal{Reason::too_many_words, "routingKey"};
+    if (type == FilterType::routing_key && key.empty())
+        return Refusal{Reason::no_routing_key, "routingKey"};
+    return std::nullopt;
+}
+
+/// Puts a message straight into the queue that the subscription names, unless earlier ones still
+/// wait for room there.
+void deliver(Core& core, Subscription& subscription, const Arrival& message, std::size_t bytes) {
+    const auto& waiting = core.waiting_for(subscription);
+    if (subscription.protocol != Protocol::queue) {
+        core.track(waiting, message.first.id, Happening::waits);
+        return append_waiting(core, subscription, message, bytes);
+    }
+    auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
+    if (target && bytes > static_cast<std::size_t>(target->attributes.max_message_bytes)) {
+        core.track(waiting, message.first.id, Happening::dropped, bytes, " bytes, queue ",
+                   target->name, " takes ",
+                   static_cast<std::uint64_t>(target->attributes.max_message_bytes));
+        return core.topics.count_dropped(subscription, 1);
+    }
+    if (target && expires_first(core, *target, target->attributes.delay)) {
+        core.track(waiting, message.first.id, Happening::dropped, "the delay of queue ",
+                   target->name, " is not shorter than its retention");
+        return core.topics.count_dropped(subscription, 1);
+    }
+    const auto now = message.first.born;
+    if (target && waiting.tally.undeleted == 0 && takes(*target, message.group)) {
+        if (target->attributes.trace)
+            core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
+        else
+            core.track(waiting, message.first.id, Happening::moved, "to ", target->name);
+        const bool may_wait = may_hold(core.store, target->tally.delayed, 1);
+        return put_later(core, *target, message, may_wait ? target->attributes.delay : 0);
+    }
+    if (!target)
+        core.track(waiting, message.first.id, Happening::waits, "there is no queue ",
+                   subscription.address);
+    append_waiting(core, subscription, message, bytes);
+    if (subscription.move_at != never) return;
+    core.topics.move_at(subscription, now + move_pause);
+    core.attend_later(subscription);
+}
+
+/// Creates the queue in which messages of transactions wait. Nothing: they can be sent.
+std::optional<Refusal> begin_transaction(Core& core, const Context& context, const Send& send) {
+    const auto found = core.look_up(space_of(context.space, Kind::queue), send.queue);
+    if (!found) return found.error();
+    const auto& queue = **found;
+    if (core.format < transaction_format) return Refusal{Reason::format_too_old, {}};
+    if (queue.groups) return Refusal{Reason::no_transactions, {}};
+    if (!core.undecided(queue))
+        core.adapt_undecided(queue, {.query_interval = query_interval.usual});
+    const auto waiting = core.undecided(queue)->tally.undeleted;
+    if (!has_room(queue, waiting + send.bodies.size())) return Refusal{Reason::queue_full, {}};
+    return std::nullopt;
+}
+
+/// One message of a publish, for one subscription.
+struct Copy {
+    Subscription* to = nullptr;
+    std::uint32_t place = 0;  // among the bodies
+};
+
+/// Returns the copies to make, by subscription, then by place.
+tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish& publish,
+                                                     std::span<const std::string_view> messages) {
+    std::vector<Copy> copies;
+    Candidates candidates(publish.properties, messages);
+    const auto chosen = topic.routes.match(publish.properties);
+    copies.reserve(chosen.size() * messages.size());
+    for (const auto id : chosen) {
+        auto& subscription = topic.subscriptions.at(id);
+        for (std::uint32_t at = 0; at < messages.size(); ++at)
+            if (!subscription.policy || candidates.passes(at, *subscription.policy))
+                copies.push_back({&subscription, at});
+    }
+    if (candidates.is_too_much()) return refuse(Reason::out_of_range, "filterPolicy");
+    if (copies.empty()) return refuse(Reason::nothing_matches);
+    return copies;
+}
+
+std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t place) {
+    return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
+}
+
+}  // namespace
+
+void Core::remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now) {
+    store.flush.touch(queue);
+    if (!queue.dedup.sends) queue.dedup.sends = std::make_unique<Dedup>(store.time);
+    queue.dedup.sends->remember(store.flush, queue.id(), queue.dedup.next++, id, earlier, now);
+}
+
+bool takes(const Queue& queue, std::uint64_t group) {
+    const auto digest = group == 0 ? digest_of_group({}) : group;
+    return has_room(queue, 1) &&
+           (!queue.groups || queue.groups->size() < groups_max || queue.groups->has(digest));
+}
+
+bool has_room(const Queue& queue, std::size_t messages) {
+    return queue.tally.undeleted + messages <=
+           static_cast<std::uint64_t>(queue.attributes.max_messages);
+}
+
+void put(Core& core, Queue& queue, const Arrival& arrival) {
+    append(core.store, queue, arrival);
+    foresee(queue, arrival.first.born);
+    core.wake(queue);
+    core.reschedule(queue);
+}
+
+Outcome on(Core& core, const Context& context, const Send& send) {
+    const bool is_open = kind_of(context.space) == Kind::transaction;
+    if (is_open)
+        if (auto refusal = begin_transaction(core, context, send))
+            return tl::unexpected(std::move(*refusal));
+    const auto reached = core.reach(context, send.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    const auto usual_wait = is_open ? queue.attributes.visibility_timeout : queue.attributes.delay;
+    const auto wait = send.delay != 0 || send.skips_delay ? send.delay : usual_wait;
+    const auto& [source, positions] = send.stream;
+    const bool is_numbered =
+        positions.size() == send.bodies.size() &&
+        std::ranges::adjacent_find(positions, std::greater_equal<>()) == positions.end();
+    if (!source.empty() && (!is_numbered || source.size() > stream_source_bytes_max))
+        return refuse(Reason::out_of_range, "streamPosition");
+    if (!delay.holds(send.delay)) return refuse(Reason::delay_out_of_range, "delaySeconds");
+    if (queue.groups && send.delay > 0) return refuse(Reason::delay_out_of_range, "fifo");
+    if (!is_open && expires_first(core, queue, wait))
+        return refuse(Reason::delay_out_of_range, "retention");
+    if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
+        return tl::unexpected(std::move(*refusal));
+    if (auto answer = sent_before(core, queue, send, context.now)) return *std::move(answer);
+    const auto skipped = taken_before(core, queue, send.stream);
+    if (skipped == send.bodies.size()) return Sent{{}, 0, true};
+    if (auto refusal = check_room(core, queue, send, wait))
+        return tl::unexpected(std::move(*refusal));
+    const auto silent = core.store.time.born_by(context.now, stream_memory);
+    if (!source.empty() && !core.streams.make_room(queue.id(), source, silent))
+        return refuse(Reason::too_many_streams, "streamId");
+    const auto sent = store_bodies(core, queue, context, send, wait, skipped);
+    const std::string delayed = is_open     ? "in a transaction"
+                                : wait == 0 ? ""
+                                            : "comes after " + std::to_string(wait) + " s";
+    for (std::uint32_t at = 0; at < sent.count; ++at)
+        core.track(queue, {sent.first.value + at}, Happening::sent, delayed);
+    if (!send.stream.source.empty())
+        core.streams.advance(queue.id(), source, positions.back(), context.now);
+    remember(core, queue, context, send, sent);
+    core.reschedule(queue);
+    return sent;
+}
+
+Outcome on(Core& core, const Context& context, const Publish& publish) {
+    const Context of_topics{space_of(context.space, Kind::topic), context.now, context.index,
+                            context.slot};
+    const auto reached = core.reach(of_topics, publish.topic);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    auto* topic = core.topics.find(queue.id());
+    if (!topic) return refuse(Reason::topic_missing, "topicName");
+    std::span<const std::string_view> messages = publish.bodies;
+    if (publish.has_envelope && messages.size() != 2) return refuse(Reason::batch_size, "msgBody");
+    if (publish.has_envelope) messages = messages.first(1);
+    if (auto refusal = check(core, queue, publish, messages))
+        return tl::unexpected(std::move(*refusal));
+    if (auto refusal = check(publish.properties, topic->routes.type()))
+        return tl::unexpected(std::move(*refusal));
+    if (auto answer = sent_before(core, queue, publish, context.now)) return *std::move(answer);
+    if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
+    const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages));
+    const Subscription* last = nullptr;
+    for (const auto& [to, place] : copies) {  // first, as new dead letters need lower ids
+        if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
+        if (auto* target = core.find(context.space, to->address))
+            core.fire_due(*target, context.now);
+    }
+    const auto first = number(core, context, publish.bodies);
+    const auto group = group_of(publish.properties);
+    for (std::uint32_t at = 0; queue.attributes.trace && at < messages.size(); ++at)
+        core.track(queue, behind(first, at).id, Happening::published, "for ",
+                   count_subscriptions(copies, at), " of ", topic->subscriptions.size(),
+                   " subscriptions", choice_of(publish.properties));
+    for (const auto& [to, place] : copies) {
+        const bool is_wrapped = publish.has_envelope && to->wants_envelope();
+        auto message = behind(first, place);
+        message.body.slot += is_wrapped;  // the limits still count the message alone
+        deliver(core, *to, {1, message, 0, group}, messages[place].size());
+    }
+    const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
+    remember(core, queue, context, publish, sent);
+    core.reschedule(queue);
+    return sent;
+}
+
+}  // namespace cmq::broker

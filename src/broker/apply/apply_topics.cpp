@@ -1,0 +1,345 @@
+// Commands on topics and subscriptions, and what is due for subscriptions.
+#include <algorithm>
+#include <chrono>
+
+#include "base/text.h"
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+using Texts = std::vector<std::string_view>;
+
+constexpr seconds renewal_pause{10};  // between two renewals that are stored
+/// s; more than it takes to push a whole batch, even if every push times out.
+constexpr std::int64_t push_timeout = 600;
+
+std::vector<std::string> copies_of(const Texts& texts) { return {texts.begin(), texts.end()}; }
+
+std::string name_of(const Queue& topic, std::string_view subscription) {
+    return topic.name + '.' + std::string(subscription);
+}
+
+/// Nothing: the filter is valid for this type of topic. One that chooses by tags ignores bindings.
+std::optional<Refusal> check(const Filter& filter, FilterType type) {
+    if (!filter.policy.empty())
+        if (const auto policy = Policy::parse(filter.policy, filter.policy_of_body); !policy)
+            return Refusal{Reason::out_of_range, "filterPolicy: " + policy.error().message};
+    if (filter.tags.size() > filters_max) return Refusal{Reason::too_many_filters, "filterTag"};
+    if (!std::ranges::all_of(filter.tags, is_tag))
+        return Refusal{Reason::out_of_range, "filterTag"};
+    if (type == FilterType::tags) return std::nullopt;
+    if (filter.bindings.size() > filters_max)
+        return Refusal{Reason::too_many_filters, "bindingKey"};
+    for (const auto& binding : filter.bindings) {
+        if (binding.empty() || binding.size() > routing_key_bytes_max)
+            return Refusal{Reason::out_of_range, "bindingKey"};
+        if (std::ranges::count(binding, '.') > routing_key_dots_max)
+            return Refusal{Reason::too_many_words, "bindingKey"};
+    }
+    if (filter.bindings.empty()) return Refusal{Reason::no_binding, "bindingKey"};
+    return std::nullopt;
+}
+
+tl::expected<Queue*, Refusal> look_up_topic(Core& core, const Context& context,
+                                            std::string_view name) {
+    auto found = core.look_up(space_of(context.space, Kind::topic), name);
+    if (found && !core.topics.find((*found)->id()))
+        return refuse(Reason::topic_missing, "topicName");
+    return found;
+}
+
+/// Nothing: messages can go there.
+std::optional<Refusal> check(Core& core, Namespace space, const Endpoint& to) {
+    const auto protocol = static_cast<unsigned>(to.protocol);
+    if (protocol < 1 || protocol > static_cast<unsigned>(Protocol::stream))
+        return Refusal{Reason::out_of_range, "protocol"};
+    if (to.address.size() > endpoint_bytes_max) return Refusal{Reason::out_of_range, "endpoint"};
+    if (to.secret.size() > secret_bytes_max) return Refusal{Reason::out_of_range, "secret"};
+    const bool is_web = to.protocol != Protocol::pull && to.protocol != Protocol::queue;
+    if (is_web && !parse_url(to.address)) return Refusal{Reason::out_of_range, "endpoint"};
+    if (to.protocol != Protocol::queue || core.find(space_of(space, Kind::queue), to.address))
+        return std::nullopt;
+    return Refusal{Reason::queue_missing, "endpoint"};
+}
+
+bool suits(std::optional<Content> content, Protocol protocol) {
+    return (content != Content::envelope || protocol == Protocol::queue) &&
+           (content != Content::scf || protocol == Protocol::function);
+}
+
+void set(Core& core, Subscription& subscription, const Endpoint& to) {
+    if (subscription.content == Content::scf && to.protocol != Protocol::function)
+        subscription.content = Content::json;
+    core.topics.set_endpoint(subscription, to);
+}
+
+/// What goes to another cluster must go in order, so one at a time.
+tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
+                                                      const SubscriptionChanges& changes,
+                                                      Protocol protocol) {
+    if (auto refusal = change<subscription_rows>(attributes, changes))
+        return tl::unexpected(std::move(*refusal));
+    if (protocol == Protocol::stream && attributes.parallel != 1)
+        return refuse(Reason::out_of_range, "parallel");
+    return attributes;
+}
+
+/// After a change of the endpoint, tries waiting messages again at once: a bounded number of them,
+/// as the rest have a time for their next attempt.
+void begin_anew(Core& core, Queue& waiting, Subscription& subscription, Stamp now) {
+    auto left = due_at_once_max;
+    const auto& all = waiting.held.by_sequence();
+    for (auto at = all.lower_bound(waiting.floors.retention); at != all.end(); ++at) {
+        if (left-- == 0) break;
+        if (at->second.phase == HeldPhase::delayed)
+            give_back(core.store, waiting, *waiting.held.find(at->first));
+    }
+    const bool moves = subscription.protocol == Protocol::queue && waiting.tally.undeleted > 0;
+    core.topics.move_at(subscription, moves ? now : never);
+}
+
+Queue& create(Core& core, Namespace space, std::string_view name, const Attributes& attributes,
+              Stamp now) {
+    auto& queue = core.create(space, name);
+    core.set_attributes(queue, attributes);
+    queue.created = now;
+    queue.modified = now;
+    return queue;
+}
+
+/// When the subscription ends if nobody renews it.
+Stamp end_of(const Core& core, const Subscription& subscription) {
+    if (subscription.lifetime == 0) return never;
+    return core.store.time.aged(subscription.renewed, seconds(subscription.lifetime));
+}
+
+/// Makes the next tick move what waits for a queue.
+void move_now(Core& core, Subscription& subscription) {
+    if (core.waiting_for(subscription).tally.undeleted == 0) return;
+    core.topics.move_at(subscription, core.clock);
+    core.attend_later(subscription);
+}
+
+/// Moves waiting messages to the queue that the subscription names. Those in flight stay with their
+/// consumers.
+std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Stamp now,
+                     std::int64_t budget) {
+    auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
+    if (target) core.fire_due(*target, now);
+    core.topics.note(subscription,
+                     !target                        ? "the queue does not exist"
+                     : !takes(*target, Group::none) ? "the queue is full"
+                                                    : "",
+                     now);
+    for (; target && budget > 0 && takes(*target, Group::none); --budget) {
+        auto* message = lease_next(core.store, waiting, now);
+        if (!message) break;
+        if (!target->attributes.trace)  // else the track of `target` says it
+            core.track(waiting, message->stored.id, Happening::moved, "to ", target->name);
+        core.move(waiting, *message, *target, now);
+    }
+    const bool goes_on = budget == 0 && target;
+    core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
+                                      : goes_on                    ? now
+                                                                   : now + move_pause);
+    return budget;
+}
+
+}  // namespace
+
+void adapt(Queue& waiting, const Subscription& subscription) {
+    const bool is_pushed = subscription.is_pushed();
+    waiting.in_order = is_pushed && subscription.attributes.parallel == 1;
+    waiting.attributes.max_messages = subscription.attributes.max_messages;
+    waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
+}
+
+Queue& Core::waiting_for(const Subscription& subscription) {
+    return queues.at(subscription.id().value);
+}
+
+void Core::renew(Queue& waiting, Stamp now) {
+    auto* subscription = topics.subscription(waiting.id());
+    if (!subscription || now < subscription->renewed + renewal_pause) return;
+    topics.renew(*subscription, now);
+    attend_later(*subscription);
+}
+
+void Core::attend_later(const Subscription& subscription) {
+    auto& waiting = waiting_for(subscription);
+    waiting.due.attend = std::min(subscription.move_at, end_of(*this, subscription));
+    reschedule(waiting);
+}
+
+Outcome on(Core& core, const Context& context, const CreateTopic& command) {
+    const auto space = space_of(context.space, Kind::topic);
+    if (auto refusal = core.check_new(space, command.topic))
+        return tl::unexpected(std::move(*refusal));
+    if (command.filter != FilterType::tags && command.filter != FilterType::routing_key)
+        return refuse(Reason::out_of_range, "filterType");
+    auto usual = usual_attributes();
+    usual.retention = topic_retention;
+    const auto attributes = changed(usual, command.attributes);
+    if (!attributes) return tl::unexpected(attributes.error());
+    const auto& queue = create(core, space, command.topic, *attributes, context.now);
+    core.topics.create(queue.id(), command.filter);
+    return QueueCreated{queue.id()};
+}
+
+Outcome on(Core& core, const Context& context, const Subscribe& command) {
+    const auto found = look_up_topic(core, context, command.topic);
+    if (!found) return tl::unexpected(found.error());
+    const auto& queue = **found;
+    auto& topic = *core.topics.find(queue.id());
+    if (!is_plain_name(command.name) || (core.format >= sqs_format && command.name == "fifo"))
+        return refuse(Reason::subscription_name_format, "subscriptionName");
+    const auto type = topic.routes.type();
+    const Filter filter{
+        copies_of(command.tags),
+        type == FilterType::tags ? std::vector<std::string>() : copies_of(command.bindings),
+        std::string(command.policy), command.policy_of_body};
+    if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
+    if (command.lifetime != 0 && !subscription_lifetime.holds(command.lifetime))
+        return refuse(Reason::out_of_range, "lifetimeSeconds");
+    const auto name = name_of(queue, command.name);
+    const auto space = space_of(context.space, Kind::subscription);
+    if (auto refusal = core.check_new(space, name)) return tl::unexpected(std::move(*refusal));
+    if (topic.subscriptions.size() >= subscriptions_max)
+        return refuse(Reason::too_many_subscriptions);
+    if (auto refusal = check(core, context.space, command.to))
+        return tl::unexpected(std::move(*refusal));
+    if (!suits(command.content, command.to.protocol))
+        return refuse(Reason::out_of_range, "notifyContentFormat");
+    const auto attributes = changed({}, command.attributes, command.to.protocol);
+    if (!attributes) return tl::unexpected(attributes.error());
+    auto its = queue.attributes;
+    its.labels.reset();
+    auto& waiting = create(core, space, name, its, context.now);
+    auto& subscription = core.topics.subscribe(topic, waiting.id(), filter);
+    set(core, subscription, command.to);
+    subscription.secret = command.to.secret;
+    subscription.attributes = *attributes;
+    subscription.lifetime = command.lifetime;
+    subscription.renewed = context.now;
+    subscription.retry = command.retry;
+    subscription.content = command.content;
+    adapt(waiting, subscription);
+    core.attend_later(subscription);
+    return QueueCreated{waiting.id()};
+}
+
+Outcome on(Core& core, const Context& context, const SetSubscription& command) {
+    const auto topic = look_up_topic(core, context, command.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    const auto found =
+        core.look_up(space_of(context.space, Kind::subscription), name_of(**topic, command.name));
+    if (!found) return tl::unexpected(found.error());
+    auto& subscription = *core.topics.subscription((*found)->id());
+    auto filter = subscription.filter;
+    if (command.tags) filter.tags = copies_of(*command.tags);
+    const auto type = core.topics.find((*topic)->id())->routes.type();
+    if (command.bindings && type != FilterType::tags)
+        filter.bindings = copies_of(*command.bindings);
+    filter.policy = std::string(command.policy.value_or(filter.policy));
+    filter.policy_of_body = command.policy_of_body.value_or(filter.policy_of_body);
+    if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
+    auto to = command.to;
+    if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;
+    if (to)
+        if (auto refusal = check(core, context.space, *to))
+            return tl::unexpected(std::move(*refusal));
+    const auto protocol = to ? to->protocol : subscription.protocol;
+    if (!suits(command.content, protocol))
+        return refuse(Reason::out_of_range, "notifyContentFormat");
+    const auto attributes = changed(subscription.attributes, command.attributes, protocol);
+    if (!attributes) return tl::unexpected(attributes.error());
+    const bool changes = command.tags || command.bindings || command.to || command.retry ||
+                         command.content || command.secret || command.policy ||
+                         command.policy_of_body || names_any<subscription_rows>(command.attributes);
+    if (changes) {
+        core.topics.change(subscription, std::move(filter));
+        if (to) set(core, subscription, *to);
+        subscription.secret = command.secret.value_or(subscription.secret);
+        subscription.attributes = *attributes;
+        subscription.retry = command.retry.value_or(subscription.retry);
+        subscription.content = command.content.value_or(subscription.content);
+        core.store.flush.touch(**found);
+        if (to || command.secret) begin_anew(core, **found, subscription, context.now);
+        adapt(**found, subscription);
+        core.wake(**found);
+        (*found)->modified = context.now;
+    }
+    core.topics.renew(subscription, context.now);
+    core.attend_later(subscription);
+    return Done{};
+}
+
+/// Deletes the queue in which its messages wait; the subscription ends with it.
+Outcome on(Core& core, const Context& context, const Unsubscribe& command) {
+    const auto topic = look_up_topic(core, context, command.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    const Context of_waiting{space_of(context.space, Kind::subscription), context.now,
+                             context.index, context.slot};
+    return on(core, of_waiting, DeleteQueue{name_of(**topic, command.name)});
+}
+
+Outcome on(Core& core, const Context& context, const Settle& settle) {
+    const auto reached = core.reach(context, settle.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& waiting = **reached;
+    auto* subscription = core.topics.subscription(waiting.id());
+    if (!subscription) return refuse(Reason::subscription_missing, "subscriptionName");
+    const auto& address = subscription->address;
+    for (const auto handle : settle.delivered)
+        if (auto* held = find_leased(waiting, handle, context.now)) {
+            core.track(waiting, held->stored.id, Happening::taken, "by ", address);
+            finish(core.store, waiting, *held);
+        }
+    if (auto* held = find_leased(waiting, settle.failed, context.now)) {
+        const bool is_over = settle.retry_after < 0;
+        core.track(waiting, held->stored.id, is_over ? Happening::given_up : Happening::not_taken,
+                   address, ": ", settle.failure);
+        if (is_over) {
+            finish(core.store, waiting, *held);
+            core.topics.count_dropped(*subscription, 1);
+        } else {
+            retry_at(core.store, waiting, *held,
+                     context.now + std::chrono::milliseconds(settle.retry_after));
+        }
+    }
+    for (const auto handle : settle.untried)
+        if (auto* held = find_leased(waiting, handle, context.now))
+            take_back(core.store, waiting, *held);
+    for (auto left = due_at_once_max; settle.anew && left > 0; --left)
+        if (auto* held = waiting.held.first_leased()) take_back(core.store, waiting, *held);
+    if (settle.failed != 0 || !settle.delivered.empty())
+        core.topics.note(*subscription, settle.failure, context.now);
+    core.wake(waiting);
+    core.reschedule(waiting);
+    if (subscription->protocol == Protocol::queue) move_now(core, *subscription);
+    return Done{};
+}
+
+void Core::feed(const Queue& queue) {
+    for (auto* subscription : topics.delivering_to(queue.name))
+        if (space_of(waiting_for(*subscription).space, Kind::queue) == queue.space)
+            move_now(*this, *subscription);
+}
+
+std::int64_t Core::attend(Queue& waiting, Stamp now, std::int64_t budget) {
+    auto& subscription = *topics.subscription(waiting.id());
+    if (end_of(*this, subscription) <= now) {
+        raise_floor(store, waiting, waiting.next, now);
+        end(waiting, now);
+        return budget - 1;
+    }
+    if (subscription.protocol == Protocol::queue && subscription.move_at <= now)
+        budget = move_on(*this, waiting, subscription, now, budget);
+    attend_later(subscription);
+    return budget;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,257 @@
+// broker/apply/core.h: the state machine behind State: all queues, and what they share.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "broker/catalog/directory.h"
+#include "broker/catalog/schedules.h"
+#include "broker/catalog/streams.h"
+#include "broker/catalog/topics.h"
+#include "broker/queue/floors.h"
+#include "broker/queue/lease.h"
+#include "broker/queue/queue.h"
+#include "broker/state.h"
+#include "broker/track.h"
+
+namespace cmq::broker {
+
+struct QueueName {
+    Namespace space;
+    std::string_view name;  // the queue's own
+};
+struct QueueNameHash {
+    std::size_t operator()(const QueueName& name) const;
+};
+struct SameQueueName {
+    bool operator()(const QueueName& a, const QueueName& b) const {
+        return a.space == b.space && equal_ignoring_case(a.name, b.name);
+    }
+};
+
+/// Which queues send their dead letters where.
+class DeadLetterSources {
+public:
+    const std::set<QueueId>& of(const Queue& target) const;
+    void add(const Queue& source);     // as its attributes say
+    void remove(const Queue& source);  // call it before its attributes change
+
+private:
+    std::map<std::pair<Namespace, std::string>, std::set<QueueId>> by_target_;
+};
+
+/// The queues of a namespace in the order of a list, and those that the last search found.
+struct Listing {
+    std::vector<Queue*> all, matches;
+    std::string search;
+};
+struct NamespaceQueues {
+    std::int64_t count = 0;
+    std::optional<Listing>
+        listing;  // a cache for queries; dropped when a queue is added or deleted
+};
+
+/// Of the command that is being applied.
+struct Context {
+    Namespace space;
+    Stamp now;
+    LogIndex index;
+    std::uint32_t slot = 0;  // of its first body
+};
+
+/// Pause between attempts to move messages that wait for room in another queue.
+inline constexpr std::chrono::seconds move_pause{10};
+
+inline constexpr FormatVersion budget_format{2};  // before it one command could do more due work
+
+struct Core {
+    Core(std::uint64_t group_, Rows& rows_, const Options& options)
+        : group(group_),
+          newest(options.newest),
+          rows(rows_),
+          store(rows_, options),
+          directory(store.flush),
+          topics(store.flush),
+          streams(store.flush),
+          schedules(store.flush) {}
+
+    Queue* find(Namespace space, std::string_view name);
+    Queue* find(QueueId id);
+    MessageId next_id(std::uint64_t count);  // returns the first of `count` consecutive ids
+    /// Finds the queue that a command names, and first does what is due in it.
+    tl::expected<Queue*, Refusal> reach(const Context& context, std::string_view name);
+    tl::expected<Queue*, Refusal> look_up(Namespace space, std::string_view name);
+    void fire_due(Queue& queue, Stamp now);
+    /// The queue in which messages wait for a subscription.
+    Queue& waiting_for(const Subscription& subscription);
+    void attend_later(const Subscription& subscription);
+    /// Ends a subscription that nobody renewed; moves messages that wait for room in another queue.
+    /// Returns what is left of `budget`.
+    std::int64_t attend(Queue& waiting, Stamp now, std::int64_t budget);
+    void feed(const Queue& queue);  // it may have room: the next tick moves what waits for it
+
+    /// Ends leases and delays whose time is up; each takes 1 of `budget`.
+    void fire_waking(Queue& queue, Stamp now, std::int64_t& budget);
+    /// A message is ready again: makes the next tick look for messages that are too old.
+    void look_at_ages(Queue& queue);
+    /// Ends a lease at `at`. The message becomes a dead letter if it was received too often; else
+    /// it is ready again after `wait` (nothing: the queue's retry delay). `why` is for the track.
+    void come_back(Queue& queue, Held& held, Stamp at, Happening why,
+                   std::optional<std::chrono::seconds> wait = {});
+    /// Where messages for `queue` wait for the end of their transactions; null: none ever did.
+    Queue* undecided(const Queue& queue);
+    /// Gives that queue the attributes that follow from `queue` and `changes`. Creates it if
+    /// `changes` has attributes of transactions.
+    void adapt_undecided(const Queue& queue, const AttributeChanges& changes);
+    /// Moves a held message to the end of another queue. Clients still see its old id.
+    void move(Queue& from, Held& held, Queue& to, Stamp now,
+              std::shared_ptr<const Origin> origin = {});
+    /// Moves messages to the dead-letter queue that were ready for too long, or that were received
+    /// too often when it had no room. Returns what is left of `budget`.
+    std::int64_t bury_due(Queue& queue, Stamp now, std::int64_t budget);
+    /// Keeps what a request with a dedupId was answered, for dedup_seconds.
+    void remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now);
+    void set_attributes(Queue& queue, const Attributes& attributes);
+    /// Adds an event to the track, if `queue` keeps one. `detail` are texts and numbers, joined to
+    /// one text.
+    template <class... Detail>
+    void track(const Queue& queue, MessageId id, Happening what, const Detail&... detail) {
+        if (queue.attributes.trace) note(queue, id, what, (std::string() + ... + text_of(detail)));
+    }
+
+    /// Checks a new queue's name. Nothing: it is valid and free, and the namespace has room.
+    std::optional<Refusal> check_new(Namespace space, std::string_view name) const;
+    Queue& create(Namespace space, std::string_view name);
+    void link(Queue& queue);            // adds it to the indexes by name and by time
+    void end(Queue& queue, Stamp now);  // deletes it; ticks clear away what it held
+    void wake(Queue& queue);
+    void reschedule(Queue& queue);
+    void tick(Stamp now);
+    std::int64_t due_at_once() const;  // the budget of one command for what is due
+
+    std::uint64_t ready(QueueId id);
+    Status load();
+    Row row() const;  // of the state itself
+    std::uint64_t hash() const;
+
+    const std::uint64_t group;
+    const FormatVersion newest;
+    Rows& rows;
+    Store store;
+    Directory directory;
+    Topics topics;
+    Streams streams;
+    Schedules schedules;
+
+    FormatVersion format = oldest_format;  // in force
+    Stamp clock;
+    LogIndex applied;
+    std::int64_t due_budget = 0;  // left of due_at_once(), for the commands of one entry
+    std::string secret;
+    std::uint64_t next_queue = 1;
+    std::uint64_t next_message = 1;  // the counter of message ids
+
+    std::map<std::uint64_t, Queue> queues;  // ended ones too, until they are cleared away
+    std::unordered_map<QueueName, Queue*, QueueNameHash, SameQueueName> names;
+    std::map<Namespace, NamespaceQueues> queues_of;
+    DeadLetterSources dead_letter_sources;
+    std::set<std::pair<Stamp, std::uint64_t>> due;
+    std::vector<QueueId> woken;
+
+    std::uint64_t dead_letters = 0;  // since this state was loaded
+    std::int64_t tracked = 0;        // queues and topics that keep a track
+    std::string caller;              // of the command that is being applied
+    std::vector<TrackEvent> events;
+
+private:
+    static std::string text_of(std::string_view text) { return std::string(text); }
+    static std::string text_of(std::uint64_t number) { return std::to_string(number); }
+    void note(const Queue& queue, MessageId id, Happening what, std::string detail);
+    void renew(Queue& waiting, Stamp now);  // renews its subscription, if it has one
+};
+
+/// Where a counter of ids or leases goes on if nothing tells how far it had come: at the
+/// microseconds since 1970. No cluster uses a million numbers a second for long, so that is beyond
+/// all that were given out, also after an earlier skip. A counter that is there already, because
+/// a clock was wrong or `now` is not given, moves on by 2^32.
+std::uint64_t skipped(std::uint64_t counter, Stamp now = {});
+
+/// Makes the allocator merge small pieces that were freed. It does so only when asked for a large
+/// one, and after a million of them that would take long: so call this after each few thousand.
+void sort_free_memory();
+
+// apply*.cpp: one for each command.
+Outcome on(Core& core, const Context& context, const FoundCluster& found);
+Outcome on(Core& core, const Context& context, const CreateQueue& command);
+Outcome on(Core& core, const Context& context, const SetQueueAttributes& command);
+Outcome on(Core& core, const Context& context, const DeleteQueue& command);
+Outcome on(Core& core, const Context& context, const ClearQueue& command);
+Outcome on(Core& core, const Context& context, const RewindQueue& command);
+Outcome on(Core& core, const Context& context, const Send& send);
+Outcome on(Core& core, const Context& context, const Receive& receive);
+Outcome on(Core& core, const Context& context, const DeleteMessages& command);
+Outcome on(Core& core, const Context& context, const ChangeVisibility& change);
+Outcome on(Core& core, const Context& context, const Unreceive& command);
+Outcome on(Core& core, const Context& context, const SetTime& command);
+Outcome on(Core& core, const Context& context, const MoveClock& command);
+Outcome on(Core& core, const Context& context, const Tick& tick);
+Outcome on(Core& core, const Context& context, const CreateTopic& command);
+Outcome on(Core& core, const Context& context, const Publish& publish);
+Outcome on(Core& core, const Context& context, const Subscribe& command);
+Outcome on(Core& core, const Context& context, const SetSubscription& command);
+Outcome on(Core& core, const Context& context, const Unsubscribe& command);
+Outcome on(Core& core, const Context& context, const AddNode& command);
+Outcome on(Core& core, const Context& context, const SetNode& command);
+Outcome on(Core& core, const Context& context, const DropNode& command);
+Outcome on(Core& core, const Context& context, const RaiseFormat& command);
+Outcome on(Core& core, const Context& context, const SkipNumbers& skip);
+Outcome on(Core& core, const Context& context, const RepairQueryLimits& repair);
+
+Outcome on(Core& core, const Context& context, const Settle& settle);
+Outcome on(Core& core, const Context& context, const CancelMessage& command);
+Outcome on(Core& core, const Context& context, const MoveMessages& command);
+Outcome on(Core& core, const Context& context, const EndTransactions& command);
+Outcome on(Core& core, const Context& context, const AddSchedule& command);
+Outcome on(Core& core, const Context& context, const RemoveSchedule& command);
+Outcome on(Core& core, const Context& context, const RunSchedule& command);
+
+/// Sets in which order, how many and for how long `waiting` gives out messages.
+void adapt(Queue& waiting, const Subscription& subscription);
+bool has_room(const Queue& queue, std::size_t messages);
+/// Whether `queue` has room for one more message of `group` (as in Member). Group::none stands for
+/// any group, perhaps a new one.
+bool takes(const Queue& queue, std::uint64_t group);
+
+/// Appends messages to `queue`, ready at once.
+void put(Core& core, Queue& queue, const Arrival& arrival);
+
+/// What the receive with this Receive::attempt got, up to the first that is not in flight.
+std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
+
+/// The first message that a rewind to `to` brings back; `floors` as of `now`.
+/// errors  cannot_rewind, rewind_time, too_many_rewinds.
+tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,
+                                                  Stamp to, Stamp now);
+
+/// Gives a queue of undecided transactions the same `limit` on all replicas, if it needs that.
+void repair_limit(Core& core, Queue& undecided, std::int64_t limit);
+
+Digest digest_of(const Core& core);
+
+// query.cpp
+Outcome answer(Core& core, const Query& query, Stamp now);
+std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now);
+
+inline tl::unexpected<Refusal> refuse(Reason reason, std::string field = {}) {
+    return tl::unexpected(Refusal{reason, std::move(field)});
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,58 @@
+#include "broker/digest.h"
+
+#include <string>
+
+#include "base/hash.h"
+#include "broker/apply/core.h"
+
+namespace cmq::broker {
+namespace {
+
+// These three read the fields in memory, not the queue's row: a field that the row leaves out by
+// mistake is lost at a restart, and that must show.
+
+void summarize_identity(const Queue& queue, Encoder& out) {
+    out.varint(queue.id().value).varint(queue.space.value).text(queue.name);
+    out.zigzag(milliseconds_of(queue.created));
+}
+
+void summarize_attributes(const Queue& queue, Encoder& out) {
+    auto attributes = queue.attributes;
+    if (queue.limit_needs_repair) attributes.max_receives = 0;
+    encode(attributes, out);
+    encode_later(attributes, out);
+    encode_third(attributes, out);
+    out.u8(queue.in_order ? 1 : 0).zigzag(milliseconds_of(queue.modified));
+}
+
+void summarize_counters(const Queue& queue, Encoder& out) {
+    const auto& [undeleted, leased, delayed, returned, done] = queue.tally;
+    out.varint(undeleted).varint(leased).varint(delayed).varint(returned).varint(done);
+    out.varint(queue.next).varint(queue.next_lease).varint(queue.dedup.next);
+}
+
+}  // namespace
+
+Digest digest_of(const Core& core) {
+    Digest digest;
+    digest.index = core.applied;
+    digest.catalogue = core.directory.hash(core.topics.hash(core.schedules.hash(0)));
+    std::string bytes;
+    Encoder(bytes).varint(core.next_queue).varint(core.next_message);
+    digest.counters = xxh3(bytes);
+    const auto add = [&bytes](std::uint64_t& sum, const Queue& queue, auto summarize) {
+        bytes.clear();
+        Encoder out(bytes);
+        summarize(queue, out);
+        sum = xxh3(bytes, sum);
+    };
+    for (const auto& [id, queue] : core.queues) {
+        if (queue.ended) continue;
+        add(digest.catalogue, queue, summarize_identity);
+        add(digest.attributes, queue, summarize_attributes);
+        add(digest.counters, queue, summarize_counters);
+    }
+    return digest;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,458 @@
+// Queries. They change nothing: what is due at `now` is taken into account, but not carried out.
+#include <algorithm>
+#include <bit>
+#include <chrono>
+
+#include "broker/apply/core.h"
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+// A filter that nothing matches must not read the whole queue for one question.
+constexpr int peek_blocks_max = 64;
+
+bool contains_ignoring_case(std::string_view text, std::string_view part) {
+    if (part.size() > text.size()) return false;
+    for (std::size_t at = 0; at + part.size() <= text.size(); ++at) {
+        if (equal_ignoring_case(text.substr(at, part.size()), part)) return true;
+    }
+    return false;
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListSchedules&) {
+    ScheduleList list;
+    for (const auto& [id, schedule] : core.schedules.all())
+        if (space == Namespace{} || schedule.view.space == space)
+            list.schedules.push_back(schedule.view);
+    return list;
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListSchedulePage& question) {
+    const auto most = std::min(question.limit, schedule_page_max);
+    ScheduleList list;
+    std::uint64_t position = 0;
+    for (const auto& [id, schedule] : core.schedules.all()) {
+        if (list.schedules.size() == most) break;
+        if (schedule.view.space == space && position++ >= question.offset)
+            list.schedules.push_back(schedule.view);
+    }
+    return list;
+}
+
+/// Returns the queues whose names contain `search`, in the order in which clients see them. The
+/// result is cached, so that reading all pages takes linear time.
+const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_view search) {
+    static const std::vector<Queue*> none;
+    const auto entry = core.queues_of.find(space);
+    if (entry == core.queues_of.end() || std::ssize(search) > name_bytes_max) return none;
+    auto& cached = entry->second.listing;
+    const bool is_new = !cached;
+    auto& listing = is_new ? cached.emplace() : *cached;
+    if (is_new) {
+        for (auto& [id, queue] : core.queues)
+            if (queue.space == space && !queue.ended) listing.all.push_back(&queue);
+        std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
+            return std::tie(a->created, a->name) < std::tie(b->created, b->name);
+        });
+    }
+    if (search.empty()) return listing.all;
+    if (search != listing.search) {
+        listing.search = search;
+        listing.matches.clear();
+        for (auto* queue : listing.all)
+            if (contains_ignoring_case(queue->name, search)) listing.matches.push_back(queue);
+    }
+    return listing.matches;
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question) {
+    if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
+    const auto& to = question.dead_letters_to;
+    if (!to.empty() && !core.find(space, to))
+        return refuse(Reason::queue_missing, "deadLetterQueueName");
+    const auto& matches = find_all(core, space, question.search);
+    std::vector<Queue*> sources;
+    if (!to.empty())
+        for (auto* queue : matches)
+            if (queue->attributes.dead_letters == to) sources.push_back(queue);
+    const auto& found = to.empty() ? matches : sources;
+    QueueList list;
+    list.total = found.size();
+    const auto most = std::min<std::uint64_t>(question.limit, queue_page_max);
+    for (auto at = question.offset; at < found.size() && list.queues.size() < most; ++at) {
+        list.queues.emplace_back(found[at]->id(), found[at]->name);
+    }
+    return list;
+}
+
+/// When the oldest undeleted message was born: the first held one, or a fresh one before it.
+Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
+    if (view.tally.undeleted == 0) return now;
+    const auto floor = view.floors.retention;
+    const auto held = queue.held.by_sequence().lower_bound(floor);
+    const bool is_held = held != queue.held.by_sequence().end();
+    const auto fresh = next_fresh(core.store, queue, std::max(queue.cursor, floor),
+                                  is_held ? held->first : queue.next);
+    if (!fresh) return is_held ? held->second.stored.born : now;
+    return core.store.blocks.get(queue.id(), *fresh / block_messages).stored(*fresh).born;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question) {
+    if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
+    const auto& found = find_all(core, space, question.search);
+    QueuesCounted answer;
+    answer.total = found.size();
+    const auto most = std::min<std::uint64_t>(question.limit, queue_counts_max);
+    for (auto at = question.offset; at < found.size() && answer.queues.size() < most; ++at) {
+        auto& queue = *found[at];
+        const auto view = view_at(core.store, queue, now);
+        answer.queues.push_back({queue.id(), queue.name, view.tally.ready(), view.tally.leased,
+                                 view.tally.delayed, oldest_born(core, queue, view, now),
+                                 queue.next, 0, !core.dead_letter_sources.of(queue).empty(),
+                                 queue.created, queue.modified});
+    }
+    return answer;
+}
+
+QueueView look_at(Core& core, Queue& queue, Stamp now) {
+    const auto view = view_at(core.store, queue, now);
+    QueueView answer;
+    answer.id = queue.id();
+    answer.name = queue.name;
+    answer.attributes = queue.attributes;
+    answer.created = queue.created;
+    answer.modified = queue.modified;
+    answer.ready = view.tally.ready();
+    answer.in_flight = view.tally.leased;
+    answer.delayed = view.tally.delayed;
+    answer.rewindable = view.tally.done;
+    answer.oldest = oldest_born(core, queue, view, now);
+    for (const auto id : core.dead_letter_sources.of(queue))
+        answer.sources.emplace_back(id, core.queues.at(id.value).name);
+    if (auto* waiting = core.undecided(queue)) {  // see Core::adapt_undecided
+        answer.transactions = {waiting->attributes.visibility_timeout,
+                               waiting->attributes.max_receives};
+        answer.undecided = view_at(core.store, *waiting, now).tally.undeleted;
+    }
+    return answer;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const GetQueue& question) {
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    return look_at(core, **found, now);
+}
+
+/// errors  as for queues; null: its row was lost.
+tl::expected<Topic*, Refusal> look_up_topic(Core& core, Namespace space, std::string_view name) {
+    const auto queue = core.look_up(space_of(space, Kind::topic), name);
+    if (!queue) return tl::unexpected(queue.error());
+    if (auto* topic = core.topics.find((*queue)->id())) return topic;
+    return refuse(Reason::topic_missing, "topicName");
+}
+
+TopicView look_at(Core& core, const Topic& topic, Stamp now) {
+    TopicView view{look_at(core, core.queues.at(topic.id().value), now), topic.routes.type(),
+                   topic.subscriptions.size()};
+    for (const auto& [id, subscription] : topic.subscriptions)
+        view.queue.ready += core.waiting_for(subscription).tally.undeleted;
+    return view;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const GetTopic& question) {
+    const auto topic = look_up_topic(core, space, question.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    return look_at(core, **topic, now);
+}
+
+/// Without the name of the topic.
+std::string own_name(const Queue& waiting) {
+    return waiting.name.substr(waiting.name.rfind('.') + 1);
+}
+
+SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now) {
+    auto& waiting = core.waiting_for(subscription);
+    SubscriptionView view{look_at(core, waiting, now),
+                          own_name(waiting),
+                          subscription.protocol,
+                          subscription.address,
+                          subscription.secret,
+                          subscription.filter.tags,
+                          subscription.filter.bindings,
+                          subscription.lifetime,
+                          subscription.attributes,
+                          subscription.retry,
+                          subscription.content,
+                          subscription.dropped,
+                          subscription.failure,
+                          subscription.failed_at,
+                          {},
+                          0,
+                          subscription.filter.policy,
+                          subscription.filter.policy_of_body};
+    if (core.format >= push_format)  // Messages may have expired since the last tick.
+        view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
+    if (view.protocol == Protocol::queue && view.failure.empty() &&
+        !core.find(space_of(waiting.space, Kind::queue), view.address)) {
+        view.failure = "the queue does not exist";
+        view.failed_at = view.queue.oldest;
+    }
+    const auto& held = waiting.held.by_sequence();
+    const auto first = held.lower_bound(waiting.floors.retention);
+    if (first != held.end() && first->second.phase == HeldPhase::delayed) {
+        view.next_attempt = first->second.until;
+        view.failed = first->second.receives;
+    }
+    return view;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const GetSubscription& question) {
+    const auto topic = look_up_topic(core, space, question.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    const auto found = core.look_up(space_of(space, Kind::subscription),
+                                    std::string(question.topic) + '.' + std::string(question.name));
+    if (!found) return tl::unexpected(found.error());
+    return look_at(core, *core.topics.subscription((*found)->id()), now);
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListSubscriptions& question) {
+    const auto topic = look_up_topic(core, space, question.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    SubscriptionList list;
+    const auto most = std::min<std::uint64_t>(question.limit, subscription_page_max);
+    for (const auto& [id, subscription] : (*topic)->subscriptions) {
+        auto name = own_name(core.waiting_for(subscription));
+        if (!contains_ignoring_case(name, question.search)) continue;
+        if (list.total++ < question.offset || list.subscriptions.size() >= most) continue;
+        list.subscriptions.push_back(
+            {id, std::move(name), subscription.protocol, subscription.address});
+    }
+    return list;
+}
+
+struct Page {
+    std::uint64_t total = 0;
+    std::vector<QueueId> ids;
+};
+
+/// The queues, topics or subscriptions that have one of the given names.
+Page named(Core& core, Namespace space, const Describe& question) {
+    const auto prefix =
+        question.kind == Kind::subscription ? std::string(question.topic) + '.' : std::string();
+    Page page;
+    for (const auto name : question.names) {
+        const auto* found = core.find(space_of(space, question.kind), prefix + std::string(name));
+        if (!found || page.total++ < question.offset || page.ids.size() >= question.limit) continue;
+        page.ids.push_back(found->id());
+    }
+    return page;
+}
+
+tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& question) {
+    const auto& [kind, topic, search, names, offset, limit] = question;
+    Page page;
+    if (kind == Kind::subscription) {
+        const auto list = on(core, space, {}, ListSubscriptions{topic, search, offset, limit});
+        if (!list) return tl::unexpected(list.error());
+        const auto& found = std::get<SubscriptionList>(*list);
+        page.total = found.total;
+        for (const auto& each : found.subscriptions) page.ids.push_back(each.id);
+        return page;
+    }
+    const auto list = on(core, space_of(space, kind), {}, ListQueues{search, offset, limit});
+    if (!list) return tl::unexpected(list.error());
+    const auto& found = std::get<QueueList>(*list);
+    page.total = found.total;
+    for (const auto& each : found.queues) page.ids.push_back(each.first);
+    return page;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const Describe& question) {
+    if (question.kind == Kind::subscription)
+        if (const auto topic = look_up_topic(core, space, question.topic); !topic)
+            return tl::unexpected(topic.error());
+    const auto page =
+        question.names.empty() ? listed(core, space, question) : named(core, space, question);
+    if (!page) return tl::unexpected(page.error());
+    Described all;
+    all.total = page->total;
+    for (const auto id : page->ids)
+        if (question.kind == Kind::queue) {
+            all.queues.push_back(look_at(core, core.queues.at(id.value), now));
+        } else if (const auto* topic = core.topics.find(id)) {
+            all.topics.push_back(look_at(core, *topic, now));
+        } else if (const auto* subscription = core.topics.subscription(id)) {
+            all.subscriptions.push_back(look_at(core, *subscription, now));
+        }
+    return all;
+}
+
+/// One message as of `now`; it is not gone.
+Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t sequence, bool deleted,
+                     Stamp now) {
+    const auto stored = block.stored(sequence);
+    Peeked::Item item;
+    item.sequence = Sequence{sequence};
+    item.id = stored.id;
+    item.body = stored.body;
+    item.enqueued = stored.born;
+    item.receives = block.receives(sequence);
+    item.origin = block.origin(sequence);
+    if (deleted) {
+        item.phase = Phase::deleted;
+        return item;
+    }
+    const auto held = queue.held.by_sequence().find(sequence);
+    if (held == queue.held.by_sequence().end()) return item;
+    item.receives = held->second.receives;
+    if (held->second.phase == HeldPhase::returned || held->second.until <= now) return item;
+    item.phase = held->second.phase == HeldPhase::leased ? Phase::in_flight : Phase::delayed;
+    item.until = held->second.until;
+    return item;
+}
+
+/// Adds what matches in one block. False: enough was found; `next` says where to go on.
+bool peek_block(const Queue& queue, const Block& block, const Floors& floors, const Peek& question,
+                Stamp now, Peeked& peeked) {
+    const auto masks = block.masks(queue.rewinds, floors);
+    auto bits = ~(masks.gone | block.below(question.from)) & block.below(queue.next);
+    for (; bits != 0; bits &= bits - 1) {
+        const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+        const bool deleted = (masks.done & block.bit(sequence)) != 0;
+        if (deleted && !question.deleted) continue;
+        auto item = look_at(queue, block, sequence, deleted, now);
+        if (question.phase && item.phase != *question.phase) continue;
+        if (peeked.items.size() == question.count) {
+            peeked.next = sequence;
+            return false;
+        }
+        peeked.items.push_back(item);
+    }
+    return true;
+}
+
+Peeked peek_page(Core& core, Queue& queue, const Floors& floors, const Peek& question, Stamp now) {
+    const auto start = std::max(question.from, floors.retention);
+    Peeked peeked;
+    auto number = next_block(queue, start / block_messages);
+    for (int blocks = 0; number; number = next_block(queue, *number + 1), ++blocks) {
+        if (blocks == peek_blocks_max) {
+            peeked.next = *number * block_messages;
+            break;
+        }
+        const auto& block = core.store.blocks.get(queue.id(), *number);
+        if (!peek_block(queue, block, floors, question, now, peeked)) break;
+    }
+    const std::chrono::seconds rewindable{queue.attributes.rewind};
+    for (auto& item : peeked.items)
+        if (item.phase == Phase::deleted)
+            item.until = core.store.time.aged(item.enqueued, rewindable);
+    return peeked;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const Peek& question) {
+    const bool is_first = kind_of(space) == Kind::transaction && !core.find(space, question.queue);
+    if (is_first && core.find(space_of(space, Kind::queue), question.queue)) return Peeked{};
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    if (!peek.holds(question.count)) return refuse(Reason::out_of_range, "numOfMsg");
+    return peek_page(core, **found, view_at(core.store, **found, now).floors, question, now);
+}
+
+WatchCursor first_cursor(Core& core, Queue& queue, const Watch& question, Stamp now) {
+    WatchCursor cursor{0, 0, queue.id(), question.from, queue.rewinds.epoch(), question.from};
+    if (question.since_creation) return cursor;
+    cursor.next = std::max(cursor.next, view_at(core.store, queue, now).floors.retention);
+    if (!question.with_deleted)
+        cursor.next =
+            std::max(cursor.next, first_undeleted(core.store, queue).value_or(queue.next));
+    cursor.complete_from = std::max(cursor.complete_from, queue.next);
+    return cursor;
+}
+
+/// Whether none of the messages that the watcher has yet to read from its start can be missing.
+/// Deleted ones may have been deleted before the start or after it, and nothing tells which.
+bool has_whole_backlog(Core& core, Queue& queue, const WatchCursor& cursor, bool with_deleted) {
+    if (cursor.next >= cursor.complete_from) return true;
+    const auto tally = count_in(core.store, queue, cursor.next, cursor.complete_from);
+    return tally.undeleted + (with_deleted ? tally.done : 0) == cursor.complete_from - cursor.next;
+}
+
+/// Returns the messages that are still stored; engine/serve/watches.h adds those that it has
+/// buffered. Expired messages count as stored until the floor has risen, as only then are they
+/// buffered.
+Outcome on(Core& core, Namespace space, Stamp now, const Watch& question) {
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    auto& queue = **found;
+    const auto cursor =
+        question.cursor ? *question.cursor : first_cursor(core, queue, question, now);
+    if (cursor.queue != queue.id())
+        return refuse(Reason::watch_gap, "the queue was deleted and created again");
+    const bool is_unbuffered = question.cursor && cursor.watch == 0;
+    if (cursor.epoch != queue.rewinds.epoch() ||
+        (is_unbuffered && !has_whole_backlog(core, queue, cursor, question.with_deleted)))
+        return refuse(Reason::watch_gap);
+    const bool is_backlog = cursor.next < cursor.complete_from;
+    const Peek wanted{question.queue,
+                      {},
+                      cursor.next,
+                      static_cast<std::uint32_t>(peek.most),
+                      question.with_deleted || !is_backlog};
+    auto page = peek_page(core, queue, queue.floors, wanted, now);
+    auto next = page.next.value_or(queue.next);
+    if (is_backlog) next = std::min(next, cursor.complete_from);
+    std::erase_if(page.items, [next](const auto& item) { return item.sequence.value >= next; });
+    page.next = std::max(next, cursor.next);
+    return Watched{std::move(page), cursor, queue.next};
+}
+
+/// Nothing: it is gone, or was never here.
+std::optional<Stamp> born_of(Core& core, Queue& queue, const Floors& floors, MessageId id) {
+    const auto sequence = find_message(core.store, queue, floors, id);
+    if (!sequence) return std::nullopt;
+    return core.store.blocks.get(queue.id(), *sequence / block_messages).stored(*sequence).born;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    auto& queue = **found;
+    if (queue.attributes.rewind == 0) return refuse(Reason::cannot_rewind);
+    const auto floors = view_at(core.store, queue, now).floors;
+    const auto* id = std::get_if<MessageId>(&question.to);
+    const auto to = id ? born_of(core, queue, floors, *id)
+                       : core.store.time.at_wall(std::get<Stamp>(question.to));
+    if (!to) return refuse(Reason::message_missing, "startMessageId");
+    const auto from = rewind_start(core, queue, floors, *to, now);
+    if (!from) return tl::unexpected(from.error());
+    return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done};
+}
+
+Outcome on(Core& core, Namespace, Stamp, const ListNodes&) {
+    return NodeList{core.directory.nodes()};
+}
+
+}  // namespace
+
+Outcome answer(Core& core, const Query& query, Stamp now) {
+    return std::visit([&](const auto& question) { return on(core, query.space, now, question); },
+                      query.question);
+}
+
+std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now) {
+    std::vector<Queue*> found;
+    for (auto& [id, queue] : core.queues)
+        if (kind_of(queue.space) == Kind::queue && !queue.ended) found.push_back(&queue);
+    const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
+    std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
+        return std::pair(b->tally.undeleted, a->id()) < std::pair(a->tally.undeleted, b->id());
+    });
+    std::vector<State::BusyQueue> busy;
+    for (auto at = found.begin(); at != end; ++at)
+        busy.push_back({(*at)->space, look_at(core, **at, now)});
+    return busy;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,303 @@
+#include "broker/state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/hash.h"
+#include "base/result.h"
+#include "broker/apply/core.h"
+#include "broker/codec.h"
+
+namespace cmq::broker {
+namespace {
+
+/// Converts the times in a reply from state time to wall time.
+struct ToWall {
+    const Timeline& time;
+    std::chrono::milliseconds stopped_for{0};
+
+    template <class... Stamps>
+    void turn(Stamps&... stamps) const {
+        ((stamps = time.wall(stamps) + stopped_for), ...);
+    }
+    /// Makes a copy, as others may point to the same origin.
+    void turn(std::shared_ptr<const Origin>& origin) const {
+        if (!origin) return;
+        auto turned = *origin;
+        turn(turned.born);
+        origin = std::make_shared<const Origin>(std::move(turned));
+    }
+    void operator()(Received& received) const {
+        for (auto& one : received.deliveries) {
+            turn(one.enqueued, one.next_visible, one.first_received);
+            turn(one.origin);
+        }
+    }
+    void operator()(VisibilityChanged& changed) const { turn(changed.next_visible); }
+    void operator()(QueueView& view) const { turn(view.created, view.modified, view.oldest); }
+    void operator()(QueuesCounted& all) const {
+        for (auto& queue : all.queues) turn(queue.created, queue.modified, queue.oldest);
+    }
+    void operator()(TopicView& view) const { (*this)(view.queue); }
+    void operator()(SubscriptionView& view) const {
+        (*this)(view.queue);
+        turn(view.failed_at, view.next_attempt);
+    }
+    void operator()(Described& all) const {
+        for (auto& queue : all.queues) (*this)(queue);
+        for (auto& topic : all.topics) (*this)(topic);
+        for (auto& subscription : all.subscriptions) (*this)(subscription);
+    }
+    void operator()(Peeked& peeked) const {
+        for (auto& item : peeked.items) {
+            turn(item.enqueued, item.until);
+            turn(item.origin);
+        }
+    }
+    void operator()(Watched& watched) const { (*this)(watched.page); }
+    /// Not shifted: clients pass it on to RewindQueue.
+    void operator()(RewindPeeked& peeked) const { peeked.to = time.wall(peeked.to); }
+    template <class Timeless>
+    void operator()(Timeless&) const {}
+};
+
+Outcome in_wall_time(Outcome outcome, const Timeline& time,
+                     std::chrono::milliseconds stopped_for = {}) {
+    if (outcome) std::visit(ToWall{time, stopped_for}, *outcome);
+    return outcome;
+}
+
+PushTarget push_target(Core& core, QueueId id) {
+    PushTarget target;
+    target.id = id;
+    const auto* subscription = core.topics.subscription(id);
+    if (!subscription) return target;
+    const auto& waiting = core.waiting_for(*subscription);
+    return {id,
+            waiting.space,
+            waiting.name,
+            subscription->protocol,
+            subscription->address,
+            subscription->secret,
+            waiting.name + '-' + std::to_string(xxh3(core.secret, id.value)),
+            subscription->attributes.parallel,
+            subscription->retry,
+            subscription->content,
+            waiting.tally.leased > 0};
+}
+
+}  // namespace
+
+struct State::Parts {
+    Parts(std::uint64_t group, Rows& rows, const Options& options) : core(group, rows, options) {}
+    Core core;
+};
+
+State::State(std::uint64_t group, Rows& rows, Options options)
+    : parts_(std::make_unique<Parts>(group, rows, options)) {
+    CMQ_CHECK(group < 1024);
+}
+State::~State() = default;
+
+Status State::load() { return parts_->core.load(); }
+
+Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::uint32_t& slot) {
+    auto& core = parts_->core;
+    // The budget is for all commands of an entry. Before version 2 each command had its own.
+    if (index > core.applied || core.format < budget_format) core.due_budget = core.due_at_once();
+    if (index > core.applied) core.events.clear();  // nobody took them
+    core.caller = command.caller;
+    core.clock = std::max(core.clock, stamp);
+    core.applied = std::max(core.applied, index);
+    const Context context{command.space, core.clock, index, slot};
+    // Refused ones count too: their bodies lie in the entry all the same.
+    slot += static_cast<std::uint32_t>(bodies_of(command.action).size());
+    auto outcome =
+        std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
+    core.store.blocks.trim();
+    return in_wall_time(std::move(outcome), core.store.time);
+}
+
+Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for) {
+    auto& core = parts_->core;
+    if (auto* question = std::get_if<PeekRewind>(&query.question))
+        if (auto* to = std::get_if<Stamp>(&question->to)) *to -= stopped_for;
+    auto outcome = answer(core, query, std::max(core.clock, now));
+    core.store.blocks.trim();
+    return in_wall_time(std::move(outcome), core.store.time, stopped_for);
+}
+
+std::vector<State::BusyQueue> State::busiest(std::size_t most, Stamp now) {
+    auto& core = parts_->core;
+    auto busy = broker::busiest(core, most, std::max(core.clock, now));
+    core.store.blocks.trim();
+    for (auto& each : busy) {
+        auto in_wall = in_wall_time(Reply{std::move(each.queue)}, core.store.time);
+        each.queue = std::get<QueueView>(*std::move(in_wall));
+    }
+    return busy;
+}
+
+std::optional<QueueId> State::find(Namespace space, std::string_view queue) const {
+    const auto* found = parts_->core.find(space, queue);
+    if (found == nullptr) return std::nullopt;
+    return found->id();
+}
+
+std::optional<Attributes> State::attributes(QueueId queue) const {
+    const auto* found = parts_->core.find(queue);
+    if (found == nullptr) return std::nullopt;
+    return found->attributes;
+}
+
+std::uint64_t State::ready(QueueId queue) const { return parts_->core.ready(queue); }
+
+std::uint64_t State::fan_out_of(std::string_view command) const {
+    if (version_of(command) < topic_format) return 0;
+    const auto decoded = decode(command);
+    const auto* publish = decoded ? std::get_if<Publish>(&decoded->action) : nullptr;
+    if (!publish) return 0;
+    auto& core = parts_->core;
+    const auto* queue = core.find(space_of(decoded->space, Kind::topic), publish->topic);
+    const auto* topic = queue ? core.topics.find(queue->id()) : nullptr;
+    return topic ? topic->subscriptions.size() * publish->bodies.size() : 0;
+}
+
+bool State::wants_renewal(QueueId queue) const {
+    const auto& core = parts_->core;
+    const auto* subscription = parts_->core.topics.subscription(queue);
+    if (!subscription || subscription->lifetime == 0) return false;
+    return core.clock >= subscription->renewed + std::chrono::seconds{subscription->lifetime / 4};
+}
+
+bool State::repeats_receive(QueueId queue, std::uint64_t attempt) const {
+    auto* found = attempt == 0 ? nullptr : parts_->core.find(queue);
+    return found && !leased_by(*found, attempt, parts_->core.clock).empty();
+}
+
+std::vector<QueueId> State::take_woken() {
+    auto& core = parts_->core;
+    for (const auto id : core.woken) {
+        const auto at = core.queues.find(id.value);
+        if (at != core.queues.end()) at->second.due.woken = false;
+    }
+    return std::exchange(core.woken, {});
+}
+
+std::vector<TrackEvent> State::take_track() { return std::exchange(parts_->core.events, {}); }
+bool State::keeps_track() const {
+    return parts_->core.tracked > 0 && parts_->core.format >= topic_format;
+}
+
+void State::watch(QueueId queue, std::optional<std::uint64_t> from) {
+    auto& watched = parts_->core.store.watched;
+    if (from) {
+        watched.from[queue] = *from;
+    } else {
+        watched.from.erase(queue);
+        watched.changes.erase(queue);
+    }
+}
+
+std::map<QueueId, QueueChanges> State::take_changes() {
+    auto& store = parts_->core.store;
+    auto changes = std::exchange(store.watched.changes, {});
+    for (auto& entry : changes) ToWall{store.time}(entry.second.removed);
+    return changes;
+}
+
+std::vector<PushTarget> State::take_push_changes() {
+    std::vector<PushTarget> changed;
+    for (const auto id : parts_->core.topics.take_changed())
+        changed.push_back(push_target(parts_->core, id));
+    return changed;
+}
+
+std::vector<PushTarget> State::push_targets() const {
+    std::vector<PushTarget> targets;
+    for (const auto& [id, subscription] : parts_->core.topics.all())
+        if (subscription->is_pushed()) targets.push_back(push_target(parts_->core, id));
+    return targets;
+}
+
+std::string_view State::secret() const { return parts_->core.secret; }
+
+std::vector<NodeEntry> State::nodes() const { return parts_->core.directory.nodes(); }
+
+std::uint64_t State::next_node_number() const {
+    const auto& directory = parts_->core.directory;
+    return directory.is_founded() ? number_of(directory.next_number()) : 0;
+}
+
+std::uint64_t State::node_changes() const { return parts_->core.directory.changes(); }
+
+std::optional<Stamp> State::next_due() const {
+    const auto& due = parts_->core.due;
+    if (due.empty()) return std::nullopt;
+    return due.begin()->first;
+}
+
+FormatVersion State::format() const { return parts_->core.format; }
+Stamp State::clock() const { return parts_->core.clock; }
+const Timeline& State::time() const { return parts_->core.store.time; }
+LogIndex State::applied() const { return parts_->core.applied; }
+std::uint64_t State::hash() const { return parts_->core.hash(); }
+Digest State::digest() const { return digest_of(parts_->core); }
+
+RepairQueryLimits State::query_limits_to_repair() const {
+    RepairQueryLimits repair;
+    for (const auto& [id, queue] : parts_->core.queues)
+        if (queue.limit_needs_repair && !queue.ended)
+            repair.limits.emplace_back(queue.id(), queue.attributes.max_receives);
+    return repair;
+}
+
+bool State::live(LogIndex index) const {
+    return index > applied() || parts_->core.store.stripes.live(index);
+}
+
+std::vector<std::uint8_t> State::magnitudes(LogIndex first, LogIndex last) const {
+    return parts_->core.store.stripes.magnitudes(first, std::min(last, applied()));
+}
+
+LogIndex State::first_live() const {
+    const auto first = parts_->core.store.stripes.first_live();
+    return first ? *first : LogIndex{applied().value + 1};
+}
+
+void State::begin_flush() { parts_->core.store.flush.begin(parts_->core.row()); }
+
+bool State::take_rows(std::size_t count, std::vector<Row>& out) {
+    return parts_->core.store.flush.take(count, out);
+}
+
+void State::end_flush() {
+    auto& store = parts_->core.store;
+    store.flush.end(store.blocks.idle());
+    store.blocks.trim();
+}
+
+std::size_t State::dirty() const { return parts_->core.store.flush.dirty(); }
+
+State::Counts State::counts() const {
+    Counts counts;
+    const auto& core = parts_->core;
+    const auto& [tally, held, steps] = core.store.totals;
+    for (const auto& [space, queues] : core.queues_of)
+        if (kind_of(space) == Kind::queue)
+            counts.queues += static_cast<std::uint64_t>(queues.count);
+    counts.ready = tally.ready();
+    counts.in_flight = tally.leased;
+    counts.delayed = tally.delayed;
+    counts.rewindable = tally.done;
+    counts.held_in_memory = held;
+    counts.schedules = core.schedules.all().size();
+    counts.next_run = core.schedules.next_run();
+    counts.is_still = core.store.time.is_still();
+    counts.dead_letters = core.dead_letters;
+    counts.steps = steps + core.store.blocks.looked_at();
+    counts.blocks_in_memory = core.store.blocks.size();
+    return counts;
+}
+
+}  // namespace cmq::broker

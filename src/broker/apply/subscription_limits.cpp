@@ -1,0 +1,108 @@
+#include "broker/apply/subscription_limits.h"
+
+#include <bit>
+
+#include "broker/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+void drop_through(Core& core, Queue& waiting, std::uint64_t last) {
+    const auto born = born_from(core.store, waiting, last).value_or(waiting.floor_born);
+    raise_floor(core.store, waiting, last + 1, born);
+}
+
+/// Drops a bounded number at once: there may be many after the limit was lowered.
+void enforce_count(Core& core, Queue& waiting) {
+    for (auto left = due_at_once_max; left > 0 && !has_room(waiting, 1); --left)
+        if (const auto oldest = first_undeleted(core.store, waiting))
+            drop_through(core, waiting, *oldest);
+}
+
+/// The sum includes messages below the floor until they are swept.
+std::uint64_t stored_bytes(const Queue& waiting) {
+    std::uint64_t bytes = 0;
+    for (const auto& [number, chunk] : waiting.chunks) bytes += chunk.bytes;
+    return bytes;
+}
+
+/// Drops the fewest messages that leave at most `room` bytes, but a bounded number at once.
+void enforce_size(Core& core, Queue& waiting, std::uint64_t room, Stamp now) {
+    if (stored_bytes(waiting) <= room) return;
+    sweep(core.store, waiting, now, due_at_once_max);
+    if (needs_sweep(waiting)) return;  // The sum is still too high, so it proves nothing.
+    auto bytes = stored_bytes(waiting);
+    std::optional<std::uint64_t> last;
+    auto number = next_block(waiting, waiting.floors.retention / block_messages);
+    auto budget = due_at_once_max / static_cast<std::int64_t>(block_messages);
+    for (; number && budget > 0 && bytes > room; --budget) {
+        const auto& block = core.store.blocks.get(waiting.id(), *number);
+        auto live = block.below(waiting.next) & ~block.gone;
+        for (; live != 0 && bytes > room; live &= live - 1) {
+            last = block.base() + static_cast<std::uint64_t>(std::countr_zero(live));
+            bytes -= block.bytes_of(block.bit(*last));
+        }
+        number = next_block(waiting, *number + 1);
+    }
+    if (last) drop_through(core, waiting, *last);
+}
+
+void record_size(Core& core, Queue& waiting, std::uint64_t sequence, std::size_t bytes) {
+    auto& block = core.store.blocks.get(waiting.id(), sequence / block_messages);
+    auto* chunk = waiting.chunk_of(sequence);
+    CMQ_CHECK(chunk != nullptr);
+    core.store.flush.touch(block);
+    core.store.flush.touch(*chunk);
+    block.sizes.resize(sequence - block.base());
+    block.sizes.push_back(static_cast<std::uint32_t>(bytes));
+    chunk->bytes += bytes;
+}
+
+/// The rule before push_format, which estimates the size (broker/catalog/backlog.h).
+void enforce_estimate(Core& core, Queue& waiting, Subscription& subscription, std::size_t bytes) {
+    const auto most = static_cast<std::uint64_t>(subscription.attributes.max_bytes);
+    auto& backlog = core.topics.backlog_of(subscription);
+    if (backlog.bytes() + bytes > most)
+        backlog.forget_below(first_undeleted(core.store, waiting).value_or(waiting.next));
+    while (!backlog.empty() && backlog.bytes() + bytes > most)
+        drop_through(core, waiting, backlog.drop_first(waiting.next) - 1);
+    backlog.add(waiting.next, bytes, most);
+}
+
+}  // namespace
+
+void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
+                    std::size_t bytes) {
+    auto& waiting = core.waiting_for(subscription);
+    const auto before = waiting.tally.undeleted;
+    const bool has_sizes = core.format >= push_format;
+    enforce_count(core, waiting);
+    if (has_sizes) {
+        // Messages from before push_format have no size, and count as empty until they expire.
+        if (!subscription.backlog.empty()) core.topics.backlog_of(subscription) = {};
+        const auto most = static_cast<std::uint64_t>(subscription.attributes.max_bytes);
+        enforce_size(core, waiting, most - std::min<std::uint64_t>(bytes, most),
+                     message.first.born);
+    } else {
+        enforce_estimate(core, waiting, subscription, bytes);
+    }
+    const auto dropped = before - waiting.tally.undeleted;
+    if (dropped > 0)
+        core.track(waiting, {}, Happening::dropped, "the oldest ", dropped, ": too many waited");
+    core.topics.count_dropped(subscription, dropped);
+    put(core, waiting, message);
+    if (has_sizes) record_size(core, waiting, waiting.next - 1, bytes);
+}
+
+void expire_messages(Core& core, Queue& queue, Stamp now) {
+    const auto before = queue.tally.undeleted;
+    advance_floors(core.store, queue, now);
+    const auto expired = before - queue.tally.undeleted;
+    if (expired == 0 || core.format < push_format) return;
+    auto* subscription = core.topics.subscription(queue.id());
+    if (!subscription) return;
+    core.track(queue, {}, Happening::dropped, "the oldest ", expired, ": they waited too long");
+    core.topics.count_dropped(*subscription, expired);
+}
+
+}  // namespace cmq::broker

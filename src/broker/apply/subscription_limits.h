@@ -1,0 +1,20 @@
+// broker/apply/subscription_limits.h: limits on the messages that wait for a subscription.
+//
+// Their number, total size and age are limited. Beyond a limit the oldest messages are dropped, and
+// counted. The size of each waiting message is in its block, and their sum in its chunk.
+#pragma once
+
+#include <cstddef>
+
+#include "broker/apply/core.h"
+
+namespace cmq::broker {
+
+/// Appends a message of `bytes` to those that wait for `subscription`, after making room for it.
+void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
+                    std::size_t bytes);
+
+/// Calls advance_floors, and counts the expired messages as dropped if `queue` is a subscription's.
+void expire_messages(Core& core, Queue& queue, Stamp now);
+
+}  // namespace cmq::broker

@@ -1,0 +1,102 @@
+#include "broker/catalog/schedules.h"
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+
+namespace cmq::broker {
+
+std::string Schedule::encoded() const {
+    std::string bytes;
+    Encoder out(bytes);
+    out.u8(byte_of(topic_format)).varint(view.space.value).text(view.name).text(view.queue);
+    out.text(view.body).zigzag(view.every).text(view.cron).text(view.time_zone);
+    out.zigzag(milliseconds_of(view.next)).zigzag(milliseconds_of(view.last));
+    out.varint(view.runs).varint(view.missed).text(view.failure);
+    return bytes;
+}
+
+bool Schedule::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    view.id = key.major;
+    view.space.value = in.varint();
+    view.name = in.text();
+    view.queue = in.text();
+    view.body = in.text();
+    view.every = in.zigzag();
+    view.cron = in.text();
+    view.time_zone = in.text();
+    view.next = stamp_of(in.zigzag());
+    view.last = stamp_of(in.zigzag());
+    view.runs = in.varint();
+    view.missed = in.varint();
+    view.failure = in.text();
+    return can_read_row(version, topic_format) && in.done();
+}
+
+Schedule* Schedules::find(Namespace space, std::string_view name) {
+    const auto found = std::ranges::find_if(all_, [&](const auto& entry) {
+        return entry.second.view.space == space && entry.second.view.name == name;
+    });
+    return found == all_.end() ? nullptr : &found->second;
+}
+
+Schedule* Schedules::find(std::uint64_t id) {
+    const auto found = all_.find(id);
+    return found == all_.end() ? nullptr : &found->second;
+}
+
+Schedule& Schedules::add(std::uint64_t id) {
+    auto& schedule = all_.try_emplace(id, Key{id, 0}).first->second;
+    schedule.view.id = id;
+    by_next_.emplace(schedule.view.next, id);
+    flush_.add(schedule);
+    return schedule;
+}
+
+void Schedules::change(Schedule& schedule, Stamp next) {
+    flush_.touch(schedule);
+    by_next_.erase({schedule.view.next, schedule.view.id});
+    schedule.view.next = next;
+    by_next_.emplace(next, schedule.view.id);
+}
+
+/// Leaves out schedules whose first run is not known yet.
+void Schedules::move(std::chrono::milliseconds by) {
+    for (auto& [id, schedule] : all_) {
+        if (schedule.view.next == Stamp{}) continue;
+        if (schedule.view.last != Stamp{}) schedule.view.last -= by;
+        change(schedule, schedule.view.next - by);
+    }
+}
+
+Stamp Schedules::next_run() const {
+    return by_next_.empty() ? Stamp::max() : by_next_.begin()->first;
+}
+
+void Schedules::remove(Schedule& schedule) {
+    flush_.forget(schedule);
+    by_next_.erase({schedule.view.next, schedule.view.id});
+    all_.erase(schedule.view.id);
+}
+
+Status Schedules::load(Rows& rows) {
+    for (const auto& row : rows.scan(Table::schedule)) {
+        auto& schedule = all_.try_emplace(row.key.major, row.key).first->second;
+        if (!schedule.decode(*row.value))
+            return fail(Code::corrupt, "schedule row " + std::to_string(row.key.major) +
+                                           " is not what was written");
+        by_next_.emplace(schedule.view.next, schedule.view.id);
+        flush_.loaded(schedule);
+    }
+    return {};
+}
+
+std::uint64_t Schedules::hash(std::uint64_t seed) const {
+    for (const auto& [id, schedule] : all_) seed = xxh3(schedule.encoded(), seed + id);
+    return seed;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,226 @@
+#include "broker/catalog/topics.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/result.h"
+#include "broker/attributes.h"
+
+namespace cmq::broker {
+namespace {
+
+void put(Encoder& out, const std::vector<std::string>& texts) {
+    out.varint(texts.size());
+    for (const auto& text : texts) out.text(text);
+}
+
+std::vector<std::string> get_texts(Decoder& in) {
+    std::vector<std::string> texts;
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) texts.emplace_back(in.text());
+    return texts;
+}
+
+tl::unexpected<Error> corrupt(const char* what, Key key) {
+    return fail(Code::corrupt, std::string(what) + " row " + std::to_string(key.major) +
+                                   " is not what was written");
+}
+
+}  // namespace
+
+std::string Topic::encoded() const {
+    std::string bytes;
+    Encoder(bytes).u8(byte_of(topic_format)).u8(static_cast<std::uint8_t>(routes.type()));
+    return bytes;
+}
+
+std::optional<FilterType> Topic::type_in(std::string_view row) {
+    Decoder in(row);
+    const auto version = in.u8();
+    const FilterType type{in.u8()};
+    const bool known = type == FilterType::tags || type == FilterType::routing_key;
+    if (!can_read_row(version, topic_format) || !known || !in.done()) return std::nullopt;
+    return type;
+}
+
+void Subscription::choose(Filter its_filter) {
+    filter = std::move(its_filter);
+    policy.reset();
+    if (filter.policy.empty()) return;
+    if (auto parsed = Policy::parse(filter.policy, filter.policy_of_body))
+        policy = *std::move(parsed);
+}
+
+std::string Subscription::encoded() const {
+    const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
+    const auto version = content == Content::scf ? push_format
+                         : has_policy            ? sqs_format
+                                                 : topic_format;
+    std::string bytes;
+    Encoder out(bytes);
+    out.u8(byte_of(version)).u8(static_cast<std::uint8_t>(protocol));
+    out.text(address).text(secret).zigzag(lifetime);
+    for (const auto& row : by_place<subscription_rows>) out.zigzag(attributes.*row.value);
+    out.zigzag(milliseconds_of(renewed)).zigzag(milliseconds_of(move_at)).varint(dropped);
+    put(out, filter.tags);
+    put(out, filter.bindings);
+    out.u8(static_cast<std::uint8_t>(retry)).u8(static_cast<std::uint8_t>(content));
+    out.text(failure).zigzag(milliseconds_of(failed_at));
+    backlog.encode(out);
+    if (version >= sqs_format) out.text(filter.policy).u8(filter.policy_of_body);
+    return bytes;
+}
+
+bool Subscription::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    protocol = static_cast<Protocol>(in.u8());
+    address = in.text();
+    secret = in.text();
+    lifetime = in.zigzag();
+    for (const auto& row : by_place<subscription_rows>) attributes.*row.value = in.zigzag();
+    renewed = stamp_of(in.zigzag());
+    move_at = stamp_of(in.zigzag());
+    dropped = in.varint();
+    filter.tags = get_texts(in);
+    filter.bindings = get_texts(in);
+    retry = static_cast<Retry>(in.u8());
+    content = static_cast<Content>(in.u8());
+    failure = in.text();
+    failed_at = stamp_of(in.zigzag());
+    backlog.decode(in);
+    if (version >= sqs_format.value) {
+        filter.policy = in.text();
+        filter.policy_of_body = in.u8() != 0;
+        choose(filter);
+    }
+    return can_read_row(version, push_format) && in.done() &&
+           policy.has_value() != filter.policy.empty();
+}
+
+Topic* Topics::find(QueueId topic) {
+    const auto found = topics_.find(topic);
+    return found == topics_.end() ? nullptr : &found->second;
+}
+
+Subscription* Topics::subscription(QueueId id) {
+    const auto found = by_id_.find(id);
+    return found == by_id_.end() ? nullptr : found->second;
+}
+
+void Topics::create(QueueId topic, FilterType type) {
+    flush_.add(topics_.try_emplace(topic, Key{topic.value, 0}, type).first->second);
+}
+
+void Topics::remove(QueueId topic) {
+    const auto found = topics_.find(topic);
+    CMQ_CHECK(found != topics_.end() && found->second.subscriptions.empty());
+    flush_.forget(found->second);
+    topics_.erase(found);
+}
+
+Subscription& Topics::subscribe(Topic& topic, QueueId id, Filter filter) {
+    const Key key{topic.id().value, id.value};
+    auto& added = topic.subscriptions.try_emplace(id, key).first->second;
+    added.choose(std::move(filter));
+    topic.routes.add(id, added.filter);
+    by_id_[id] = &added;
+    flush_.add(added);
+    changed_.push_back(id);
+    return added;
+}
+
+void Topics::unsubscribe(QueueId id) {
+    auto& leaving = *by_id_.at(id);
+    auto& topic = topics_.at(leaving.topic());
+    topic.routes.remove(id, leaving.filter);
+    flush_.forget(leaving);
+    by_id_.erase(id);
+    by_target_.erase({leaving.address, id});
+    changed_.push_back(id);
+    topic.subscriptions.erase(id);
+}
+
+void Topics::change(Subscription& subscription, Filter filter) {
+    changed_.push_back(subscription.id());
+    auto& routes = topics_.at(subscription.topic()).routes;
+    routes.remove(subscription.id(), subscription.filter);
+    flush_.touch(subscription);
+    subscription.choose(std::move(filter));
+    routes.add(subscription.id(), subscription.filter);
+}
+
+void Topics::set_endpoint(Subscription& subscription, const Endpoint& to) {
+    by_target_.erase({subscription.address, subscription.id()});
+    subscription.protocol = to.protocol;
+    subscription.address = to.address;
+    if (to.protocol == Protocol::queue) by_target_.emplace(subscription.address, subscription.id());
+}
+
+std::vector<Subscription*> Topics::delivering_to(const std::string& queue) const {
+    std::vector<Subscription*> found;
+    for (auto at = by_target_.lower_bound({queue, {}});
+         at != by_target_.end() && at->first == queue; ++at)
+        found.push_back(by_id_.at(at->second));
+    return found;
+}
+
+void Topics::renew(Subscription& subscription, Stamp now) {
+    if (subscription.lifetime == 0) return;
+    flush_.touch(subscription);
+    subscription.renewed = now;
+}
+
+void Topics::move_at(Subscription& subscription, Stamp time) {
+    if (subscription.move_at == time) return;
+    flush_.touch(subscription);
+    subscription.move_at = time;
+}
+
+void Topics::count_dropped(Subscription& subscription, std::uint64_t messages) {
+    if (messages == 0) return;
+    flush_.touch(subscription);
+    subscription.dropped += messages;
+}
+
+Backlog& Topics::backlog_of(Subscription& subscription) {
+    flush_.touch(subscription);
+    return subscription.backlog;
+}
+
+void Topics::note(Subscription& subscription, std::string_view failure, Stamp now) {
+    if (subscription.failure == failure) return;
+    flush_.touch(subscription);
+    if (subscription.failure.empty()) subscription.failed_at = now;
+    subscription.failure = failure;
+}
+
+Status Topics::load(Rows& rows) {
+    for (const auto& row : rows.scan(Table::topic)) {
+        const auto type = Topic::type_in(*row.value);
+        if (!type) return corrupt("topic", row.key);
+        const QueueId id{row.key.major};
+        flush_.loaded(topics_.try_emplace(id, row.key, *type).first->second);
+    }
+    for (const auto& row : rows.scan(Table::subscription)) {
+        auto* topic = find(QueueId{row.key.major});
+        if (!topic) return corrupt("subscription", row.key);
+        const QueueId id{row.key.minor};
+        auto& loaded = topic->subscriptions.try_emplace(id, row.key).first->second;
+        if (!loaded.decode(*row.value)) return corrupt("subscription", row.key);
+        topic->routes.add(id, loaded.filter);
+        by_id_[id] = &loaded;
+        if (loaded.protocol == Protocol::queue) by_target_.emplace(loaded.address, id);
+        flush_.loaded(loaded);
+    }
+    return {};
+}
+
+std::uint64_t Topics::hash(std::uint64_t seed) const {
+    for (const auto& [id, topic] : topics_) seed = xxh3(topic.encoded(), seed + id.value);
+    for (const auto& [id, each] : by_id_) seed = xxh3(each->encoded(), seed + id.value);
+    return seed;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,195 @@
+#include "broker/queue/block.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/result.h"
+
+namespace cmq::broker {
+namespace {
+
+bool continues(const Extent& last, const Extent& next) {
+    return last.index == next.index && last.born == next.born &&
+           last.offset + last.count == next.offset && last.slot + last.count == next.slot &&
+           last.first.value + last.count == next.first.value && last.earlier == next.earlier;
+}
+
+}  // namespace
+
+Masks Block::masks(const Rewinds& rewinds, Floors floors) const {
+    auto valid = done;
+    if (const auto from = rewinds.void_from(epoch)) valid &= below(*from);
+    Masks masks;
+    masks.gone = gone | (valid & below(floors.rewind)) | below(floors.retention);
+    masks.done = valid & ~masks.gone;
+    return masks;
+}
+
+const Extent* Block::extent(std::uint64_t sequence) const {
+    const auto offset = sequence - base();
+    const auto after = std::upper_bound(
+        extents.begin(), extents.end(), offset,
+        [](std::uint64_t wanted, const Extent& extent) { return wanted < extent.offset; });
+    if (after == extents.begin()) return nullptr;
+    const auto& found = *(after - 1);
+    const auto covers = offset < std::uint64_t{found.offset} + found.count;
+    return covers ? &found : nullptr;
+}
+
+Stored Block::stored(std::uint64_t sequence) const {
+    const auto* found = extent(sequence);
+    CMQ_CHECK(found != nullptr);
+    const auto place = static_cast<std::uint32_t>(sequence - base() - found->offset);
+    return Stored{BodyAt{found->index, found->slot + place},
+                  MessageId{found->shown().value + place}, found->born};
+}
+
+void Block::append(Extent extent) {
+    if (!extents.empty() && continues(extents.back(), extent)) {
+        extents.back().count = static_cast<std::uint8_t>(extents.back().count + extent.count);
+        return;
+    }
+    extents.push_back(extent);
+}
+
+std::uint32_t Block::receives(std::uint64_t sequence) const {
+    for (const auto& [offset, count] : receives_) {
+        if (offset == sequence - base()) return count;
+    }
+    return (done & bit(sequence)) != 0 ? 1 : 0;
+}
+
+void Block::set_receives(std::uint64_t sequence, std::uint32_t count) {
+    const auto offset = static_cast<std::uint8_t>(sequence - base());
+    const auto at = std::lower_bound(receives_.begin(), receives_.end(),
+                                     std::pair<std::uint8_t, std::uint32_t>{offset, 0});
+    const bool there = at != receives_.end() && at->first == offset;
+    const bool goes_without_saying = count == ((done & bit(sequence)) != 0 ? 1U : 0U);
+    if (goes_without_saying) {
+        if (there) receives_.erase(at);
+    } else if (there) {
+        at->second = count;
+    } else {
+        receives_.insert(at, {offset, count});
+    }
+}
+
+Member* Block::member(std::uint64_t sequence) {
+    const auto found = std::ranges::lower_bound(members, sequence - base(), {}, &Member::offset);
+    const bool is_there = found != members.end() && found->offset == sequence - base();
+    return is_there ? &*found : nullptr;
+}
+
+std::shared_ptr<const Origin> Block::origin(std::uint64_t sequence) const {
+    for (const auto& [offset, origin] : origins_)
+        if (offset == sequence - base()) return origin;
+    return nullptr;
+}
+
+void Block::set_origin(std::uint64_t sequence, std::shared_ptr<const Origin> origin) {
+    origins_.emplace_back(static_cast<std::uint8_t>(sequence - base()), std::move(origin));
+}
+
+std::uint64_t Block::bytes_of(Bits bits) const {
+    std::uint64_t bytes = 0;
+    for (bits &= below(base() + sizes.size()); bits != 0; bits &= bits - 1)
+        bytes += sizes[static_cast<std::size_t>(std::countr_zero(bits))];
+    return bytes;
+}
+
+void Block::drop_dead() {
+    const auto is_gone = [this](std::uint8_t offset) { return (gone & (Bits{1} << offset)) != 0; };
+    std::erase_if(extents, [this](const Extent& extent) { return (extent.bits() & ~gone) == 0; });
+    std::erase_if(receives_, [&](const auto& entry) { return is_gone(entry.first); });
+    std::erase_if(origins_, [&](const auto& entry) { return is_gone(entry.first); });
+    std::erase_if(members, [&](const Member& member) { return is_gone(member.offset); });
+}
+
+bool Block::says_more() const {
+    return !members.empty() || !origins_.empty() || std::ranges::any_of(extents, &Extent::earlier);
+}
+
+std::string Block::encoded() const {
+    std::string bytes;
+    Encoder out(bytes);
+    const bool is_new = says_more() || !sizes.empty();
+    out.u8(byte_of(!sizes.empty() ? push_format : is_new ? topic_format : oldest_format));
+    out.varint(epoch).u64(done).u64(gone).varint(extents.size());
+    Extent last;
+    for (const auto& extent : extents) {
+        out.u8(extent.offset).u8(extent.count).varint(extent.slot);
+        out.varint(extent.index.value - last.index.value);
+        out.varint(extent.first.value - last.first.value);
+        out.zigzag((extent.born - last.born).count());
+        if (is_new) out.varint(extent.earlier);
+        last = extent;
+    }
+    out.varint(receives_.size());
+    for (const auto& [offset, count] : receives_) out.u8(offset).varint(count);
+    if (!is_new) return bytes;
+    out.varint(members.size());
+    for (const auto& member : members)
+        out.u8(member.offset).u64(member.group).varint(member.before).varint(member.after);
+    out.varint(origins_.size());
+    for (const auto& [offset, origin] : origins_)
+        out.u8(offset)
+            .text(origin->queue)
+            .zigzag(milliseconds_of(origin->born))
+            .varint(origin->receives);
+    if (sizes.empty()) return bytes;
+    out.varint(sizes.size());
+    for (const auto size : sizes) out.varint(size);
+    return bytes;
+}
+
+bool Block::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    epoch = in.varint();
+    done = in.u64();
+    gone = in.u64();
+    Extent last;
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        last.offset = in.u8();
+        last.count = in.u8();
+        last.slot = static_cast<std::uint32_t>(in.varint());
+        last.index.value += in.varint();
+        last.first.value += in.varint();
+        last.born += std::chrono::milliseconds(in.zigzag());
+        if (version >= topic_format.value) last.earlier = in.varint();
+        if (last.count == 0 || last.offset + last.count > 64) return false;
+        extents.push_back(last);
+    }
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        const auto offset = in.u8();
+        receives_.emplace_back(offset, static_cast<std::uint32_t>(in.varint()));
+    }
+    if (version >= topic_format.value) decode_more(in);
+    if (version >= push_format.value)
+        for (auto count = in.varint(); count > 0 && in.ok(); --count)
+            sizes.push_back(static_cast<std::uint32_t>(in.varint()));
+    return can_read_row(version, push_format) && in.done() && sizes.size() <= 64 &&
+           extents.size() <= 64 && receives_.size() <= 64 && members.size() <= 64 &&
+           origins_.size() <= 64;
+}
+
+void Block::decode_more(Decoder& in) {
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        Member member;
+        member.offset = in.u8();
+        member.group = in.u64();
+        member.before = in.varint();
+        member.after = in.varint();
+        members.push_back(member);
+    }
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        const auto offset = in.u8();
+        Origin origin;
+        origin.queue = in.text();
+        origin.born = stamp_of(in.zigzag());
+        origin.receives = static_cast<std::uint32_t>(in.varint());
+        origins_.emplace_back(offset, std::make_shared<const Origin>(std::move(origin)));
+    }
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,121 @@
+// broker/queue/block.h: 64 neighbouring messages of a queue.
+//
+// A block says where the bodies lie, and which messages are deleted or gone. Events that concern
+// all messages (a rewind, a rising floor) do not touch the blocks: `masks` takes them into account
+// when a block is read, and `settle` (messages.h) writes them down when it is next changed.
+#pragma once
+
+#include <bit>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/queue/rewind.h"
+#include "broker/reply.h"
+#include "broker/rows/record.h"
+
+namespace cmq::broker {
+
+inline constexpr std::uint64_t block_messages = 64;
+using Bits = std::uint64_t;  // one bit per message of a block, the first message lowest
+inline std::uint32_t ones(Bits bits) { return static_cast<std::uint32_t>(std::popcount(bits)); }
+
+/// Consecutive messages that one command stored.
+struct Extent {
+    std::uint8_t offset = 0;  // in the block
+    std::uint8_t count = 0;
+    std::uint32_t slot = 0;
+    LogIndex index;
+    MessageId first;            // rises within a queue, so that it can be searched by id
+    Stamp born;                 // rises, too
+    std::uint64_t earlier = 0;  // of messages moved here: clients see an id this much lower
+
+    MessageId shown() const { return {first.value - earlier}; }
+    Bits bits() const { return (count == 64 ? ~Bits{0} : (Bits{1} << count) - 1) << offset; }
+};
+
+/// The place of a message among those of its group (broker/queue/groups.h).
+struct Member {
+    std::uint8_t offset = 0;   // in the block
+    std::uint64_t group = 0;   // a digest of its name; never 0
+    std::uint64_t before = 0;  // how far away the next older one of the group is; 0: none
+    std::uint64_t after = 0;   // and the next younger one
+};
+
+struct Stored {
+    BodyAt body;
+    MessageId id;
+    Stamp born;
+    friend bool operator==(const Stored&, const Stored&) = default;
+};
+
+/// Everything below `retention` is gone; it only rises. Below `rewind`, which is never lower than
+/// `retention`, a rewind brings nothing back; it falls when the queue's rewind attribute is raised.
+struct Floors {
+    std::uint64_t retention = 0;
+    std::uint64_t rewind = 0;
+};
+
+struct Masks {
+    Bits done = 0;  // deleted, and a rewind can bring it back
+    Bits gone = 0;
+};
+
+/// The messages of block `number` before `sequence`.
+constexpr Bits below(std::uint64_t number, std::uint64_t sequence) {
+    const auto base = number * block_messages;
+    if (sequence <= base) return 0;
+    if (sequence >= base + block_messages) return ~Bits{0};
+    return (Bits{1} << (sequence - base)) - 1;
+}
+
+class Block final : public Record {
+public:
+    explicit Block(Key key_) : Record(Table::block, key_) {}
+
+    std::uint64_t base() const { return key.minor * block_messages; }
+    std::uint64_t end() const { return base() + block_messages; }
+    Bits bit(std::uint64_t sequence) const { return Bits{1} << (sequence - base()); }
+    Bits below(std::uint64_t sequence) const { return broker::below(key.minor, sequence); }
+
+    Masks masks(const Rewinds& rewinds, Floors floors) const;
+
+    const Extent* extent(std::uint64_t sequence) const;  // null: the message is gone
+    Stored stored(std::uint64_t sequence) const;         // of a message that is not gone
+    void append(Extent extent);
+
+    /// Receives of a message that is not held.
+    std::uint32_t receives(std::uint64_t sequence) const;
+    void set_receives(std::uint64_t sequence, std::uint32_t count);
+
+    Member* member(std::uint64_t sequence);  // null: it was sent without a group
+    std::shared_ptr<const Origin> origin(std::uint64_t sequence) const;  // null: no dead letter
+    void set_origin(std::uint64_t sequence, std::shared_ptr<const Origin> origin);
+
+    std::uint64_t bytes_of(Bits bits) const;  // the sum of their `sizes`
+
+    void drop_dead();  // all that is known of messages that are gone
+
+    std::string encoded() const override;
+    bool decode(std::string_view bytes);
+
+    std::uint64_t epoch = 0;  // in which `done` was written (rewind.h)
+    Bits done = 0;
+    Bits gone = 0;
+    std::vector<Extent> extents;  // rising
+    std::vector<Member> members;  // the same
+    /// Body sizes by offset, only of messages that wait for a subscription. Since version 11.
+    std::vector<std::uint32_t> sizes;
+
+private:
+    bool says_more() const;  // than version 1 had
+    void decode_more(Decoder& in);
+
+    // Receive counts that differ from the default: 1 for a done message, 0 for any other.
+    std::vector<std::pair<std::uint8_t, std::uint32_t>> receives_;
+    std::vector<std::pair<std::uint8_t, std::shared_ptr<const Origin>>> origins_;  // rising
+};
+
+}  // namespace cmq::broker

@@ -1,0 +1,58 @@
+// broker/queue/chunk.h: counts per 65,536 messages of a queue, so that a rewind, a rising floor or
+// a question about the whole queue need not read blocks.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+
+#include "broker/rows/record.h"
+
+namespace cmq::broker {
+
+inline constexpr std::uint64_t chunk_messages = 65'536;
+inline constexpr std::uint64_t chunk_blocks = 1'024;
+
+struct Tally {
+    std::uint64_t undeleted = 0;
+    std::uint64_t leased = 0;    // of the undeleted
+    std::uint64_t delayed = 0;   // of the undeleted
+    std::uint64_t returned = 0;  // of the undeleted: held, and ready again
+    std::uint64_t done = 0;      // deleted and rewindable
+
+    std::uint64_t ready() const { return undeleted - leased - delayed; }
+    std::uint64_t held() const { return leased + delayed + returned; }
+    std::uint64_t fresh() const { return undeleted - held(); }
+    Tally& operator+=(const Tally& other);
+    Tally& operator-=(const Tally& other);  // never below 0: checked
+};
+
+/// Its row follows that of its queue in Table::queue: minor = 1 + number.
+class Chunk final : public Record {
+public:
+    explicit Chunk(Key key_) : Record(Table::queue, key_) {}
+
+    std::uint64_t base() const { return (key.minor - 1) * chunk_messages; }
+    std::uint64_t end() const { return base() + chunk_messages; }
+    std::uint64_t first_block() const { return base() / 64; }
+
+    bool has(std::uint64_t block) const;
+    void set(std::uint64_t block);
+    void clear(std::uint64_t block);
+    bool empty() const;
+    /// The number of the first block from `block` on, in this chunk.
+    std::optional<std::uint64_t> next(std::uint64_t block) const;
+
+    std::string encoded() const override;
+    bool decode(std::string_view row);
+
+    Tally tally;  // above the floors; leased, delayed, returned: not stored but counted at load
+    Stamp born;   // of the first message, or earlier
+    /// The sum of Block::sizes of the messages that are not marked as gone. Since version 11.
+    std::uint64_t bytes = 0;
+
+private:
+    std::array<std::uint64_t, chunk_blocks / 64> present_{};  // blocks that exist
+};
+
+}  // namespace cmq::broker

@@ -1,0 +1,205 @@
+#include "broker/queue/floors.h"
+
+#include <algorithm>
+#include <chrono>
+
+namespace cmq::broker {
+namespace {
+
+using std::chrono::seconds;
+
+/// Calls `change(chunk, part)` for each chunk that has messages in [from, to); `part` is theirs.
+template <class Change>
+void for_each_part(Store& store, Queue& queue, std::uint64_t from, std::uint64_t to,
+                   Change change) {
+    auto at = queue.chunks.lower_bound(from / chunk_messages);
+    for (; at != queue.chunks.end() && at->second.base() < to; ++at) {
+        auto& chunk = at->second;
+        const auto part = count_in(store, queue, chunk, from, to);
+        store.flush.touch(chunk);
+        change(chunk, part);
+    }
+}
+
+Stamp due_after(Store& store, Queue& queue, std::uint64_t sequence, std::int64_t lifetime) {
+    const auto born = born_from(store, queue, sequence);
+    return born ? store.time.aged(*born, seconds(lifetime)) : never;
+}
+
+Stamp retention_cut(const Store& store, const Queue& queue, Stamp now) {
+    return store.time.born_by(now, seconds(queue.attributes.retention));
+}
+Stamp rewind_cut(const Store& store, const Queue& queue, Stamp now) {
+    return store.time.born_by(now, seconds(queue.attributes.rewind));
+}
+
+/// Settles the blocks of [swept, floor). Returns how far it came.
+std::uint64_t sweep_blocks(Store& store, Queue& queue, std::uint64_t swept, std::uint64_t floor,
+                           std::int64_t& budget) {
+    while (swept < floor && budget > 0) {
+        const auto number = next_block(queue, swept / block_messages);
+        if (!number || *number * block_messages >= floor) return floor;
+        auto& block = store.blocks.get(queue.id(), *number);
+        swept = std::min(floor, block.end());
+        settle(store, queue, block);
+        drop_if_over(store, queue, block);
+        budget -= static_cast<std::int64_t>(block_messages);
+    }
+    return swept;
+}
+
+}  // namespace
+
+bool holds_up_group(Store& store, Queue& queue, const Held& held) {
+    const auto sequence = held.sequence();
+    if (!queue.groups || !held.is_busy()) return false;
+    if (sequence >= queue.floors.retention) return true;
+    const auto* chunk = queue.chunk_of(sequence);
+    const auto number = sequence / block_messages;
+    if (!chunk || !chunk->has(number)) return false;
+    const auto& block = store.blocks.get(queue.id(), number);
+    return (block.gone & block.bit(sequence)) == 0;
+}
+
+void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born) {
+    if (target <= queue.floors.retention) return;
+    if (!store.watched.empty()) report_floor(store, queue, target);
+    store.flush.touch(queue);
+    for_each_part(store, queue, queue.floors.retention, target,
+                  [&](Chunk& chunk, const Tally part) { queue.recount(chunk, part, {}); });
+    queue.floors.retention = target;
+    queue.held.raise_floor(target);
+    queue.floors.rewind = std::max(queue.floors.rewind, target);
+    queue.floor_born = std::max(queue.floor_born, born);
+    queue.cursor = std::max(queue.cursor, target);
+}
+
+void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target) {
+    if (target <= queue.floors.rewind) return;
+    store.flush.touch(queue);
+    for_each_part(store, queue, queue.floors.rewind, target, [&](Chunk& chunk, const Tally part) {
+        queue.recount(chunk, {.done = part.done}, {});
+    });
+    queue.floors.rewind = target;
+}
+
+void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
+    if (queue.attributes.rewind == 0 || needs_sweep(queue)) return;
+    const auto kept_from = first_born_after(store, queue, rewind_cut(store, queue, now));
+    const auto target = std::max(queue.floors.retention, kept_from);
+    if (target >= queue.floors.rewind) return;
+    store.flush.touch(queue);
+    queue.floors.rewind = target;
+    queue.swept.rewind = target;
+    queue.due.rewind = due_after(store, queue, target, queue.attributes.rewind);
+}
+
+void advance_floors(Store& store, Queue& queue, Stamp now) {
+    if (now >= queue.due.retention) {
+        const auto cut = retention_cut(store, queue, now);
+        raise_floor(store, queue, first_born_after(store, queue, cut), cut);
+        store.flush.touch(queue);
+        queue.due.retention =
+            due_after(store, queue, queue.floors.retention, queue.attributes.retention);
+    }
+    if (now >= queue.due.rewind && queue.attributes.rewind > 0) {
+        raise_rewind_floor(store, queue,
+                           first_born_after(store, queue, rewind_cut(store, queue, now)));
+        store.flush.touch(queue);
+        queue.due.rewind = due_after(store, queue, queue.floors.rewind, queue.attributes.rewind);
+    }
+}
+
+void recheck_floors(Store& store, Queue& queue, Stamp now) {
+    store.flush.touch(queue);
+    queue.due.retention = now;
+    queue.due.rewind = queue.attributes.rewind > 0 ? now : never;
+    queue.due.sweep = now;
+    advance_floors(store, queue, now);
+}
+
+std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
+    std::uint64_t revived = 0;
+    for_each_part(store, queue, from, queue.next, [&](Chunk& chunk, const Tally part) {
+        queue.recount(chunk, {.done = part.done}, {.undeleted = part.done});
+        revived += part.done;
+    });
+    if (revived == 0) return 0;
+    store.flush.touch(queue);
+    queue.rewinds.add(from, store.options.planted);
+    if (!store.watched.empty()) report_rewind(store, queue, from);
+    queue.cursor = std::min(queue.cursor, from);
+    queue.swept.settled = std::min(queue.swept.settled, from);
+    if (queue.groups) queue.regroup_from = std::min(queue.regroup_from, from);
+    return revived;
+}
+
+bool needs_sweep(const Queue& queue) {
+    const auto& held = queue.held.by_sequence();
+    const bool dead_held = !held.empty() && held.begin()->first < queue.floors.retention;
+    return dead_held || queue.swept.retention < queue.floors.retention ||
+           queue.swept.rewind < queue.floors.rewind;
+}
+
+void sweep_held(Store& store, Queue& queue, std::int64_t& budget) {
+    for (; budget > 0; --budget) {
+        auto* held = queue.held.first();
+        if (held == nullptr || held->sequence() >= queue.floors.retention) return;
+        if (holds_up_group(store, queue, *held))
+            queue.groups->release(store, queue, held->sequence());
+        queue.held.remove(store.flush, *held);
+    }
+}
+
+std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget) {
+    if (!needs_sweep(queue)) return budget;
+    store.flush.touch(queue);
+    sweep_held(store, queue, budget);
+    queue.swept.retention =
+        sweep_blocks(store, queue, queue.swept.retention, queue.floors.retention, budget);
+    if (queue.swept.retention == queue.floors.retention) {
+        const auto start = std::max(queue.swept.rewind, queue.swept.retention);
+        queue.swept.rewind = sweep_blocks(store, queue, start, queue.floors.rewind, budget);
+        queue.rewinds.forget_below(queue.swept.rewind);
+    }
+    lower_rewind_floor(store, queue, now);
+    return std::max<std::int64_t>(budget, 0);
+}
+
+bool has_many_rewinds(const Queue& queue) {
+    return static_cast<std::int64_t>(queue.rewinds.size()) > rewinds_max / 2;
+}
+
+std::int64_t settle_rewinds(Store& store, Queue& queue, std::int64_t budget) {
+    while (has_many_rewinds(queue) && budget > 0) {
+        const auto [begin, end] = queue.rewinds.first_part();
+        store.flush.touch(queue);
+        queue.swept.settled =
+            sweep_blocks(store, queue, std::max(queue.swept.settled, begin), end, budget);
+        if (queue.swept.settled < end) return 0;
+        queue.rewinds.forget_below(end);
+    }
+    if (!has_many_rewinds(queue)) queue.swept.settled = 0;
+    return budget;
+}
+
+View view_at(Store& store, Queue& queue, Stamp now) {
+    View view{queue.floors, queue.tally};
+    if (now >= queue.due.retention) {
+        view.floors.retention = first_born_after(store, queue, retention_cut(store, queue, now));
+        view.tally -= count_in(store, queue, queue.floors.retention, view.floors.retention);
+    }
+    view.floors.rewind = std::max(view.floors.rewind, view.floors.retention);
+    if (now >= queue.due.rewind && queue.attributes.rewind > 0) {
+        const auto rewindable = first_born_after(store, queue, rewind_cut(store, queue, now));
+        view.floors.rewind = std::max(view.floors.rewind, rewindable);
+    }
+    const auto start = std::max(queue.floors.rewind, view.floors.retention);
+    view.tally.done -= count_in(store, queue, start, view.floors.rewind).done;
+    const auto ended = queue.held.ended(now, view.floors.retention);
+    view.tally -= ended;
+    view.tally.returned += ended.held();
+    return view;
+}
+
+}  // namespace cmq::broker

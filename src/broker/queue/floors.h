@@ -1,0 +1,51 @@
+// broker/queue/floors.h: changes to many messages of a queue at once: expiry, a clear, a rewind.
+//
+// The counts (chunk.h) change at once. The blocks are brought up to date later: when they are next
+// changed, or by `sweep`, a few at a time.
+#pragma once
+
+#include <cstdint>
+
+#include "broker/queue/messages.h"
+
+namespace cmq::broker {
+
+/// Removes all messages before `target`. `born`: none of them was born later.
+void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born);
+/// From now on no rewind brings back messages before `target`.
+void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target);
+/// Lowers the rewind floor after the queue's attribute was raised, so that messages deleted from
+/// now on are kept. Does nothing until everything below the floor is swept, or dropped messages
+/// would return.
+void lower_rewind_floor(Store& store, Queue& queue, Stamp now);
+
+/// Raises both floors to where `now` and the attributes put them.
+void advance_floors(Store& store, Queue& queue, Stamp now);
+/// Raises both floors after attributes changed, even if that was not due yet.
+void recheck_floors(Store& store, Queue& queue, Stamp now);
+
+/// Undoes the deletions from `from` on. Returns how many there were.
+std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from);
+
+/// Removes what is below the floors, for about `budget` messages' worth of work.
+/// Returns what is left of the budget: 0 when there is more to do.
+std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget);
+/// Whether `held` blocks its group: it is in flight or delayed, and was not swept yet.
+bool holds_up_group(Store& store, Queue& queue, const Held& held);
+bool needs_sweep(const Queue& queue);
+
+/// If the queue remembers many rewinds: brings blocks up to date with them, so that the oldest can
+/// be forgotten. Returns what is left of the budget.
+std::int64_t settle_rewinds(Store& store, Queue& queue, std::int64_t budget);
+bool has_many_rewinds(const Queue& queue);
+/// The first part of `sweep`: removes held messages, which count against the queue's limit.
+void sweep_held(Store& store, Queue& queue, std::int64_t& budget);
+
+/// A queue as it will be at `now`, without changing it.
+struct View {
+    Floors floors;
+    Tally tally;
+};
+View view_at(Store& store, Queue& queue, Stamp now);
+
+}  // namespace cmq::broker

@@ -1,0 +1,88 @@
+// broker/queue/groups.h: the order of a queue that has groups.
+//
+// The messages of a group follow one another as a chain through the blocks (Member), so that the
+// next one is found without a search, however much of other groups lies between. A group gives
+// nothing out while a message of it is in flight, or waits for its retry:
+//
+//     sent       1a 2b 3a 4a 5b 6c        1 is in flight, 2 and 5 are deleted
+//     group a    1 -> 3 -> 4              busy
+//     group c    6                        free: 6 is what the next receive gets
+//
+// A message that was sent with a delay holds up only those behind it.
+// What is deleted stays in the chain as long as a rewind can bring it back.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "broker/queue/block.h"
+#include "broker/rows/flush.h"
+
+namespace cmq::broker {
+
+struct Store;
+class Queue;
+
+/// Never 0. Messages that were sent without a group form one, too: its name is empty.
+std::uint64_t digest_of_group(std::string_view name);
+
+class Group final : public Record {
+public:
+    explicit Group(Key key_) : Record(Table::group, key_) {}
+    std::string encoded() const override;
+    bool decode(std::string_view bytes);
+
+    static constexpr std::uint64_t none = UINT64_MAX;
+    std::uint64_t first = none;  // the oldest that is not deleted
+    std::uint64_t last = 0;      // of the chain
+    std::uint64_t since = 0;     // where the chain begins; what is older is over
+
+private:
+    friend class Groups;
+    std::uint32_t busy_ = 0;     // in flight, or waiting for a retry
+    std::uint64_t free_ = none;  // its entry in Groups::free_; none: it has none
+};
+
+class Groups {
+public:
+    std::size_t size() const { return groups_.size(); }
+    bool has(std::uint64_t group) const { return groups_.contains(group); }
+
+    /// The oldest message that a group can give out, from `floor` on; nothing: no group is free.
+    std::optional<std::uint64_t> next(std::uint64_t floor) const;
+    /// Whether `group` is free and gives out `sequence` next. Unreliable until `catch_up` is done.
+    bool is_first(std::uint64_t sequence, std::uint64_t group) const;
+    std::uint64_t count_free(std::uint64_t floor) const;  // at most 4,096 if some lie below it
+    /// The next message of the same group; nothing: there is none.
+    static std::optional<std::uint64_t> behind(Store& store, Queue& queue, std::uint64_t sequence);
+
+    /// Adds `sequence`, the youngest message of the queue, which is in its block already.
+    void append(Store& store, Queue& queue, std::uint64_t sequence);
+    /// Call it before the block marks the message deleted. `for_good`: no rewind brings it back.
+    void end(Store& store, Queue& queue, std::uint64_t sequence, bool for_good);
+    void hold(Store& store, Queue& queue, std::uint64_t sequence);  // blocks its group
+    void release(Store& store, Queue& queue, std::uint64_t sequence);
+    void look_again(Store& store, Queue& queue, std::uint64_t sequence);  // a delay began or ended
+    /// Goes on putting messages that a rewind brought back at the head of their groups. Returns
+    /// what is left of the budget.
+    std::int64_t catch_up(Store& store, Queue& queue, std::int64_t budget);
+
+    bool load(Flush& flush, const Row& row);
+    void place_all(Queue& queue);  // after all is loaded
+    bool drop_one(Flush& flush);   // false: there is none
+    std::uint64_t hash(std::uint64_t seed) const;
+    const std::map<std::uint64_t, Group>& all() const { return groups_; }
+
+private:
+    /// The group of a message; null: the message is no longer in a chain.
+    Group* of(Store& store, Queue& queue, std::uint64_t sequence);
+    void place(Queue& queue, Group& group);
+    bool unlink(Store& store, Queue& queue, Group& group, std::uint64_t sequence);  // any left?
+
+    std::map<std::uint64_t, Group> groups_;  // by digest
+    std::set<std::uint64_t> free_;           // the first message of each free one
+};
+
+}  // namespace cmq::broker

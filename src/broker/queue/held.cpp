@@ -1,0 +1,182 @@
+#include "broker/queue/held.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace cmq::broker {
+
+Tally Held::tally() const {
+    return {.leased = phase == HeldPhase::leased,
+            .delayed = phase == HeldPhase::delayed,
+            .returned = phase == HeldPhase::returned};
+}
+
+std::string Held::encoded() const {
+    std::string bytes;
+    Encoder out(bytes);
+    out.u8(1).u8(static_cast<std::uint8_t>(phase)).varint(lease);
+    const auto born = milliseconds_of(stored.born);
+    out.zigzag(born).zigzag(milliseconds_of(until) - born).zigzag(milliseconds_of(eligible) - born);
+    out.varint(receives).varint(earlier).u8(first_received ? 1 : 0);
+    if (first_received) out.zigzag(milliseconds_of(*first_received) - born);
+    out.varint(stored.body.index.value).varint(stored.body.slot).varint(stored.id.value);
+    return bytes;
+}
+
+bool Held::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    const auto phase_number = in.u8();
+    phase = static_cast<HeldPhase>(phase_number);
+    lease = in.varint();
+    const auto born = in.zigzag();
+    stored.born = stamp_of(born);
+    until = stamp_of(born + in.zigzag());
+    eligible = stamp_of(born + in.zigzag());
+    receives = static_cast<std::uint32_t>(in.varint());
+    earlier = static_cast<std::uint32_t>(in.varint());
+    if (in.u8() != 0) first_received = stamp_of(born + in.zigzag());
+    stored.body.index.value = in.varint();
+    stored.body.slot = static_cast<std::uint32_t>(in.varint());
+    stored.id.value = in.varint();
+    return version == 1 && phase_number <= 2 && in.done();
+}
+
+Held* HeldSet::find(std::uint64_t sequence) {
+    const auto at = by_sequence_.find(sequence);
+    return at == by_sequence_.end() ? nullptr : &at->second;
+}
+
+Held* HeldSet::find_lease(std::uint64_t lease) {
+    const auto at = by_lease_.find(lease);
+    return at == by_lease_.end() ? nullptr : at->second;
+}
+
+Bits HeldSet::in_block(std::uint64_t number) const {
+    const auto begin = number * block_messages;
+    // The common case, in order and without delays: everything held is older.
+    if (by_sequence_.empty() || by_sequence_.rbegin()->first < begin) return 0;
+    Bits bits = 0;
+    auto at = by_sequence_.lower_bound(begin);
+    for (; at != by_sequence_.end() && at->first < begin + block_messages; ++at) {
+        bits |= Bits{1} << (at->first - begin);
+        ++totals_.steps;
+    }
+    return bits;
+}
+
+Tally HeldSet::count(std::uint64_t from, std::uint64_t to) const {
+    Tally sum;
+    auto at = by_sequence_.lower_bound(from);
+    while (at != by_sequence_.end() && at->first < to) {
+        const auto part = HeldByTime::part_begin(at->first);
+        const auto part_end = part + HeldByTime::part_messages;
+        const bool whole = part >= from && part_end <= to;
+        sum += whole ? by_time_.in_part(part) : at->second.tally();
+        at = whole ? by_sequence_.lower_bound(part_end) : std::next(at);
+        ++totals_.steps;
+    }
+    return sum;
+}
+
+Tally HeldSet::ended(Stamp now, std::uint64_t floor) const {
+    auto ended = by_time_.ended(now, floor);
+    const auto begin = std::max(floor_, HeldByTime::part_begin(floor));
+    auto at = by_sequence_.lower_bound(begin);
+    for (; at != by_sequence_.end() && at->first < floor; ++at) {
+        const auto& held = at->second;
+        if (held.phase != HeldPhase::returned && held.until <= now) ended -= held.tally();
+        ++totals_.steps;
+    }
+    return ended;
+}
+
+void HeldSet::raise_floor(std::uint64_t floor) {
+    by_time_.pass(floor);
+    auto at = by_sequence_.lower_bound(std::max(floor_, HeldByTime::part_begin(floor)));
+    for (; at != by_sequence_.end() && at->first < floor; ++at) unlink(at->second);
+    floor_ = std::max(floor_, floor);
+}
+
+Held& HeldSet::add(Flush& flush, QueueId queue, std::uint64_t sequence, Stored stored) {
+    const auto at =
+        by_sequence_.try_emplace(by_sequence_.end(), sequence, Key{queue.value, sequence});
+    auto& held = at->second;
+    ++totals_.held;
+    held.stored = stored;
+    held.eligible = stored.born;
+    flush.add(held);
+    return held;
+}
+
+void HeldSet::delay_until(Flush& flush, Held& held, Stamp due) {
+    flush.touch(held);
+    unlink(held);
+    held.eligible = due;
+    wait_until(flush, held, due);
+}
+
+void HeldSet::wait_until(Flush& flush, Held& held, Stamp until) {
+    flush.touch(held);
+    unlink(held);
+    held.phase = HeldPhase::delayed;
+    held.lease = 0;
+    held.until = until;
+    link(held);
+}
+
+void HeldSet::lease_until(Flush& flush, Held& held, std::uint64_t lease, Stamp until) {
+    flush.touch(held);
+    unlink(held);
+    held.phase = HeldPhase::leased;
+    held.lease = lease;
+    held.until = until;
+    link(held);
+}
+
+void HeldSet::give_back(Flush& flush, Held& held) {
+    flush.touch(held);
+    unlink(held);
+    held.phase = HeldPhase::returned;
+    held.lease = 0;
+    link(held);
+}
+
+void HeldSet::keep_lease(Held& held, std::uint64_t lease) {
+    held.lease = lease;
+    if (lease != 0) by_lease_.emplace(lease, &held);
+}
+
+void HeldSet::remove(Flush& flush, Held& held) {
+    unlink(held);
+    flush.forget(held);
+    --totals_.held;
+    by_sequence_.erase(held.sequence());
+}
+
+void HeldSet::link(Held& held) {
+    ++totals_.steps;
+    held.linked_ = true;
+    const bool is_ready = held.phase == HeldPhase::returned;
+    by_time_.add(held.phase, {is_ready ? held.eligible : held.until, held.sequence()});
+    if (held.lease != 0) by_lease_.emplace_hint(by_lease_.end(), held.lease, &held);
+}
+
+void HeldSet::unlink(Held& held) {
+    if (!std::exchange(held.linked_, false)) return;
+    const bool is_ready = held.phase == HeldPhase::returned;
+    by_time_.remove(held.phase, {is_ready ? held.eligible : held.until, held.sequence()});
+    if (held.lease != 0) by_lease_.erase(held.lease);
+}
+
+Held* HeldSet::load(Flush& flush, const Row& row) {
+    const auto [at, is_new] = by_sequence_.try_emplace(row.key.minor, row.key);
+    if (!is_new || !at->second.decode(*row.value)) return nullptr;
+    flush.loaded(at->second);
+    ++totals_.held;
+    link(at->second);
+    return &at->second;
+}
+
+}  // namespace cmq::broker

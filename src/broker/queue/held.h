@@ -1,0 +1,99 @@
+// broker/queue/held.h: messages with a record of their own: delayed, leased, or ready again.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "broker/queue/block.h"
+#include "broker/queue/held_by_time.h"
+#include "broker/rows/flush.h"
+
+namespace cmq::broker {
+
+/// Sums over all queues, so that nobody has to go through these.
+struct Totals {
+    Tally tally;
+    std::uint64_t held = 0;
+    std::uint64_t steps = 0;  // held messages that were looked at or changed, one by one
+};
+
+class Held final : public Record {
+public:
+    explicit Held(Key key_) : Record(Table::held, key_) {}
+
+    std::uint64_t sequence() const { return key.minor; }
+    /// It was sent with a delay, which is not over.
+    bool is_postponed() const { return phase == HeldPhase::delayed && receives == 0; }
+    /// In flight, or waiting for a retry: its group gives out nothing else.
+    bool is_busy() const { return phase != HeldPhase::returned && !is_postponed(); }
+    /// Its share in the counts, beside `undeleted`.
+    Tally tally() const;
+    std::string encoded() const override;
+    bool decode(std::string_view bytes);
+
+    HeldPhase phase = HeldPhase::returned;
+    std::uint64_t lease = 0;              // 0: none; unless it is leased, see keep_lease
+    Stamp until;                          // leased: its end; delayed: when it is due
+    Stamp eligible;                       // its place among the ready ones; kept when it returns
+    std::uint32_t receives = 0;           // ever
+    std::uint32_t earlier = 0;            // of them, before the last rewind
+    std::optional<Stamp> first_received;  // since the last rewind
+    Stored stored;
+
+private:
+    friend class HeldSet;
+    bool linked_ = false;  // it is in the indexes by time and by lease
+};
+
+/// The held messages of one queue. All changes go through here, to keep the indexes by sequence, by
+/// lease and by time right.
+class HeldSet {
+public:
+    explicit HeldSet(Totals& totals) : totals_(totals) {}
+
+    using Place = HeldByTime::Place;
+
+    const std::map<std::uint64_t, Held>& by_sequence() const { return by_sequence_; }
+    Held* find(std::uint64_t sequence);
+    Held* find_lease(std::uint64_t lease);
+    Held* first_leased() { return by_lease_.empty() ? nullptr : by_lease_.begin()->second; }
+    Held* first() { return by_sequence_.empty() ? nullptr : &by_sequence_.begin()->second; }
+
+    /// A bit for each held message of block `number`.
+    Bits in_block(std::uint64_t number) const;
+    /// Those in [from, to).
+    Tally count(std::uint64_t from, std::uint64_t to) const;
+    /// Leases and delays that have ended by `now`, of messages from `floor` on.
+    Tally ended(Stamp now, std::uint64_t floor) const;
+
+    // Of those that are not below the floor.
+    std::optional<Place> first_waking() const { return by_time_.first_waking(); }  // by `until`
+    std::optional<Place> first_ready() const { return by_time_.first_ready(); }    // by `eligible`
+    /// Messages before `floor` have expired: they leave the indexes, but stay until removed.
+    void raise_floor(std::uint64_t floor);
+
+    /// Adds a message that is in no phase yet: one of the next four functions must follow.
+    Held& add(Flush& flush, QueueId queue, std::uint64_t sequence, Stored stored);
+    void delay_until(Flush& flush, Held& held, Stamp due);
+    void wait_until(Flush& flush, Held& held, Stamp until);  // keeps `eligible`
+    void lease_until(Flush& flush, Held& held, std::uint64_t lease, Stamp until);
+    void give_back(Flush& flush, Held& held);
+    /// Right after give_back or wait_until: find_lease still finds it by the lease that has ended.
+    void keep_lease(Held& held, std::uint64_t lease);
+    void remove(Flush& flush, Held& held);
+
+    Held* load(Flush& flush, const Row& row);  // null: the row is corrupt
+
+private:
+    void link(Held& held);
+    void unlink(Held& held);
+
+    Totals& totals_;
+    std::uint64_t floor_ = 0;
+    std::map<std::uint64_t, Held> by_sequence_;
+    std::map<std::uint64_t, Held*> by_lease_;  // a growing hash table would block everybody
+    HeldByTime by_time_;
+};
+
+}  // namespace cmq::broker

@@ -1,0 +1,114 @@
+#include "broker/queue/held_by_time.h"
+
+#include <algorithm>
+#include <ext/pb_ds/assoc_container.hpp>
+#include <ext/pb_ds/tree_policy.hpp>
+#include <functional>
+
+namespace cmq::broker {
+namespace {
+
+using Place = HeldByTime::Place;
+
+/// An ordered set that also tells how many places come before a given one.
+using Ranked =
+    __gnu_pbds::tree<Place, __gnu_pbds::null_type, std::less<Place>, __gnu_pbds::rb_tree_tag,
+                     __gnu_pbds::tree_order_statistics_node_update>;
+
+template <class Places>
+std::optional<Place> first_of(const Places& places) {
+    if (places.empty()) return std::nullopt;
+    return *places.begin();
+}
+
+void replace(std::set<Place>& firsts, std::optional<Place> before, std::optional<Place> after) {
+    if (before == after) return;
+    if (before) firsts.erase(*before);
+    if (after) firsts.insert(*after);
+}
+
+}  // namespace
+
+struct HeldByTime::Part {
+    Ranked leased, delayed;
+    std::set<Place> returned;
+
+    bool empty() const { return leased.empty() && delayed.empty() && returned.empty(); }
+    std::optional<Place> first_waking() const {
+        const auto lease_end = first_of(leased), delay_end = first_of(delayed);
+        return lease_end && delay_end ? std::min(lease_end, delay_end)
+                                      : std::max(lease_end, delay_end);
+    }
+};
+
+HeldByTime::HeldByTime() = default;
+HeldByTime::~HeldByTime() = default;
+
+std::optional<Place> HeldByTime::first_waking() const { return first_of(waking_); }
+std::optional<Place> HeldByTime::first_ready() const { return first_of(ready_); }
+
+template <class Change>
+void HeldByTime::change(std::uint64_t sequence, const Change& change) {
+    const auto begin = part_begin(sequence);
+    if (begin < passed_) {  // skipped parts are dropped whole, at the first change
+        parts_.erase(begin);
+        return;
+    }
+    const auto at = parts_.try_emplace(begin).first;
+    if (!at->second) at->second = std::make_unique<Part>();
+    auto& part = *at->second;
+    const auto waking = part.first_waking(), ready = first_of(part.returned);
+    change(part);
+    replace(waking_, waking, part.first_waking());
+    replace(ready_, ready, first_of(part.returned));
+    if (part.empty()) parts_.erase(at);
+}
+
+void HeldByTime::add(HeldPhase phase, Place place) {
+    change(place.second, [&](Part& part) {
+        if (phase == HeldPhase::leased) part.leased.insert(place);
+        if (phase == HeldPhase::delayed) part.delayed.insert(place);
+        if (phase == HeldPhase::returned) part.returned.insert(place);
+    });
+}
+
+void HeldByTime::remove(HeldPhase phase, Place place) {
+    change(place.second, [&](Part& part) {
+        if (phase == HeldPhase::leased) part.leased.erase(place);
+        if (phase == HeldPhase::delayed) part.delayed.erase(place);
+        if (phase == HeldPhase::returned) part.returned.erase(place);
+    });
+}
+
+Tally HeldByTime::in_part(std::uint64_t begin) const {
+    const auto at = parts_.find(begin);
+    if (at == parts_.end()) return {};
+    const auto& part = *at->second;
+    return {.leased = part.leased.size(),
+            .delayed = part.delayed.size(),
+            .returned = part.returned.size()};
+}
+
+Tally HeldByTime::ended(Stamp now, std::uint64_t from) const {
+    const Place after{now + std::chrono::milliseconds(1), 0};
+    Tally ended;
+    for (const auto& [time, sequence] : waking_) {
+        if (time > now) break;
+        if (sequence < part_begin(from)) continue;
+        const auto& part = *parts_.at(part_begin(sequence));
+        ended.leased += part.leased.order_of_key(after);
+        ended.delayed += part.delayed.order_of_key(after);
+    }
+    return ended;
+}
+
+void HeldByTime::pass(std::uint64_t floor) {
+    const auto end = part_begin(floor);
+    for (auto at = parts_.lower_bound(passed_); at != parts_.end() && at->first < end; ++at) {
+        replace(waking_, at->second->first_waking(), std::nullopt);
+        replace(ready_, first_of(at->second->returned), std::nullopt);
+    }
+    passed_ = std::max(passed_, end);
+}
+
+}  // namespace cmq::broker

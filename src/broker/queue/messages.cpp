@@ -1,0 +1,313 @@
+#include "broker/queue/messages.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+
+namespace cmq::broker {
+namespace {
+
+Chunk& chunk_for_append(Store& store, Queue& queue, Stamp born) {
+    if (auto* chunk = queue.chunk_of(queue.next)) return *chunk;
+    const auto number = queue.next / chunk_messages;
+    auto& chunk = queue.chunks.try_emplace(number, Key{queue.key.major, 1 + number}).first->second;
+    chunk.born = born;
+    store.flush.add(chunk);
+    return chunk;
+}
+
+Block& block_for_append(Store& store, Queue& queue, Chunk& chunk) {
+    const auto number = queue.next / block_messages;
+    if (chunk.has(number)) return store.blocks.get(queue.id(), number);
+    chunk.set(number);
+    auto& block = store.blocks.create(queue.id(), number);
+    block.gone = block.below(queue.next);
+    block.epoch = queue.rewinds.epoch();
+    return block;
+}
+
+/// Takes a message out of its group, which then no longer waits for it.
+void leave_group(Store& store, Queue& queue, std::uint64_t sequence, bool for_good) {
+    const auto* held = queue.held.find(sequence);
+    if (held && held->is_busy()) queue.groups->release(store, queue, sequence);
+    queue.groups->end(store, queue, sequence, for_good);
+}
+
+/// Marks the messages of `bits` as gone for good.
+void bury(Store& store, Queue& queue, Block& block, Bits bits) {
+    for (auto left = queue.groups ? bits : 0; left != 0; left &= left - 1)
+        leave_group(store, queue, block.base() + static_cast<std::uint64_t>(std::countr_zero(left)),
+                    true);
+    for (const auto& extent : block.extents) {
+        const auto count = ones(extent.bits() & bits);
+        if (count > 0) store.stripes.subtract(extent.index, count);
+    }
+    if (const auto bytes = block.bytes_of(bits & ~block.gone); bytes > 0) {
+        auto* chunk = queue.chunk_of(block.base());
+        CMQ_CHECK(chunk != nullptr && chunk->bytes >= bytes);
+        store.flush.touch(*chunk);
+        chunk->bytes -= bytes;
+    }
+    block.gone |= bits;
+    block.done &= ~bits;
+    block.drop_dead();
+}
+
+/// Clears done bits that a rewind has undone. Stores the receive counts again, as the default of a
+/// done message differs (block.h).
+void revive(Block& block, Bits bits) {
+    for (; bits != 0; bits &= bits - 1) {
+        const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+        const auto count = block.receives(sequence);
+        block.done &= ~block.bit(sequence);
+        block.set_receives(sequence, count);
+    }
+}
+
+/// Skips blocks whose messages are all held, without reading them: a million may be delayed.
+std::optional<std::uint64_t> fresh_in(Store& store, Queue& queue, const Chunk& chunk,
+                                      std::uint64_t from, std::uint64_t to) {
+    auto number = chunk.next(from / block_messages);
+    for (; number && *number * block_messages < to; number = chunk.next(*number + 1)) {
+        const auto wanted =
+            below(*number, to) & ~below(*number, from) & ~queue.held.in_block(*number);
+        if (wanted == 0) continue;
+        const auto& block = store.blocks.get(queue.id(), *number);
+        const auto masks = block.masks(queue.rewinds, queue.floors);
+        const auto fresh = wanted & ~(masks.done | masks.gone);
+        if (fresh != 0) return block.base() + static_cast<std::uint64_t>(std::countr_zero(fresh));
+    }
+    return std::nullopt;
+}
+
+/// What lies in [from, to), of one chunk and not below the floor.
+Tally count_blocks(Store& store, Queue& queue, const Chunk& chunk, std::uint64_t from,
+                   std::uint64_t to) {
+    if (from >= to) return {};
+    auto tally = queue.held.count(from, to);
+    auto number = chunk.next(from / block_messages);
+    for (; number && *number * block_messages < to; number = chunk.next(*number + 1)) {
+        const auto& block = store.blocks.get(queue.id(), *number);
+        const auto masks = block.masks(queue.rewinds, queue.floors);
+        const auto range = block.below(to) & ~block.below(from);
+        tally.done += ones(masks.done & range);
+        tally.undeleted += ones(~(masks.done | masks.gone) & range);
+    }
+    return tally;
+}
+
+}  // namespace
+
+void append(Store& store, Queue& queue, const Arrival& arrival) {
+    const auto& [count, first, earlier, group, origin] = arrival;
+    const auto digest = group != 0 || !queue.groups ? group : digest_of_group({});
+    store.flush.touch(queue);
+    store.stripes.add(first.body.index, count);
+    for (std::uint32_t placed = 0; placed < count;) {
+        auto& chunk = chunk_for_append(store, queue, first.born);
+        store.flush.touch(chunk);
+        auto& block = block_for_append(store, queue, chunk);
+        store.flush.touch(block);
+        const auto offset = queue.next % block_messages;
+        const auto some =
+            static_cast<std::uint32_t>(std::min<std::uint64_t>(count - placed, 64 - offset));
+        block.append(Extent{static_cast<std::uint8_t>(offset), static_cast<std::uint8_t>(some),
+                            first.body.slot + placed, first.body.index,
+                            MessageId{first.id.value + placed}, first.born, earlier});
+        queue.recount(chunk, {}, {.undeleted = some});
+        const auto begin = std::exchange(queue.next, queue.next + some);
+        placed += some;
+        for (auto sequence = begin; digest != 0 && sequence < queue.next; ++sequence) {
+            block.members.push_back({static_cast<std::uint8_t>(sequence - block.base()), digest});
+            if (queue.groups) queue.groups->append(store, queue, sequence);
+        }
+        for (auto sequence = begin; origin && sequence < queue.next; ++sequence)
+            block.set_origin(sequence, origin);
+    }
+}
+
+std::optional<std::uint64_t> next_fresh(Store& store, Queue& queue, std::uint64_t from,
+                                        std::uint64_t to) {
+    if (from >= to) return std::nullopt;
+    auto at = queue.chunks.lower_bound(from / chunk_messages);
+    for (; at != queue.chunks.end() && at->second.base() < to; ++at) {
+        const auto& chunk = at->second;
+        if (chunk.tally.fresh() == 0) continue;
+        const auto start = std::max(from, chunk.base());
+        if (const auto found = fresh_in(store, queue, chunk, start, to)) return found;
+    }
+    return std::nullopt;
+}
+
+std::optional<std::uint64_t> first_undeleted(Store& store, Queue& queue) {
+    const auto floor = queue.floors.retention;
+    const auto fresh = next_fresh(store, queue, std::max(queue.cursor, floor), queue.next);
+    const auto& all = queue.held.by_sequence();
+    const auto held = all.lower_bound(floor);
+    if (held == all.end()) return fresh;
+    return std::min(held->first, fresh.value_or(queue.next));
+}
+
+void settle(Store& store, Queue& queue, Block& block) {
+    const auto masks = block.masks(queue.rewinds, queue.floors);
+    const auto revived = block.done & ~(masks.done | masks.gone);
+    const auto buried = masks.gone & ~block.gone;
+    if (revived == 0 && buried == 0 && block.epoch == queue.rewinds.epoch()) return;
+    store.flush.touch(block);
+    revive(block, revived);
+    if (buried != 0) bury(store, queue, block, buried);
+    block.epoch = queue.rewinds.epoch();
+}
+
+void drop_if_over(Store& store, Queue& queue, Block& block) {
+    const auto existing = block.below(queue.next);
+    if ((block.gone & existing) != existing) return;
+    if (block.end() > queue.next && !queue.ended) return;
+    auto* chunk = queue.chunk_of(block.base());
+    CMQ_CHECK(chunk != nullptr);
+    store.flush.touch(*chunk);
+    chunk->clear(block.key.minor);
+    store.blocks.remove(block);
+    if (!chunk->empty()) return;
+    const auto number = chunk->base() / chunk_messages;
+    store.flush.forget(*chunk);
+    queue.chunks.erase(number);
+}
+
+void finish(Store& store, Queue& queue, Held& held, Fate fate) {
+    const auto sequence = held.sequence();
+    auto& block = store.blocks.get(queue.id(), sequence / block_messages);
+    settle(store, queue, block);
+    if (!store.watched.empty()) report_removal(store, queue, block, held);
+    store.flush.touch(block);
+    auto* chunk = queue.chunk_of(sequence);
+    CMQ_CHECK(chunk != nullptr);
+    store.flush.touch(*chunk);
+    const bool kept =
+        fate == Fate::deleted && queue.attributes.rewind > 0 && sequence >= queue.floors.rewind;
+    auto before = held.tally();
+    ++before.undeleted;
+    queue.recount(*chunk, before, {.done = kept});
+    if (kept) {
+        if (queue.groups) leave_group(store, queue, sequence, false);
+        block.done |= block.bit(sequence);
+        block.set_receives(sequence, held.receives);
+    } else {
+        bury(store, queue, block, block.bit(sequence));
+    }
+    queue.held.remove(store.flush, held);
+    drop_if_over(store, queue, block);
+}
+
+std::optional<std::uint64_t> next_block(const Queue& queue, std::uint64_t number) {
+    auto at = queue.chunks.lower_bound(number / chunk_blocks);
+    for (; at != queue.chunks.end(); ++at) {
+        if (const auto found = at->second.next(number)) return found;
+    }
+    return std::nullopt;
+}
+
+Tally count_in(Store& store, Queue& queue, const Chunk& chunk, std::uint64_t from,
+               std::uint64_t to) {
+    // The counts leave out what lies below the floor, so a chunk begins there.
+    const auto begin = std::max(chunk.base(), queue.floors.retention);
+    const auto end = std::min(chunk.end(), queue.next);
+    from = std::max(from, begin);
+    to = std::min(to, end);
+    if (from >= to) return {};
+    if (to - from <= (from - begin) + (end - to))
+        return count_blocks(store, queue, chunk, from, to);
+    auto tally = chunk.tally;
+    tally -= count_blocks(store, queue, chunk, begin, from);
+    tally -= count_blocks(store, queue, chunk, to, end);
+    return tally;
+}
+
+Tally count_in(Store& store, Queue& queue, std::uint64_t from, std::uint64_t to) {
+    Tally tally;
+    auto at = queue.chunks.lower_bound(from / chunk_messages);
+    for (; at != queue.chunks.end() && at->second.base() < to; ++at)
+        tally += count_in(store, queue, at->second, from, to);
+    return tally;
+}
+
+std::uint64_t first_born_after(Store& store, Queue& queue, Stamp stamp) {
+    const auto floor = queue.floors.retention;
+    auto after =
+        std::partition_point(queue.chunks.begin(), queue.chunks.end(),
+                             [stamp](const auto& entry) { return entry.second.born <= stamp; });
+    // The boundary lies in the last chunk that begins no later, or right behind it.
+    if (after != queue.chunks.begin()) --after;
+    for (; after != queue.chunks.end(); ++after) {
+        std::vector<std::uint64_t> numbers;
+        auto number = after->second.next(floor / block_messages);
+        for (; number; number = after->second.next(*number + 1)) numbers.push_back(*number);
+        // Only the youngest block can be without extents, when all it had is gone.
+        const auto later =
+            std::partition_point(numbers.begin(), numbers.end(), [&](std::uint64_t candidate) {
+                const auto& block = store.blocks.get(queue.id(), candidate);
+                return !block.extents.empty() && block.extents.back().born <= stamp;
+            });
+        if (later == numbers.end()) continue;
+        const auto& block = store.blocks.get(queue.id(), *later);
+        for (const auto& extent : block.extents) {
+            if (extent.born > stamp) return std::max(floor, block.base() + extent.offset);
+        }
+    }
+    return queue.next;
+}
+
+std::optional<Stamp> born_from(Store& store, Queue& queue, std::uint64_t sequence) {
+    auto number = next_block(queue, sequence / block_messages);
+    for (; number; number = next_block(queue, *number + 1)) {
+        const auto& block = store.blocks.get(queue.id(), *number);
+        for (const auto& extent : block.extents) {
+            if (block.base() + extent.offset + extent.count > sequence) return extent.born;
+        }
+    }
+    return std::nullopt;
+}
+
+namespace {
+
+/// The one block that can hold message `id`: within a queue ids rise with the sequence.
+const Block* block_with(Store& store, Queue& queue, MessageId id) {
+    const auto begins_by_then = [&](std::uint64_t number) {
+        const auto& extents = store.blocks.get(queue.id(), number).extents;
+        return !extents.empty() && extents.front().first <= id;
+    };
+    const auto after =
+        std::partition_point(queue.chunks.begin(), queue.chunks.end(), [&](const auto& entry) {
+            const auto first = entry.second.next(entry.second.first_block());
+            return first && begins_by_then(*first);
+        });
+    if (after == queue.chunks.begin()) return nullptr;
+    const auto& chunk = std::prev(after)->second;
+    std::vector<std::uint64_t> numbers;
+    for (auto at = chunk.next(chunk.first_block()); at; at = chunk.next(*at + 1))
+        numbers.push_back(*at);
+    const auto later = std::partition_point(numbers.begin(), numbers.end(), begins_by_then);
+    return &store.blocks.get(queue.id(), *std::prev(later));
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> find_message(Store& store, Queue& queue, const Floors& floors,
+                                          MessageId id) {
+    const auto* block = block_with(store, queue, id);
+    if (!block) return std::nullopt;
+    const auto gone = block->masks(queue.rewinds, floors).gone;
+    for (const auto& extent : block->extents) {
+        const auto place = id.value - extent.first.value;  // huge when `id` is before it
+        if (place >= extent.count || extent.earlier != 0) continue;
+        const auto sequence = block->base() + extent.offset + place;
+        if ((gone & block->bit(sequence)) != 0) return std::nullopt;
+        return sequence;
+    }
+    return std::nullopt;
+}
+
+}  // namespace cmq::broker

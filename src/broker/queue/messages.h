@@ -1,0 +1,80 @@
+// broker/queue/messages.h: the messages of one queue, across its blocks, chunks and held messages.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "broker/queue/blocks.h"
+#include "broker/queue/queue.h"
+#include "broker/queue/stripes.h"
+#include "broker/timeline.h"
+#include "broker/watch.h"
+
+namespace cmq::broker {
+
+/// What all queues share.
+struct Store {
+    Store(Rows& rows, const Options& options_)
+        : options(options_), blocks(rows, flush, options_.clean_blocks_max), stripes(flush) {}
+
+    Options options;
+    Flush flush;
+    Blocks blocks;
+    Stripes stripes;
+    Totals totals;
+    Timeline time;
+    WatchedQueues watched;
+};
+
+/// Messages that come into a queue together.
+struct Arrival {
+    std::uint32_t count = 1;
+    Stored first;
+    std::uint64_t earlier = 0;  // clients see ids this much lower: they were moved here
+    std::uint64_t group = 0;    // as in Member; 0: none
+    std::shared_ptr<const Origin> origin{};  // null: they are no dead letters
+};
+
+/// Puts them at the end of `queue`; their sequences begin at its former `next`.
+void append(Store& store, Queue& queue, const Arrival& arrival);
+
+/// The first message in [from, to) that is not held or deleted; `from` is not below the cursor.
+std::optional<std::uint64_t> next_fresh(Store& store, Queue& queue, std::uint64_t from,
+                                        std::uint64_t to);
+
+/// The oldest message that is not deleted.
+std::optional<std::uint64_t> first_undeleted(Store& store, Queue& queue);
+
+/// Brings the bits of a block up to its queue's rewinds and floors.
+void settle(Store& store, Queue& queue, Block& block);
+
+/// Removes the block when none of its messages is left and none can come.
+void drop_if_over(Store& store, Queue& queue, Block& block);
+
+/// Ends a held message. `deleted`: by a consumer; a rewind can bring it back if the queue allows
+/// that. `gone`: it was moved or dropped; no rewind brings it back.
+enum class Fate { deleted, gone };
+void finish(Store& store, Queue& queue, Held& held, Fate fate = Fate::deleted);
+
+/// Returns the sequence of message `id`; nothing: it is gone, or was never here. Does not find
+/// messages that were moved here from another queue.
+std::optional<std::uint64_t> find_message(Store& store, Queue& queue, const Floors& floors,
+                                          MessageId id);
+
+/// The first existing block from `number` on.
+std::optional<std::uint64_t> next_block(const Queue& queue, std::uint64_t number);
+
+/// Counts the messages in [from, to) of one chunk. Reads the blocks of that range or of the rest,
+/// whichever is shorter.
+Tally count_in(Store& store, Queue& queue, const Chunk& chunk, std::uint64_t from,
+               std::uint64_t to);
+/// Counts the messages in [from, to) of the whole queue.
+Tally count_in(Store& store, Queue& queue, std::uint64_t from, std::uint64_t to);
+
+/// The first stored message that was born after `stamp`; at least the floor; queue.next when none.
+std::uint64_t first_born_after(Store& store, Queue& queue, Stamp stamp);
+
+/// When the first message from `sequence` on was born; nothing: there is none.
+std::optional<Stamp> born_from(Store& store, Queue& queue, std::uint64_t sequence);
+
+}  // namespace cmq::broker

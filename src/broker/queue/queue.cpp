@@ -1,0 +1,110 @@
+#include "broker/queue/queue.h"
+
+#include "base/result.h"
+
+namespace cmq::broker {
+namespace {
+constexpr FormatVersion with_first_dedup{2};
+}  // namespace
+
+bool Queue::is_blocked() const {
+    if (!in_order) return false;
+    const auto& all = held.by_sequence();
+    const auto first = all.lower_bound(floors.retention);
+    return tally.leased > 0 || (first != all.end() && first->second.phase == HeldPhase::delayed);
+}
+
+Chunk* Queue::chunk_of(std::uint64_t sequence) {
+    // Nearly all work is at the young end.
+    const auto number = sequence / chunk_messages;
+    if (!chunks.empty() && chunks.rbegin()->first == number) return &chunks.rbegin()->second;
+    const auto at = chunks.find(number);
+    return at == chunks.end() ? nullptr : &at->second;
+}
+
+void Queue::recount(Chunk& chunk, const Tally& before, const Tally& after) {
+    for (auto* sum : {&chunk.tally, &tally, &totals.tally}) (*sum -= before) += after;
+}
+
+void Queue::recount(std::uint64_t sequence, const Tally& before, const Tally& after) {
+    auto* chunk = chunk_of(sequence);
+    CMQ_CHECK(chunk != nullptr);
+    recount(*chunk, before, after);
+}
+
+void Queue::count_loaded(const Chunk& chunk) {
+    for (auto* sum : {&tally, &totals.tally}) *sum += chunk.tally;
+}
+
+std::string Queue::encoded() const {
+    std::string bytes;
+    Encoder out(bytes);
+    const auto version = limit_needs_repair      ? digest_format
+                         : has_third(attributes) ? sqs_format
+                         : is_new()              ? topic_format
+                         : dedup.first > 0       ? with_first_dedup
+                                                 : oldest_format;
+    out.u8(byte_of(version)).varint(space.value).text(name);
+    encode(attributes, out);
+    out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
+    out.varint(next).varint(next_lease).varint(dedup.next).varint(cursor);
+    out.varint(floors.retention).varint(floors.rewind).zigzag(milliseconds_of(floor_born));
+    out.varint(swept.retention).varint(swept.rewind).zigzag(milliseconds_of(due.sweep));
+    out.zigzag(milliseconds_of(due.retention)).zigzag(milliseconds_of(due.rewind));
+    rewinds.encode(out);
+    if (version >= with_first_dedup) out.varint(dedup.first);
+    if (version < topic_format) return bytes;
+    out.u8(in_order ? 1 : 0);
+    encode_later(attributes, out);
+    out.varint(regroup_from + 1).varint(swept.settled).varint(young.from + 1);
+    out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
+    if (version >= sqs_format) encode_third(attributes, out);
+    if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
+    return bytes;
+}
+
+bool Queue::is_new() const {
+    const bool has_ages = young.from != Group::none || young.since != Stamp{} || due.age != never;
+    return in_order || swept.settled > 0 || regroup_from != Group::none || has_ages ||
+           has_later(attributes) || has_third(attributes);
+}
+
+bool Queue::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    space.value = in.varint();
+    name = in.text();
+    attributes = decode_attributes(in);
+    created = stamp_of(in.zigzag());
+    modified = stamp_of(in.zigzag());
+    ended = in.u8() != 0;
+    next = in.varint();
+    next_lease = in.varint();
+    dedup.next = in.varint();
+    cursor = in.varint();
+    floors.retention = in.varint();
+    floors.rewind = in.varint();
+    floor_born = stamp_of(in.zigzag());
+    swept.retention = in.varint();
+    swept.rewind = in.varint();
+    due.sweep = stamp_of(in.zigzag());
+    due.retention = stamp_of(in.zigzag());
+    due.rewind = stamp_of(in.zigzag());
+    if (!rewinds.decode(in)) return false;
+    if (version >= with_first_dedup.value) dedup.first = in.varint();
+    if (version >= topic_format.value) {
+        in_order = in.u8() != 0;
+        decode_later(attributes, in);
+        regroup_from = in.varint() - 1;
+        swept.settled = in.varint();
+        young.from = in.varint() - 1;
+        young.since = stamp_of(in.zigzag());
+        due.age = stamp_of(in.zigzag());
+    }
+    if (version >= sqs_format.value) decode_third(attributes, in);
+    if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
+    if (attributes.fifo) groups = std::make_unique<Groups>();
+    return can_read_row(version, digest_format) && in.done();
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,104 @@
+// broker/queue/queue.h: what is known of one queue, without its blocks.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "broker/attributes.h"
+#include "broker/queue/chunk.h"
+#include "broker/queue/dedup.h"
+#include "broker/queue/groups.h"
+#include "broker/queue/handle.h"
+#include "broker/queue/held.h"
+
+namespace cmq::broker {
+
+inline constexpr Stamp never = Stamp::max();
+
+/// How far blocks are up to date with the floors and rewinds. The counts change first.
+struct Swept {
+    std::uint64_t retention = 0;  // below, blocks agree with the retention floor
+    std::uint64_t rewind = 0;     // and with the rewind floor
+    std::uint64_t settled = 0;    // below, blocks agree with the rewinds; 0: those are few
+};
+
+/// When there is something to do, beside the leases and delays that end.
+struct Due {
+    Stamp sweep;              // not before this
+    Stamp retention = never;  // the oldest message expires then, or later
+    Stamp rewind = never;     // the rewind floor rises then, or later
+    Stamp age = never;        // a message is a dead letter by its age then, or later
+
+    // Not in the row.
+    Stamp attend = never;  // from its subscription: it ends, or moves messages (topics.h)
+    Stamp listed = never;  // its place in Core::due
+    bool woken = false;    // is in Core::woken
+};
+
+/// Messages from `from` on count as ready since `since` at the earliest: a rewind brought them
+/// back, or the age limit is new.
+struct Young {
+    std::uint64_t from = Group::none;
+    Stamp since;
+};
+
+/// Sends that carried a dedupId are numbered.
+struct DedupIds {
+    std::uint64_t next = 1;
+    std::uint64_t first = 0;       // a purge forgot those before; since version 2
+    std::unique_ptr<Dedup> sends;  // not in the row; made when first needed
+};
+
+class Queue final : public Record {
+public:
+    Queue(Key key_, Totals& totals_) : Record(Table::queue, key_), held(totals_), totals(totals_) {}
+
+    QueueId id() const { return QueueId{key.major}; }
+    Chunk* chunk_of(std::uint64_t sequence);  // null: nothing is left there
+    /// Whether nothing can be received now because the queue keeps the order, and an earlier
+    /// message is in flight or delayed.
+    bool is_blocked() const;
+    /// Replaces `before` by `after` in the counts of `chunk`, of the queue, and of all queues.
+    void recount(Chunk& chunk, const Tally& before, const Tally& after);
+    void recount(std::uint64_t sequence, const Tally& before, const Tally& after);
+    void count_loaded(const Chunk& chunk);  // at a start
+    bool is_new() const;                    // its row needs version 3, or later
+    std::string encoded() const override;
+    bool decode(std::string_view bytes);
+
+    Namespace space;
+    std::string name;
+    Attributes attributes;
+    Stamp created;
+    Stamp modified;
+    bool ended = false;     // deleted: nobody finds it, what it held is being cleared away
+    bool in_order = false;  // nothing goes out while an earlier one is in flight or waits; since 3
+    /// Replicas may disagree about `max_receives` until RepairQueryLimits; since version 11.
+    bool limit_needs_repair = false;
+
+    std::uint64_t regroup_from = Group::none;  // revived messages still to be put in groups
+    Young young;
+
+    std::uint64_t next = 0;  // sequence of the next message to be sent
+    std::uint64_t next_lease = 1;
+    DedupIds dedup;
+    // No message from here on has been handed out since the last rewind, unless it is held or was
+    // deleted; every undeleted one before it is held.
+    std::uint64_t cursor = 0;
+    Floors floors;
+    Stamp floor_born;  // no message below the floor was born later
+    Rewinds rewinds;
+    Swept swept;
+    Due due;
+
+    // Not in the row.
+    Tally tally;  // sum over chunks; changed by recount
+    std::map<std::uint64_t, Chunk> chunks;
+    HeldSet held;
+    std::unique_ptr<Groups> groups;  // null: this is no FIFO queue
+    std::optional<HandleKey> handles;
+    Totals& totals;
+};
+
+}  // namespace cmq::broker
