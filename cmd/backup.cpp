@@ -16,7 +16,7 @@
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
-#include "cluster/lost_identity.h"
+#include "cluster/join/lost_identity.h"
 #include "cmd/backup.h"
 #include "cmd/commands.h"
 #include "cmd/joining.h"

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/files.h"
 #include "config/server.h"

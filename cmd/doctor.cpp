@@ -15,7 +15,7 @@
 #include "cli/restart_advice.h"
 #include "cli/text.h"
 #include "client/connection.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/contexts.h"
 #include "config/files.h"

@@ -15,7 +15,7 @@
 #include "base/text_input.h"
 #include "cli/errors.h"
 #include "cli/restart_advice.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "cmd/apply.h"
 #include "cmd/certificate.h"
 #include "cmd/commands.h"

@@ -8,7 +8,7 @@
 #include <filesystem>
 
 #include "base/text.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/files.h"
 #include "config/server.h"

@@ -12,7 +12,7 @@
 //     2   the key of a node in the directory; jumps of the clock
 //     3   topics and subscriptions
 //     4   remainders of log entries (engine/core/entry.h)
-//     5   nodes forward calls instead of HTTP requests (cluster/call_codec.h)
+//     5   nodes forward calls instead of HTTP requests (cluster/route/call_codec.h)
 //     6   messages become dead letters when it is time, without another receive
 //     7   moving and stopping the clock; transactions
 //     8   a message that was rolled back can be sent again under its deduplication id

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "cli/text.h"
 #include "client/endpoint.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "config/contexts.h"
 #include "config/files.h"
 #include "config/server.h"

@@ -1,5 +1,5 @@
 // client/join.h: sends the join request of a new node to the cluster. The contents of request and
-// answer are in cluster/join.h.
+// answer are in cluster/join/join.h.
 #pragma once
 
 #include <chrono>

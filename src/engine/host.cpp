@@ -28,7 +28,7 @@ Status Host::open_stores() {
     auto journal = log_->recovered().journal;
     if (log_->recovered().groups.empty()) {
         // From the first start on there is a log, so that one which is lost is missed
-        // (cluster/identity.h).
+        // (cluster/join/identity.h).
         log::Commit first;
         first.hard.emplace_back(options_.groups.front(), raft::HardState{});
         journal = CMQ_TRY(log_->append(first)).journal;

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "cli/restart_advice.h"
 #include "cli/text.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "config/contexts.h"
 #include "config/files.h"
 #include "net/addresses.h"

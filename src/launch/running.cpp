@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "client/client.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 
 namespace cmq::cmd {
 namespace {

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "node/setup.h"
 
 namespace cmq::node {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cluster/join.h"
+#include "cluster/join/join.h"
 #include "store/files.h"
 
 namespace cmq::node {

@@ -14,8 +14,8 @@
 
 #include "base/result.h"
 #include "broker/reply.h"
-#include "cluster/admission.h"
-#include "cluster/links.h"
+#include "cluster/join/admission.h"
+#include "cluster/rpc/links.h"
 #include "engine/engine.h"
 #include "net/client_types.h"
 #include "net/loops.h"

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cluster/identity.h"
-#include "cluster/join.h"
+#include "cluster/join/identity.h"
+#include "cluster/join/join.h"
 #include "engine/engine.h"
 #include "metrics/registry.h"
 #include "net/loops.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "cluster/lost_identity.h"
+#include "cluster/join/lost_identity.h"
 #include "engine/repair/repair.h"
 #include "engine/repair/verify.h"
 #include "log/verify.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "auth/verify.h"
-#include "cluster/rate_limit.h"
+#include "cluster/route/rate_limit.h"
 #include "net/server.h"
 #include "raft/options.h"
 

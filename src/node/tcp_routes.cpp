@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/relay.h"
+#include "cluster/legacy/relay.h"
 
 namespace cmq::node {
 namespace {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cluster/router.h"
+#include "cluster/route/router.h"
 #include "net/server.h"
 #include "server/service.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "auth/verify.h"
-#include "cluster/relay.h"
+#include "cluster/legacy/relay.h"
 #include "net/server.h"
 #include "protocol/tcp.h"
 #include "server/service.h"

@@ -1,14 +1,14 @@
 // server/join_api.h: admits new nodes: POST /cluster/join, over HTTPS only.
 //
-// The node decides whom to admit (cluster/join.h); this decodes the request and encodes the answer.
-// Both hold secrets, so only the remote address and the outcome are logged.
+// The node decides whom to admit (cluster/join/join.h); this decodes the request and encodes the
+// answer. Both hold secrets, so only the remote address and the outcome are logged.
 #pragma once
 
 #include <functional>
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "cluster/join.h"
+#include "cluster/join/join.h"
 #include "net/server.h"
 
 namespace cmq::server {

@@ -17,7 +17,7 @@
 
 #include "auth/verify.h"
 #include "base/clock.h"
-#include "cluster/router.h"
+#include "cluster/route/router.h"
 #include "net/server.h"
 #include "protocol/http_actions.h"
 #include "server/api_figures.h"

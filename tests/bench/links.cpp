@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "cluster/links.h"
+#include "cluster/rpc/links.h"
 #include "net/tls.h"
 
 namespace {

@@ -11,8 +11,8 @@
 
 #include "auth/join_token.h"
 #include "client/join.h"
-#include "cluster/join.h"
-#include "cluster/lost_identity.h"
+#include "cluster/join/join.h"
+#include "cluster/join/lost_identity.h"
 #include "engine/storage/checkpoint.h"
 #include "node/joined.h"
 #include "node/node.h"

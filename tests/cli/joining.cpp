@@ -10,7 +10,7 @@
 
 #include "auth/join_token.h"
 #include "client/join.h"
-#include "cluster/join.h"
+#include "cluster/join/join.h"
 #include "tests/support/broker.h"
 
 using namespace cmq::support;

@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "client/connection.h"
-#include "cluster/join.h"
-#include "cluster/links.h"
+#include "cluster/join/join.h"
+#include "cluster/rpc/links.h"
 #include "node/setup.h"
 #include "tests/chaos/nodes.h"
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "cluster/call_codec.h"
+#include "cluster/route/call_codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t size) {
     using namespace cmq::cluster;

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/call_frames.h"
+#include "cluster/rpc/call_frames.h"
 #include "net/frame_reader.h"
 
 namespace {

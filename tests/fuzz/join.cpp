@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "broker/limits.h"
-#include "cluster/join.h"
+#include "cluster/join/join.h"
 
 namespace {
 

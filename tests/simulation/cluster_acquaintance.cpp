@@ -1,5 +1,5 @@
 // Who talks to whom: as in production a node knows the others only from the directory that its own
-// state told it, or from members that it asked (cluster/admission.h).
+// state told it, or from members that it asked (cluster/join/admission.h).
 
 #include <algorithm>
 

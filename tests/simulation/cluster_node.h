@@ -1,7 +1,7 @@
 // tests/simulation/cluster_node.h: one machine of a simulated cluster. Only for cluster*.cpp.
 #pragma once
 
-#include "cluster/admission.h"
+#include "cluster/join/admission.h"
 #include "tests/simulation/cluster.h"
 
 namespace cmq::simulation {

@@ -1,9 +1,9 @@
 // tests/simulation/long_polls.h: clients whose receives wait at any node while the leader changes.
 //
-// Each receive goes its way by the production rules (cluster/routing.h, engine::Group); the links
-// between nodes, and how their ends are noticed, are simulated. A receive must end with a message,
-// or with "no message" when its own time is up: not sooner, and later only for as long as nobody
-// led.
+// Each receive goes its way by the production rules (cluster/route/routing.h, engine::Group); the
+// links between nodes, and how their ends are noticed, are simulated. A receive must end with a
+// message, or with "no message" when its own time is up: not sooner, and later only for as long as
+// nobody led.
 #pragma once
 
 #include <array>
@@ -13,7 +13,7 @@
 #include <random>
 #include <string>
 
-#include "cluster/routing.h"
+#include "cluster/route/routing.h"
 #include "tests/simulation/cluster.h"
 
 namespace cmq::simulation {

@@ -1,4 +1,4 @@
-#include "cluster/admission.h"
+#include "cluster/join/admission.h"
 
 #include <doctest/doctest.h>
 

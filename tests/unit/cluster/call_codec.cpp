@@ -1,4 +1,4 @@
-#include "cluster/call_codec.h"
+#include "cluster/route/call_codec.h"
 
 #include <doctest/doctest.h>
 

@@ -1,10 +1,10 @@
 // Calls and their frames, without a socket.
 
-#include "cluster/calls.h"
+#include "cluster/rpc/calls.h"
 
 #include <doctest/doctest.h>
 
-#include "cluster/call_frames.h"
+#include "cluster/rpc/call_frames.h"
 
 namespace {
 

@@ -9,7 +9,7 @@
 #include <functional>
 
 #include "broker/codec.h"
-#include "cluster/call_codec.h"
+#include "cluster/route/call_codec.h"
 #include "engine/core/bulk.h"
 #include "tests/support/random_fields.h"
 

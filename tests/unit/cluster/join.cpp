@@ -1,5 +1,5 @@
 // The joining exchange without sockets: what is asked, what is answered, and what is believed.
-#include "cluster/join.h"
+#include "cluster/join/join.h"
 
 #include <doctest/doctest.h>
 

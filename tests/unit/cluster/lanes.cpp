@@ -1,8 +1,8 @@
-#include "cluster/lanes.h"
+#include "cluster/route/lanes.h"
 
 #include <doctest/doctest.h>
 
-#include "cluster/errand.h"
+#include "cluster/route/errand.h"
 
 namespace cmq::cluster {
 namespace {

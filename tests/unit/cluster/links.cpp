@@ -1,6 +1,6 @@
 // Nodes that talk to each other over loopback.
 
-#include "cluster/links.h"
+#include "cluster/rpc/links.h"
 
 #include <doctest/doctest.h>
 

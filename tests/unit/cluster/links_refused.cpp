@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "cluster/links.h"
+#include "cluster/rpc/links.h"
 #include "tests/unit/cluster/nodes.h"
 
 namespace {

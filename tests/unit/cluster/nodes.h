@@ -7,7 +7,7 @@
 #include <mutex>
 #include <vector>
 
-#include "cluster/links.h"
+#include "cluster/rpc/links.h"
 #include "tests/unit/net/peers.h"
 
 namespace cmq::cluster {

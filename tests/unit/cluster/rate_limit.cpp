@@ -1,4 +1,4 @@
-#include "cluster/rate_limit.h"
+#include "cluster/route/rate_limit.h"
 
 #include <doctest/doctest.h>
 

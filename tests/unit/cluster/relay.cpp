@@ -1,4 +1,4 @@
-#include "cluster/relay.h"
+#include "cluster/legacy/relay.h"
 
 #include <doctest/doctest.h>
 

@@ -8,7 +8,7 @@
 
 #include "broker/codec.h"
 #include "client/client.h"
-#include "cluster/call_codec.h"
+#include "cluster/route/call_codec.h"
 #include "engine/core/entry.h"
 #include "server/http_api.h"
 #include "tests/support/disk.h"

@@ -1,4 +1,4 @@
-#include "cluster/routing.h"
+#include "cluster/route/routing.h"
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 
 #include <thread>
 
-#include "cluster/router.h"
+#include "cluster/route/router.h"
 
 using namespace cmq;
 using namespace cmq::cluster;

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
-#include "cluster/identity.h"
+#include "cluster/join/identity.h"
 #include "config/server.h"
 #include "net/tls.h"
 #include "node/setup.h"

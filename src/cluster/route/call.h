@@ -1,0 +1,30 @@
+// cluster/route/call.h: what a client asks of the cluster, whichever API it uses.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string_view>
+#include <variant>
+
+#include "broker/cluster.h"
+#include "broker/command.h"
+#include "engine/core/cluster_request.h"
+
+namespace cmq::cluster {
+
+/// Owns none of its texts: the caller keeps them alive.
+struct Call {
+    std::variant<broker::Command, broker::Query, engine::ClusterRequest, broker::TestSubscription>
+        what;
+    std::optional<std::chrono::seconds> wait{};  // of a receive; nothing: as the queue says
+    std::string_view remote{};                   // address:port of the client
+    std::string_view key{};                      // id of the client's key; empty: from a node
+};
+
+/// Returns null if `call` is not a receive.
+inline const broker::Receive* receive_in(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command ? std::get_if<broker::Receive>(&command->action) : nullptr;
+}
+
+}  // namespace cmq::cluster

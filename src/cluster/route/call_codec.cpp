@@ -1,0 +1,414 @@
+#include "cluster/route/call_codec.h"
+
+#include <algorithm>
+#include <concepts>
+#include <tuple>
+#include <type_traits>
+
+#include "base/bytes.h"
+#include "broker/attributes.h"
+#include "broker/codec.h"
+#include "broker/format_version.h"
+
+namespace cmq::cluster {
+namespace {
+
+constexpr AnswerVersion policy_answers{6}, sqs_answers{7}, undecided_answers{8};
+constexpr AnswerVersion digest_answers{9};
+static_assert(first_answers.value == broker::call_format.value);
+
+AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
+
+template <class T, class Of>
+concept is = std::same_as<std::remove_const_t<T>, Of>;
+template <class T>
+concept Empty = std::is_empty_v<T>;
+
+// The members of each struct, in their order on the wire.
+auto members(Empty auto&) { return std::tie(); }
+auto members(is<broker::ListQueues> auto& q) {
+    return std::tie(q.search, q.offset, q.limit, q.dead_letters_to);
+}
+auto members(is<broker::GetQueue> auto& q) { return std::tie(q.queue); }
+auto members(is<broker::Peek> auto& q) {
+    return std::tie(q.queue, q.phase, q.from, q.count, q.deleted);
+}
+auto members(is<broker::WatchCursor> auto& q) {
+    return std::tie(q.term, q.watch, q.queue, q.complete_from, q.epoch, q.next);
+}
+auto members(is<broker::Watch> auto& q) {
+    return std::tie(q.queue, q.cursor, q.from, q.with_deleted, q.since_creation, q.ends);
+}
+auto members(is<broker::PeekRewind> auto& q) { return std::tie(q.queue, q.to); }
+auto members(is<broker::GetTopic> auto& q) { return std::tie(q.topic); }
+auto members(is<broker::GetSubscription> auto& q) { return std::tie(q.topic, q.name); }
+auto members(is<broker::ListSubscriptions> auto& q) {
+    return std::tie(q.topic, q.search, q.offset, q.limit);
+}
+auto members(is<broker::Describe> auto& q) {
+    return std::tie(q.kind, q.topic, q.search, q.names, q.offset, q.limit);
+}
+auto members(is<broker::ListSchedulePage> auto& q) { return std::tie(q.offset, q.limit); }
+auto members(is<broker::Query> auto& q) { return std::tie(q.space, q.question); }
+auto members(is<broker::CountQueues> auto& q) { return std::tie(q.search, q.offset, q.limit); }
+auto members(is<engine::AddNode> auto& q) {
+    return std::tie(q.token, q.token_expires, q.peer_address, q.endpoint, q.zone, q.replaces,
+                    q.knows, q.key);
+}
+auto members(is<broker::RemoveNode> auto& q) { return std::tie(q.node, q.force); }
+auto members(is<broker::TransferLead> auto& q) { return std::tie(q.node); }
+auto members(is<broker::DrainNode> auto& q) { return std::tie(q.node); }
+auto members(is<broker::TestSubscription> auto& q) { return std::tie(q.space, q.topic, q.name); }
+
+auto members(is<broker::Refusal> auto& r) { return std::tie(r.reason, r.field, r.leader); }
+auto members(is<broker::BodyAt> auto& r) { return std::tie(r.index, r.slot); }
+auto members(is<broker::Origin> auto& r) { return std::tie(r.queue, r.born, r.receives); }
+auto members(is<broker::Delivery> auto& r) {
+    return std::tie(r.id, r.handle, r.body, r.enqueued, r.next_visible, r.first_received,
+                    r.receives, r.origin);
+}
+auto members(is<broker::QueueCreated> auto& r) { return std::tie(r.id); }
+auto members(is<broker::Sent> auto& r) { return std::tie(r.first, r.count, r.duplicate, r.copies); }
+auto members(is<broker::Received> auto& r) { return std::tie(r.deliveries); }
+auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed); }
+auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible); }
+auto members(is<broker::Moved> auto& r) { return std::tie(r.count, r.left_alone, r.next, r.full); }
+auto members(is<broker::Attributes> auto& r) {
+    return std::tie(r.max_messages, r.polling_wait, r.visibility_timeout, r.max_message_bytes,
+                    r.retention, r.rewind, r.retry_delay, r.max_retry_delay, r.max_receives,
+                    r.max_age, r.dead_letters, r.fifo, r.trace);
+}
+auto members(is<broker::SubscriptionAttributes> auto& r) {
+    return std::tie(r.parallel, r.max_messages, r.max_bytes);
+}
+auto members(is<broker::AttributesSet> auto& r) { return std::tie(r.id, r.attributes); }
+auto members(is<broker::TransactionPolicy> auto& r) {
+    return std::tie(r.query_interval, r.max_queries);
+}
+auto members(is<broker::QueueView> auto& r) {  // of the first version
+    return std::tie(r.id, r.name, r.attributes, r.created, r.modified, r.ready, r.in_flight,
+                    r.delayed, r.rewindable, r.oldest, r.sources);
+}
+auto members(is<broker::QueueList> auto& r) { return std::tie(r.total, r.queues); }
+auto members(is<broker::QueueCounts> auto& r) {
+    return std::tie(r.id, r.name, r.ready, r.in_flight, r.delayed, r.oldest, r.sent, r.parked,
+                    r.takes_dead_letters, r.created, r.modified);
+}
+auto members(is<broker::QueuesCounted> auto& r) { return std::tie(r.total, r.queues); }
+auto members(is<broker::ScheduleView> auto& r) {
+    return std::tie(r.id, r.space, r.name, r.queue, r.body, r.every, r.cron, r.time_zone, r.next,
+                    r.last, r.runs, r.missed, r.failure);
+}
+auto members(is<broker::ScheduleList> auto& r) { return std::tie(r.schedules); }
+auto members(is<broker::TopicView> auto& r) { return std::tie(r.queue, r.filter, r.subscriptions); }
+auto members(is<broker::SubscriptionView> auto& r) {
+    return std::tie(r.queue, r.name, r.protocol, r.address, r.secret, r.tags, r.bindings,
+                    r.lifetime, r.attributes, r.retry, r.content, r.dropped, r.failure, r.failed_at,
+                    r.next_attempt, r.failed);
+}
+auto members(is<broker::SubscriptionList::Item> auto& r) {
+    return std::tie(r.id, r.name, r.protocol, r.address);
+}
+auto members(is<broker::SubscriptionList> auto& r) { return std::tie(r.total, r.subscriptions); }
+auto members(is<broker::Described> auto& r) {
+    return std::tie(r.total, r.queues, r.topics, r.subscriptions);
+}
+auto members(is<broker::Peeked::Item> auto& r) {
+    return std::tie(r.sequence, r.id, r.body, r.phase, r.enqueued, r.until, r.receives, r.origin);
+}
+auto members(is<broker::Peeked> auto& r) { return std::tie(r.items, r.next); }
+auto members(is<broker::Watched> auto& r) { return std::tie(r.page, r.cursor, r.end); }
+auto members(is<broker::RewindPeeked> auto& r) { return std::tie(r.to, r.count); }
+auto members(is<broker::NodeEntry> auto& r) {
+    return std::tie(r.node, r.peer_address, r.endpoint, r.zone, r.key);
+}
+auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
+auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
+auto members(is<broker::NodeView> auto& r) {
+    return std::tie(r.id, r.address, r.endpoint, r.zone, r.role, r.state, r.lag, r.in_sync,
+                    r.catching, r.percent, r.knows);
+}
+auto members(is<broker::ClusterView> auto& r) {
+    return std::tie(r.nodes, r.copies_in_sync, r.leader, r.term, r.commit, r.format);
+}
+auto members(is<broker::JoinToken> auto& r) { return std::tie(r.text); }
+auto members(is<broker::Tested> auto& r) {
+    return std::tie(r.request, r.body, r.status, r.answer, r.failure, r.took);
+}
+auto members(is<broker::TrackEvent> auto& r) {
+    return std::tie(r.what, r.space, r.queue, r.id, r.at, r.caller, r.detail);
+}
+auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number, r.event); }
+auto members(is<broker::TrackFound> auto& r) { return std::tie(r.lines); }
+
+class Writer {
+public:
+    Writer(std::string& out, AnswerVersion version) : out_(out), version_(version) {
+        out_.u8(static_cast<std::uint8_t>(version.value));
+    }
+
+    void put(std::unsigned_integral auto number) { out_.varint(number); }
+    void put(std::signed_integral auto number) { out_.zigzag(number); }
+    void put(std::string_view text) { out_.text(text); }
+    void put(const std::string& text) { out_.text(text); }
+    void put(Stamp time) { out_.zigzag(milliseconds_of(time)); }
+    template <class Tag>
+    void put(Id<Tag> id) {
+        out_.varint(id.value);
+    }
+    template <class Period>
+    void put(std::chrono::duration<std::int64_t, Period> time) {
+        out_.zigzag(time.count());
+    }
+    template <class T>
+    requires std::is_enum_v<T>
+    void put(T value) { out_.u8(static_cast<std::uint8_t>(value)); }
+    template <class T>
+    void put(const std::vector<T>& list) {
+        out_.varint(list.size());
+        for (const auto& each : list) put(each);
+    }
+    template <class T>
+    void put(const std::optional<T>& value) {
+        out_.u8(value ? 1 : 0);
+        if (value) put(*value);
+    }
+    template <class T>
+    void put(const std::shared_ptr<const T>& value) {
+        out_.u8(value ? 1 : 0);
+        if (value) put(*value);
+    }
+    template <class A, class B>
+    void put(const std::pair<A, B>& both) {
+        put(both.first);
+        put(both.second);
+    }
+    template <class... Kinds>
+    void put(const std::variant<Kinds...>& choice) {
+        out_.u8(static_cast<std::uint8_t>(choice.index()));
+        std::visit([this](const auto& kind) { put(kind); }, choice);
+    }
+    void put(const broker::Command& command) {
+        std::string bytes;
+        broker::encode(command, bytes);
+        out_.text(bytes);
+    }
+    void put(const broker::QueueView& view) {
+        put_members(view);
+        if (version_ >= policy_answers) put(view.transactions);
+        if (version_ >= undecided_answers) put(view.undecided);
+    }
+    void put(const broker::NodeView& view) {
+        put_members(view);
+        if (version_ >= digest_answers) put(view.digest);
+    }
+    void put(const broker::Attributes& attributes) {
+        put_members(attributes);
+        if (version_ >= sqs_answers) broker::encode_third(attributes, out_);
+    }
+    void put(const broker::SubscriptionView& view) {
+        put_members(view);
+        if (version_ >= sqs_answers) out_.text(view.policy).u8(view.policy_of_body);
+    }
+    template <class T>
+    requires std::is_class_v<T>
+    void put(const T& all) { put_members(all); }
+
+private:
+    void put_members(const auto& all) {
+        std::apply([this](const auto&... each) { (put(each), ...); }, members(all));
+    }
+
+    Encoder out_;
+    const AnswerVersion version_;
+};
+
+/// Texts that it reads may point into the bytes.
+class Reader {
+public:
+    explicit Reader(std::string_view bytes) : in_(bytes.substr(1)), version_(version_in(bytes)) {}
+
+    bool is_good() const { return is_good_ && in_.ok(); }
+    bool done() const { return is_good_ && in_.done(); }
+
+    template <std::unsigned_integral T>
+    void get(T& number) {
+        number = static_cast<T>(in_.varint());
+    }
+    template <std::signed_integral T>
+    void get(T& number) {
+        number = static_cast<T>(in_.zigzag());
+    }
+    void get(std::string_view& text) { text = in_.text(); }
+    void get(std::string& text) { text = in_.text(); }
+    void get(Stamp& time) { time = stamp_of(in_.zigzag()); }
+    template <class Tag>
+    void get(Id<Tag>& id) {
+        id.value = in_.varint();
+    }
+    template <class Period>
+    void get(std::chrono::duration<std::int64_t, Period>& time) {
+        time = std::chrono::duration<std::int64_t, Period>(in_.zigzag());
+    }
+    template <class T>
+    requires std::is_enum_v<T>
+    void get(T& value) { value = static_cast<T>(in_.u8()); }
+    template <class T>
+    void get(std::vector<T>& list) {
+        for (auto left = in_.varint(); left > 0 && is_good(); --left) get(list.emplace_back());
+    }
+    template <class T>
+    void get(std::optional<T>& value) {
+        if (in_.u8() != 0) get(value.emplace());
+    }
+    template <class T>
+    void get(std::shared_ptr<const T>& value) {
+        if (in_.u8() == 0) return;
+        T read;
+        get(read);
+        value = std::make_shared<const T>(std::move(read));
+    }
+    template <class A, class B>
+    void get(std::pair<A, B>& both) {
+        get(both.first);
+        get(both.second);
+    }
+    template <class... Kinds>
+    void get(std::variant<Kinds...>& choice) {
+        const auto place = in_.u8();
+        std::size_t at = 0;
+        is_good_ &= place < sizeof...(Kinds);
+        ((at++ == place ? get(choice.template emplace<Kinds>()) : void()), ...);
+    }
+    void get(broker::Command& command) {
+        auto read = broker::decode(in_.text());
+        is_good_ &= read.has_value();
+        if (read) command = *std::move(read);
+    }
+    void get(broker::QueueView& view) {
+        get_members(view);
+        if (version_ >= policy_answers) get(view.transactions);
+        if (version_ >= undecided_answers) get(view.undecided);
+    }
+    void get(broker::NodeView& view) {
+        get_members(view);
+        if (version_ >= digest_answers) get(view.digest);
+    }
+    void get(broker::Attributes& attributes) {
+        get_members(attributes);
+        if (version_ >= sqs_answers) broker::decode_third(attributes, in_);
+    }
+    void get(broker::SubscriptionView& view) {
+        get_members(view);
+        if (version_ < sqs_answers) return;
+        view.policy = in_.text();
+        view.policy_of_body = in_.u8() != 0;
+    }
+    template <class T>
+    requires std::is_class_v<T>
+    void get(T& all) { get_members(all); }
+
+private:
+    void get_members(auto& all) {
+        std::apply([this](auto&... each) { (get(each), ...); }, members(all));
+    }
+
+    Decoder in_;
+    const AnswerVersion version_;
+    bool is_good_ = true;
+};
+
+}  // namespace
+
+std::string encode(const Call& call, std::chrono::milliseconds waited) {
+    std::string bytes;
+    Writer out(bytes, newest_answers);
+    out.put(waited);
+    out.put(call.wait);
+    out.put(call.remote);
+    out.put(call.key);
+    out.put(call.what);
+    return bytes;
+}
+
+bool is_call(std::string_view request) { return version_in(request) >= first_answers; }
+
+Result<WaitingCall> decode_call(std::string_view bytes) {
+    if (!is_call(bytes)) return fail(Code::corrupt, "not a call");
+    Reader in(bytes);
+    WaitingCall read;
+    read.version = std::min(version_in(bytes), newest_answers);
+    in.get(read.waited);
+    in.get(read.call.wait);
+    in.get(read.call.remote);
+    in.get(read.call.key);
+    in.get(read.call.what);
+    if (!in.done()) return fail(Code::corrupt, "not a call");
+    return read;
+}
+
+std::string encode(const broker::Answer& answer, AnswerVersion version) {
+    std::size_t size = 256;
+    for (const auto& body : answer.bodies) size += body.text.size() + body.properties.size() + 16;
+    std::string bytes;
+    bytes.reserve(size);
+    Writer out(bytes, version);
+    out.put(answer.outcome.has_value());
+    answer.outcome ? out.put(*answer.outcome) : out.put(answer.outcome.error());
+    out.put(answer.bodies.size());
+    for (const auto& body : answer.bodies) {
+        out.put(body.is_damaged());
+        out.put(body.text);
+        out.put(body.properties);
+    }
+    return bytes;
+}
+
+namespace {
+
+bool has_its_bodies(const broker::Answer& answer) {
+    if (!answer.outcome) return true;
+    const auto* received = std::get_if<broker::Received>(&*answer.outcome);
+    const auto* peeked = std::get_if<broker::Peeked>(&*answer.outcome);
+    if (const auto* watched = std::get_if<broker::Watched>(&*answer.outcome))
+        peeked = &watched->page;
+    const auto count = received ? received->deliveries.size() : peeked ? peeked->items.size() : 0;
+    return answer.bodies.size() == count;
+}
+
+}  // namespace
+
+Result<broker::Answer> decode_answer(std::string bytes) {
+    const auto owner = make_blob(std::move(bytes));
+    const auto corrupt = [] { return fail(Code::corrupt, "not an answer to a call"); };
+    if (!is_call(*owner)) return corrupt();
+    Reader in(*owner);
+    bool is_good = false;
+    in.get(is_good);
+    broker::Answer answer;
+    if (is_good) {
+        broker::Reply reply;
+        in.get(reply);
+        answer.outcome = std::move(reply);
+    } else {
+        broker::Refusal refusal;
+        in.get(refusal);
+        // A reason of a newer release, whose meaning is unknown here.
+        if (refusal.reason > broker::last_reason) refusal.reason = broker::Reason::unknown_outcome;
+        answer.outcome = tl::unexpected(std::move(refusal));
+    }
+    std::uint64_t count = 0;
+    for (in.get(count); count > 0 && in.is_good(); --count) {
+        bool is_damaged = false;
+        broker::Body body{owner, {}, {}};
+        in.get(is_damaged);
+        in.get(body.text);
+        in.get(body.properties);
+        if (is_damaged) body = {};
+        answer.bodies.push_back(std::move(body));
+    }
+    if (!in.done() || !has_its_bodies(answer)) return corrupt();
+    return answer;
+}
+
+}  // namespace cmq::cluster

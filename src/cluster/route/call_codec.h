@@ -1,0 +1,50 @@
+// cluster/route/call_codec.h: calls and their answers, as nodes exchange them
+// (cluster/route/router.h). Pure.
+//
+//     call     u8 version | ms waited | wait | remote | key | what
+//     answer   u8 version | outcome | bodies
+//
+// Numbers are varints, texts and lists begin with their length, and a variant begins with the index
+// of its alternative. The members of each struct are listed in call_codec.cpp. Both orders are
+// contracts between releases: new alternatives go last.
+//
+// A call names the newest version of answers that its node can read, and the leader answers in that
+// version or an older one. So answers can get new members while two releases run together:
+//
+//     5   the first, named after the cluster format that introduced calls (broker::call_format)
+//     6   the view of a queue has its transaction policy
+//     7   the attributes that are new in broker::sqs_format; filter policies
+//     8   the view of a queue counts its undecided transactions
+//     9   the view of a node says whether its digest matches
+#pragma once
+
+#include <chrono>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "broker/reply.h"
+#include "cluster/route/call.h"
+
+namespace cmq::cluster {
+
+using AnswerVersion = Id<struct AnswerVersionTag>;
+inline constexpr AnswerVersion first_answers{5}, newest_answers{9};
+
+struct WaitingCall {
+    Call call;
+    std::chrono::milliseconds waited{0};     // since the client asked
+    AnswerVersion version = newest_answers;  // in which to answer
+};
+
+std::string encode(const Call& call, std::chrono::milliseconds waited);
+/// Whether `request` from another node is a call, judging by its first byte.
+bool is_call(std::string_view request);
+/// Points into `bytes`. errors  corrupt.
+Result<WaitingCall> decode_call(std::string_view bytes);
+
+std::string encode(const broker::Answer& answer, AnswerVersion version = newest_answers);
+/// errors  corrupt.
+Result<broker::Answer> decode_answer(std::string bytes);
+
+}  // namespace cmq::cluster

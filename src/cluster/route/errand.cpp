@@ -1,0 +1,72 @@
+#include "cluster/route/errand.h"
+
+#include <mutex>
+#include <utility>
+
+namespace cmq::cluster {
+namespace {
+
+/// One for all errands: it is held for a few instructions, and would double the size of UnderWay.
+std::mutex under_way_mutex;
+
+}  // namespace
+
+void UnderWay::cancel_with(Step step, std::function<void()> cancel) {
+    {
+        const std::lock_guard lock(under_way_mutex);
+        if (step < spoken_) return;  // this attempt has ended, and a later one is under way
+        spoken_ = step;
+        if (!is_cancelled_) return cancel_.swap(cancel);
+    }
+    cancel();
+}
+
+void UnderWay::cancel() {
+    std::function<void()> cancel;
+    {
+        const std::lock_guard lock(under_way_mutex);
+        is_cancelled_ = true;
+        cancel_.swap(cancel);
+    }
+    if (cancel) cancel();
+}
+
+void Errand::set_call(Call call) {
+    if (const auto* receive = receive_in(call)) {
+        call_ =
+            Receive{.space = std::get<broker::Command>(call.what).space,
+                    .queue = std::string(receive->queue),
+                    .count = receive->count,
+                    .visibility_timeout = static_cast<std::int32_t>(receive->visibility_timeout),
+                    .wait = call.wait,
+                    .sqs_rules = receive->sqs_rules,
+                    .attempt = receive->attempt,
+                    .remote = std::string(call.remote),
+                    .key = call.key};
+    } else {
+        call_ = std::make_shared<const Call>(std::move(call));
+    }
+}
+
+std::shared_ptr<const Call> Errand::call() const {
+    const auto* kept = std::get_if<Receive>(&call_);
+    if (!kept) return std::get<std::shared_ptr<const Call>>(call_);
+    const broker::Receive receive{kept->queue, kept->count, kept->visibility_timeout,
+                                  kept->sqs_rules, kept->attempt};
+    return std::make_shared<const Call>(
+        Call{broker::Command{kept->space, receive}, kept->wait, kept->remote, kept->key});
+}
+
+std::optional<engine::GiveBack> Errand::leases_in(const broker::Answer& answer) const {
+    const auto* received =
+        answer.outcome ? std::get_if<broker::Received>(&*answer.outcome) : nullptr;
+    const auto* receive = std::get_if<Receive>(&call_);
+    if (!received || !receive) return std::nullopt;
+    if (receive->attempt != 0) return std::nullopt;  // a repetition may have got the same ones
+    engine::GiveBack given{receive->space, receive->queue, {}};
+    for (const auto& delivery : received->deliveries)
+        given.handles.push_back(delivery.handle.value);
+    return given;
+}
+
+}  // namespace cmq::cluster

@@ -1,0 +1,376 @@
+#include "cluster/route/router.h"
+
+#include <map>
+#include <utility>
+
+#include "broker/codec.h"
+#include "cluster/route/call_codec.h"
+#include "engine/serve/held_requests.h"
+
+namespace cmq::cluster {
+namespace {
+
+constexpr std::chrono::seconds patience{30};          // beyond what a receive may wait
+constexpr std::chrono::seconds crossing_patience{2};  // for an answer already on its way
+
+broker::Answer refused(broker::Reason reason) {
+    return {tl::unexpected(broker::Refusal{reason, {}}), {}};
+}
+
+std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
+    if (answer.outcome) return std::nullopt;
+    return answer.outcome.error().reason;
+}
+
+Routing::Twice twice(const Call& call) {
+    using enum Routing::Twice;
+    if (std::holds_alternative<engine::ClusterRequest>(call.what) ||
+        std::holds_alternative<broker::TestSubscription>(call.what))
+        return no_effect;
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    if (!command || receive_in(call)) return harmless;
+    const auto& action = command->action;
+    if (const auto* send = std::get_if<broker::Send>(&action))
+        return send->dedup_id.empty() ? harmful : no_effect;
+    if (const auto* publish = std::get_if<broker::Publish>(&action))
+        return publish->dedup_id.empty() ? harmful : no_effect;
+    const bool names_leases = std::holds_alternative<broker::DeleteMessages>(action) ||
+                              std::holds_alternative<broker::ChangeVisibility>(action) ||
+                              std::holds_alternative<broker::Unreceive>(action) ||
+                              std::holds_alternative<broker::EndTransactions>(action);
+    return names_leases ? no_effect : harmful;
+}
+
+template <class... Kinds>
+bool is_any(const broker::Action& action) {
+    return (std::holds_alternative<Kinds>(action) || ...);
+}
+
+/// What only a leader proposes: no other node may ask for it.
+bool is_internal(const Call& call) {
+    using namespace broker;
+    const auto* command = std::get_if<Command>(&call.what);
+    return command && is_any<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
+                             Settle, RunSchedule, SkipNumbers, RepairQueryLimits>(command->action);
+}
+
+/// The customer's own namespace. Calls about topics and subscriptions name one that is derived from
+/// it.
+std::optional<broker::Namespace> customer_of(const Call& call) {
+    const auto customer = [](broker::Namespace space) {
+        return broker::space_of(space, broker::Kind::queue);
+    };
+    if (const auto* command = std::get_if<broker::Command>(&call.what))
+        return customer(command->space);
+    if (const auto* query = std::get_if<broker::Query>(&call.what)) return customer(query->space);
+    return std::nullopt;
+}
+
+/// A call that another node forwarded.
+class Forwarded final : public Errand {
+public:
+    Forwarded(Router& router, const Responder& reply, Steady its_time, Blob bytes,
+              AnswerVersion its_version)
+        : Errand(its_time),
+          router_(router),
+          reply_(reply),
+          bytes_(std::move(bytes)),
+          version_(its_version) {}
+
+    void answered(const broker::Answer& answer) override {
+        std::function<void(bool)> sent = [](bool) {};
+        if (auto leases = leases_in(answer))
+            sent = [&router = router_, leases = *std::move(leases)](bool arrives) {
+                if (!arrives) router.give_back(leases);
+            };
+        reply_.send_made([answer, as = version_] { return encode(answer, as); }, std::move(sent));
+    }
+
+private:
+    Router& router_;
+    const Responder reply_;
+    const Blob bytes_;  // the call points into them
+    const AnswerVersion version_;
+};
+
+}  // namespace
+
+void Router::ask(const Shared& errand, Lanes::Connection connection) {
+    const auto call = errand->call();
+    const auto wait = call->wait.value_or(std::chrono::seconds{30});
+    errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
+    if (errand->is_receive() && !forwards_text()) errand->release_request();
+    if (!connection || !options_.links) return submit(errand, {});
+    if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
+        return send_to(errand, engine_.leader());  // the same way as the commands around it
+    errand->place_ = {connection, ++arrivals_};
+    if (lanes_.add(errand->place_, errand)) serve_lane(connection);
+}
+
+/// A call for another node does not pass through this node's engine: that could hold it, become the
+/// leader, and carry it out before an earlier one has come back. `node` 0: the engine is asked.
+void Router::send_to(const Shared& errand, raft::NodeId node) {
+    if (node == raft::NodeId{} || node == options_.links->self()) return submit(errand, {});
+    forward(errand, node);
+}
+
+void Router::serve_lane(Lanes::Connection connection) {
+    while (const auto turn = lanes_.next(connection, engine_.leader()))
+        turn->is_refused ? end(turn->errand, refused(broker::Reason::not_leader))
+                         : send_to(turn->errand, turn->node);
+}
+
+void Router::leave_lane(const Errand& errand, bool has_succeeded) {
+    const auto place = errand.place_;
+    if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.connection);
+}
+
+/// Whether the leader may be of the previous release.
+bool Router::forwards_text() {
+    if (!has_call_format_ && engine_.format() >= broker::call_format) has_call_format_ = true;
+    return !has_call_format_;
+}
+
+void Router::ask_here(const Shared& errand) { submit(errand, {}); }
+
+/// Limits are counted at the leader, where all calls meet. For a forwarded call, the leader also
+/// checks that the key may still be used: the other node has only checked the signature.
+std::optional<broker::Reason> Router::refuses(const Call& call, bool is_forwarded) {
+    if (!engine_.leads()) return std::nullopt;
+    if (is_forwarded && !call.key.empty()) {
+        const auto* key = credentials_.find(std::string(call.key));
+        const bool is_known = key && key->enabled;
+        if (!is_known || customer_of(call).value_or(key->space) != key->space)
+            return broker::Reason::key_refused;
+    }
+    return rate_limit_.take(call, clock_.steady());
+}
+
+void Router::submit(const Shared& errand, raft::NodeId tried) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
+    const auto call = errand->call();
+    if (const auto reason = refuses(*call, errand->is_forwarded()))
+        return end(errand, refused(*reason));
+    auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
+    const auto& what = call->what;
+    if (std::holds_alternative<broker::Command>(what))
+        return submit(errand, request_of(*call), tried, std::move(done));
+    if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
+        engine_.submit(*request, std::move(done), tried);
+    } else if (const auto* query = std::get_if<broker::Query>(&what)) {
+        engine_.submit(engine::Look{*query, errand}, std::move(done), tried);
+    } else {
+        // The leader knows the subscription, and is the node that pushes all its other messages.
+        const auto& test = std::get<broker::TestSubscription>(what);
+        const broker::Query where{{test.space}, broker::GetSubscription{test.topic, test.name}};
+        const auto found = [this, done = std::move(done)](const broker::Answer& answer) {
+            if (!answer.outcome) return done(answer);
+            options_.test(std::get<broker::SubscriptionView>(*answer.outcome), done);
+        };
+        engine_.submit(engine::Look{where, errand}, found, tried);
+    }
+}
+
+/// For a command. While a track of messages is kept, it names its client.
+engine::Request Router::request_of(const Call& call) const {
+    const auto& command = std::get<broker::Command>(call.what);
+    if (!engine_.keeps_track()) return engine::request_of(command, call.wait);
+    const auto caller = std::string(call.remote) + ' ' + std::string(call.key);
+    return engine::request_of({command.space, command.action, caller}, call.wait);
+}
+
+void Router::submit(const Shared& errand, engine::Request request, raft::NodeId tried,
+                    engine::Continuation done) {
+    auto* poll = std::get_if<engine::Poll>(&request);
+    if (!poll) return void(engine_.submit(std::move(request), std::move(done), tried));
+    poll->asked = errand->asked_at;
+    poll->relayed = errand->is_forwarded();
+    const auto step = errand->under_way_.next_step();
+    const auto ticket = engine_.submit(std::move(request), std::move(done), tried);
+    errand->under_way_.cancel_with(step, [this, ticket] { engine_.cancel(ticket); });
+}
+
+void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
+    if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
+    const auto reason = reason_of(answer);
+    if (!errand->is_forwarded() && options_.links) {
+        auto& route = *errand->routing_;
+        const auto now = clock_.steady();
+        if (reason == broker::Reason::not_leader) {
+            const raft::NodeId leader{answer.outcome.error().leader.value};
+            return go_on(errand, route.refused_here(leader, now));
+        }
+        if (reason == broker::Reason::unknown_outcome)
+            return go_on(errand, route.failed(Code::unknown_outcome, now));
+    }
+    end(errand, answer);
+}
+
+void Router::go_on(const Shared& errand, const Routing::Next& next) {
+    if (errand->under_way_.is_cancelled() || errand->has_ended_) return;
+    const auto place = errand->place_;
+    const bool leads_lane = place.connection && lanes_.goes_alone(place);
+    if (const auto* reason = std::get_if<broker::Reason>(&next)) {
+        // Otherwise those behind it would wait for a leader one after the other, for seconds each.
+        if (leads_lane) lanes_.give_up(place, clock_.steady() - engine::leader_patience);
+        return end(errand, refused(*reason));
+    }
+    if (place.connection && !leads_lane) {
+        if (lanes_.put_back(place, errand)) serve_lane(place.connection);
+        return;
+    }
+    if (const auto* here = std::get_if<Routing::Here>(&next)) return submit(errand, here->tried);
+    forward(errand, std::get<Routing::There>(next).leader);
+}
+
+void Router::forward(const Shared& errand, raft::NodeId leader) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
+    const auto now = clock_.steady();
+    const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
+    const auto in_force = engine_.format();
+    const auto call = errand->call();
+    const auto* command = std::get_if<broker::Command>(&call->what);
+    if (command && broker::version_of(command->action) > in_force)  // the leader could not read it
+        return end(errand, refused(broker::Reason::format_too_old));
+    const auto* query = std::get_if<broker::Query>(&call->what);
+    if (query && std::holds_alternative<broker::Watch>(query->question) &&
+        in_force < broker::watch_format)
+        return end(errand, refused(broker::Reason::format_too_old));
+    const bool in_text = forwards_text();
+    auto request = in_text ? errand->text({waited, errand->routing_->may_be_done()}, in_force)
+                           : encode(*call, waited);
+    if (request.empty()) return end(errand, refused(broker::Reason::not_leader));
+    const bool polls = errand->is_receive();
+    if (polls) {
+        const std::lock_guard lock(mutex_);
+        polls_.emplace(errand, now);
+    }
+    const auto step = errand->under_way_.next_step();
+    const auto answered = [this, errand, in_text](Result<std::string> answer) {
+        on_answered_there(errand, std::move(answer), in_text);
+    };
+    const auto sent = options_.links->call(leader, Stream::calls, std::move(request),
+                                           errand->routing_->end(), answered);
+    if (!polls) return;
+    // Messages that are already on their way still arrive, and are given back.
+    errand->under_way_.cancel_with(
+        step, [this, sent] { options_.links->abandon(sent, clock_.steady() + crossing_patience); });
+}
+
+void Router::on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text) {
+    if (errand->is_receive()) {
+        const std::lock_guard lock(mutex_);
+        polls_.erase(errand);
+    }
+    auto& route = *errand->routing_;
+    const auto now = clock_.steady();
+    if (!answered) return go_on(errand, route.failed(answered.error().code, now));
+    if (in_text) return on_text(errand, *answered);
+    const auto answer = decode_answer(*std::move(answered));
+    if (!answer) return end(errand, refused(broker::Reason::unknown_outcome));
+    const auto reason = reason_of(*answer);
+    if (reason == broker::Reason::not_leader || reason == broker::Reason::stopping)
+        return go_on(errand, route.refused_there(now));
+    if (reason == broker::Reason::unknown_outcome)
+        return go_on(errand, route.failed(Code::unknown_outcome, now));
+    end(errand, *answer);
+}
+
+void Router::on_text(const Shared& errand, std::string_view answered) {
+    auto relayed = decode_relayed(answered);
+    if (!relayed) return end(errand, refused(broker::Reason::unknown_outcome));
+    if (relayed->leads_not) return go_on(errand, errand->routing_->refused_there(clock_.steady()));
+    if (errand->has_ended_.exchange(true)) {
+        if (const auto given = decode_given(relayed->given)) give_back(*given);
+        return;
+    }
+    leave_lane(*errand, true);  // or may have
+    errand->answered_in_text(*std::move(relayed));
+}
+
+void Router::end(const Shared& errand, const broker::Answer& answer) {
+    if (errand->has_ended_.exchange(true)) {  // its client was told already that there is nothing
+        if (const auto leases = errand->leases_in(answer)) give_back(*leases);
+        return;
+    }
+    leave_lane(*errand, answer.outcome.has_value());
+    const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
+    errand->answered(may_be_done ? told_after_failure(answer) : answer);
+}
+
+/// Returns the receives that have waited at another node for `age`, which then counts anew.
+std::vector<Router::Shared> Router::take_polls(std::chrono::milliseconds age) {
+    const std::lock_guard lock(mutex_);
+    const auto now = clock_.steady();
+    std::vector<Shared> old;
+    for (auto& [errand, since] : polls_) {
+        if (errand->has_ended_ || now - since < age) continue;
+        old.push_back(errand);
+        since = now;
+    }
+    return old;
+}
+
+void Router::cut_short(const std::vector<Shared>& polls, broker::Reason reason) {
+    for (const auto& errand : polls) {
+        drop(errand);
+        end(errand, refused(reason));
+    }
+}
+
+void Router::end_idle_polls(std::chrono::milliseconds age) {
+    std::map<std::pair<broker::Namespace, std::string_view>, std::vector<Shared>> by_queue;
+    for (const auto& errand : take_polls(age)) {
+        const auto& receive = std::get<Errand::Receive>(errand->call_);
+        by_queue[{receive.space, receive.queue}].push_back(errand);
+    }
+    for (auto& [queue, polls] : by_queue) {
+        const auto heard = [this, polls = std::move(polls)](const broker::Answer& answer) {
+            const auto* view =
+                answer.outcome ? std::get_if<broker::QueueView>(&*answer.outcome) : nullptr;
+            if (view && view->ready == 0) cut_short(polls, broker::Reason::no_message);
+        };
+        const broker::Query query{queue.first, broker::GetQueue{queue.second}};
+        ask(std::make_shared<OwnErrand>(clock_.steady(), Call{query}, heard));
+    }
+}
+
+void Router::refuse_polls() { cut_short(take_polls({}), broker::Reason::stopping); }
+
+/// Asks the present leader, which also knows the leases that earlier leaders granted.
+void Router::give_back(const engine::GiveBack& receives) {
+    const auto leader = engine_.leader();
+    if (!options_.links || leader == raft::NodeId{} || engine_.leads())
+        return engine_.give_back(receives);
+    options_.links->call(leader, Stream::calls, give_back_call(encode(receives)),
+                         clock_.steady() + patience, [](const Result<std::string>&) {});
+}
+
+void Router::on_call(std::string request, const Responder& reply) {
+    if (const auto back = given_back(request)) {
+        auto given = decode_given(*back);
+        if (!given) return void(reply.fail(given.error()));
+        engine_.give_back(*std::move(given));
+        return void(reply.send(std::string()));  // nobody waits for it
+    }
+    if (!is_call(request)) {
+        auto relayed = decode_request(request);
+        if (!relayed) return void(reply.fail(relayed.error()));
+        return options_.on_text(*std::move(relayed), reply);
+    }
+    const auto bytes = make_blob(std::move(request));
+    auto read = decode_call(*bytes);
+    if (!read) return void(reply.fail(read.error()));
+    if (is_internal(read->call))
+        return void(reply.fail({Code::invalid, "only a leader does that"}));
+    const auto errand = std::make_shared<Forwarded>(*this, reply, clock_.steady() - read->waited,
+                                                    bytes, read->version);
+    errand->set_call(std::move(read->call));
+    if (errand->is_receive())
+        reply.on_gone([this, weak = std::weak_ptr<Errand>(errand)] {
+            if (const auto present = weak.lock()) drop(present);
+        });
+    ask_here(errand);
+}
+
+}  // namespace cmq::cluster

@@ -1,0 +1,116 @@
+// cluster/route/router.h: takes a call to the leader, and its answer back.
+//
+//     API  ──ask──► router ──► the engine here ──not_leader─► the leader's router ──► its engine
+//      ▲               │                                                               │
+//      └── answered ───┴─────────────────────────── answer ◄───────────────────────────┘
+//
+// An API (HTTP, ...) authenticates the request and writes the answer. The router decides which node
+// to ask, how often and until when (cluster/route/routing.h). Limits are counted at the leader. A
+// node that was asked by another never asks a third.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "auth/verify.h"
+#include "base/clock.h"
+#include "cluster/route/errand.h"
+#include "cluster/route/lanes.h"
+#include "cluster/route/rate_limit.h"
+#include "cluster/rpc/links.h"
+#include "engine/engine.h"
+
+namespace cmq::cluster {
+
+/// Any thread. Links, servers and engine must have stopped before it is destroyed.
+class Router {
+public:
+    struct Options {
+        Links* links = nullptr;  // to the other nodes; null: there are none
+        RateLimits rates;
+        /// Pushes a test message to the endpoint of `to`, and calls `done` once.
+        std::function<void(const broker::SubscriptionView& to, engine::Continuation done)> test;
+        /// Handles a request that a node of the previous release forwards.
+        std::function<void(RelayedRequest relayed, const Responder& reply)> on_text;
+    };
+    Router(Options options, const Clock& clock, const auth::Credentials& credentials,
+           engine::Engine& engine)
+        : options_(std::move(options)),
+          clock_(clock),
+          credentials_(credentials),
+          engine_(engine),
+          rate_limit_(options_.rates) {}
+
+    using Shared = std::shared_ptr<Errand>;
+
+    /// The commands of one `connection`, other than receives, take effect in the order in which
+    /// they are asked (cluster/route/lanes.h).
+    void ask(const Shared& errand, Lanes::Connection connection = nullptr);
+    /// Asks only this node's engine: if it does not lead, the node that forwarded the call asks
+    /// another.
+    void ask_here(const Shared& errand);
+    /// The client is gone: ends a receive. `answered` still gets messages that are already on their
+    /// way.
+    void drop(const Shared& errand) { errand->under_way_.cancel(); }
+    void give_back(const engine::GiveBack& receives);
+    /// For a call that is answered without the router: returns the reason if it exceeds a limit.
+    std::optional<broker::Reason> charge(const Call& call) {
+        return rate_limit_.take(call, clock_.steady());
+    }
+
+    /// Handles a call that another node forwards (cluster/route/call_codec.h).
+    void on_call(std::string request, const Responder& reply);
+    /// For a node that stops: ends receives that have waited at another node for longer than `age`,
+    /// without a message, once the leader says that their queue has none. Their age alone does not
+    /// tell: the leader may be slow. Messages that still arrive for them are given back.
+    void end_idle_polls(std::chrono::milliseconds age);
+    /// Refuses every call from now on, also one that would be tried again. Call it before the
+    /// engine stops: an engine that has stopped answers nothing.
+    void stop() { stops_ = true; }
+    /// Refuses the receives that still wait at another node, so that their clients ask elsewhere.
+    void refuse_polls();
+    broker::FormatVersion format() const { return engine_.format(); }  // in force
+
+private:
+    void send_to(const Shared& errand, raft::NodeId node);
+    void serve_lane(Lanes::Connection connection);
+    void leave_lane(const Errand& errand, bool has_succeeded);
+    /// Asks this node's engine. `tried` is as in Engine::submit.
+    void submit(const Shared& errand, raft::NodeId tried);
+    void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
+                engine::Continuation done);
+    engine::Request request_of(const Call& call) const;
+    std::optional<broker::Reason> refuses(const Call& call, bool is_forwarded);
+    bool forwards_text();
+    void on_answered_here(const Shared& errand, const broker::Answer& answer);
+    void go_on(const Shared& errand, const Routing::Next& next);
+    void forward(const Shared& errand, raft::NodeId leader);
+    void on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text);
+    void on_text(const Shared& errand, std::string_view answered);
+    void end(const Shared& errand, const broker::Answer& answer);
+    std::vector<Shared> take_polls(std::chrono::milliseconds age);
+    void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
+
+    const Options options_;
+    const Clock& clock_;
+    const auth::Credentials& credentials_;
+    engine::Engine& engine_;
+    RateLimit rate_limit_;
+    Lanes lanes_;
+    std::atomic<bool> stops_ = false;
+    std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes
+    std::atomic<bool> has_call_format_ = false;  // it is in force, and stays so
+
+    std::mutex mutex_;
+    std::unordered_map<Shared, Steady> polls_;  // receives that wait at another node, since when
+};
+
+}  // namespace cmq::cluster
