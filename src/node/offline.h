@@ -10,7 +10,7 @@
 #include "cluster/join/lost_identity.h"
 #include "engine/repair/repair.h"
 #include "engine/repair/verify.h"
-#include "log/verify.h"
+#include "log/repair/verify.h"
 #include "store/files.h"
 
 namespace cmq::node {

@@ -13,7 +13,7 @@
 #include "engine/core/entry.h"
 #include "engine/group.h"
 #include "engine/repair/checkpoint_remains.h"
-#include "log/remains.h"
+#include "log/repair/remains.h"
 
 namespace cmq::engine {
 namespace {

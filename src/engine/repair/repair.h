@@ -1,9 +1,9 @@
 // engine/repair/repair.h: making log and state of a damaged node fit together again, and saying
 // what that gives up (D14).
 //
-// The log is repaired file by file (log/repair.h). When a message or a command is lost with it, or
-// the state is damaged itself, the state is written anew: from its rows as far as they can be read
-// (broker/repair/mend.h), and from the log.
+// The log is repaired file by file (log/repair/repair.h). When a message or a command is lost with
+// it, or the state is damaged itself, the state is written anew: from its rows as far as they can
+// be read (broker/repair/mend.h), and from the log.
 //
 // A member of a cluster keeps its state, and gets from the others what its old log files lack. If
 // more than these is damaged, it may have forgotten a vote, and must be replaced (D13), or go on
@@ -17,7 +17,7 @@
 
 #include "broker/repair/mend.h"
 #include "engine/core/jobs.h"
-#include "log/repair.h"
+#include "log/repair/repair.h"
 
 namespace cmq::engine {
 

@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "broker/format_version.h"
-#include "log/verify.h"
+#include "log/repair/verify.h"
 #include "store/files.h"
 
 namespace cmq::engine {

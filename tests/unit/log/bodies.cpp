@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "log/format.h"
-#include "log/verify.h"
+#include "log/repair/verify.h"
 #include "tests/unit/log/model.h"
 
 using namespace cmq;

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "log/verify.h"
+#include "log/repair/verify.h"
 #include "tests/unit/log/model.h"
 
 using namespace cmq;

@@ -1,8 +1,8 @@
 // Verification and repair of a damaged log.
 
-#include "log/repair.h"
+#include "log/repair/repair.h"
 
-#include "log/verify.h"
+#include "log/repair/verify.h"
 #include "tests/unit/log/written.h"
 
 using namespace cmq;

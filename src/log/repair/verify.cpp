@@ -1,8 +1,8 @@
-#include "log/verify.h"
+#include "log/repair/verify.h"
 
 #include <algorithm>
 
-#include "log/survey.h"
+#include "log/repair/survey.h"
 
 namespace cmq::log {
 namespace {

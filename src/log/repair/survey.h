@@ -1,4 +1,4 @@
-// log/survey.h: reads all files of a log as far as possible, for verification and repair.
+// log/repair/survey.h: reads all files of a log as far as possible, for verification and repair.
 #pragma once
 
 #include <map>
@@ -6,8 +6,8 @@
 
 #include "log/directory.h"
 #include "log/mark.h"
+#include "log/repair/verify.h"
 #include "log/segment.h"
-#include "log/verify.h"
 #include "store/sqlite_format.h"
 
 namespace cmq::log {

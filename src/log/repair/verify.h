@@ -1,4 +1,4 @@
-// log/verify.h: checks all files of a log. Offline: no process has the log open.
+// log/repair/verify.h: checks all files of a log. Offline: no process has the log open.
 //
 // Reads every byte that matters and changes nothing. Not even SQLite's recovery runs: segments are
 // assembled in memory from the frames of their WAL.
@@ -20,7 +20,7 @@ enum class Severity {
     note,    // left over from a crash; goes away when the log is opened
 };
 
-/// How repair handles a finding (log/repair.h), in this order.
+/// How repair handles a finding (log/repair/repair.h), in this order.
 enum class Remedy {
     none,
     forget,         // a missing file is recorded as dropped

@@ -1,4 +1,4 @@
-#include "log/survey.h"
+#include "log/repair/survey.h"
 
 #include <algorithm>
 

@@ -1,10 +1,10 @@
-// log/repair.h: makes a damaged log usable again, and lists the entries that are lost (D14).
+// log/repair/repair.h: makes a damaged log usable again, and lists the entries that are lost (D14).
 //
 // Repair first makes a plan, which a person can read before it is applied. The plan has a remedy
-// for each damage that verification finds (log/verify.h), and changes nothing else. The readable
-// entries of a damaged file become a body file (log/remains.h); if the end of the log is damaged, a
-// new segment begins after it. Damaged files are copied to damaged/ first. Offline: no process has
-// the log open.
+// for each damage that verification finds (log/repair/verify.h), and changes nothing else. The
+// readable entries of a damaged file become a body file (log/repair/remains.h); if the end of the
+// log is damaged, a new segment begins after it. Damaged files are copied to damaged/ first.
+// Offline: no process has the log open.
 #pragma once
 
 #include <filesystem>
@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "log/verify.h"
+#include "log/repair/verify.h"
 
 namespace cmq::log {
 

@@ -1,11 +1,11 @@
-#include "log/repair.h"
+#include "log/repair/repair.h"
 
 #include <algorithm>
 
-#include "log/remains.h"
+#include "log/repair/remains.h"
+#include "log/repair/survey.h"
 #include "log/rows.h"
 #include "log/segment.h"
-#include "log/survey.h"
 
 namespace cmq::log {
 namespace {

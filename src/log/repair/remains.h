@@ -1,4 +1,4 @@
-// log/remains.h: the readable entries of a damaged log.
+// log/repair/remains.h: the readable entries of a damaged log.
 //
 // Recovery stops at the first damage. Here each page is read by itself (store/sqlite_format.h), and
 // each row and entry is checked by its own checksum: an entry is lost if it is damaged in

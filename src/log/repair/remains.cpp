@@ -1,4 +1,4 @@
-#include "log/remains.h"
+#include "log/repair/remains.h"
 
 #include <algorithm>
 
