@@ -96,7 +96,7 @@ $(BUILD)/cmq $(BUILD)/cmq_test $(BUILD)/cmq_previous $(BUILD)/cmq_static:
 	$(quiet)$(link) $^ $(LDLIBS) -o $@
 
 # g++ 12 sees uninitialised parts of moved-from std::variants that are not there.
-$(BUILD)/cmd/%.o: private CXXFLAGS += -Wno-maybe-uninitialized
+$(foreach folder,cmd src/cli src/flow src/launch,$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
 define compile
 	@mkdir -p $(@D)
 	$(say) "$(count)compile $<"
