@@ -51,9 +51,19 @@ std::map<std::string, std::set<std::string>> read_modules() {
         words >> module;
         module.pop_back();
         modules[module].insert(module);
-        while (words >> word) modules[module].insert(word);
+        const auto prefix = module.substr(0, module.find('/') + 1);  // empty for a whole module
+        while (words >> word) {
+            CHECK_MESSAGE(modules.contains(prefix + word), module << " points up to " << word);
+            modules[module].insert(prefix + word);
+        }
     }
     return modules;
+}
+
+/// Returns the name that modules.txt has for the folder of `file`, a path below src.
+std::string folder_of(const fs::path& file) {
+    const auto folder = file.parent_path();
+    return (folder.has_parent_path() ? folder : folder / ".").string();
 }
 
 std::string without_comment(const std::string& line) { return line.substr(0, line.find("//")); }
@@ -106,6 +116,31 @@ TEST_SUITE("tidy") {
         }
     }
 
+    TEST_CASE("the folders of a module include only what modules.txt allows") {
+        const auto modules = read_modules();
+        const std::regex include(R"re(^#include "(([a-z_]+)/.*)")re");
+        for (const auto& source : sources_under({"src"})) {
+            const auto folder = folder_of(source.path.lexically_relative("src"));
+            const auto allowed = modules.find(folder);
+            for (const auto& line : source.lines) {
+                std::smatch match;
+                if (!std::regex_search(line, match, include) || match[2] != source.module())
+                    continue;
+                const auto target = folder_of(match.str(1));
+                const bool is_listed = allowed != modules.end() && allowed->second.contains(target);
+                CHECK_MESSAGE((target == folder || is_listed), source.path.string()
+                                                                   << " includes " << target);
+            }
+        }
+    }
+
+    TEST_CASE("folders are small") {
+        std::map<fs::path, unsigned> files;
+        for (const auto& source : sources_under({"src", "cmd"})) ++files[source.path.parent_path()];
+        for (const auto& folder : files)
+            CHECK_MESSAGE(folder.second <= 45, folder.first.string() << ": " << folder.second);
+    }
+
     TEST_CASE("heavy libraries stay behind one header of ours") {
         const auto all = sources_under({"src", "cmd"});
         forbid(all, "#include <(boost)/",
@@ -113,7 +148,7 @@ TEST_SUITE("tidy") {
         forbid(all, "#include <httplib",
                [](const auto& path) { return starts_with_any(path, {"src/client/"}); });
         forbid(all, "#include <CLI/",
-               [](const auto& path) { return starts_with_any(path, {"cmd/cli"}); });
+               [](const auto& path) { return starts_with_any(path, {"src/cli/parser.cpp"}); });
         forbid(all, "#include <yaml-cpp",
                [](const auto& path) { return starts_with_any(path, {"src/config/"}); });
         forbid(all, "#include <sqlite3", [](const auto& path) {
@@ -122,11 +157,12 @@ TEST_SUITE("tidy") {
     }
 
     TEST_CASE("clocks and chance are asked in base only") {
-        forbid(
-            sources_under({"src"}), R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
-            [](const auto& path) {
-                return starts_with_any(path, {"src/base/", "src/net/", "src/client/", "src/load/"});
-            });
+        forbid(sources_under({"src"}), R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
+               [](const auto& path) {
+                   return starts_with_any(
+                       path, {"src/base/", "src/net/", "src/client/", "src/load/", "src/cli/",
+                              "src/flow/", "src/launch/"});
+               });
         forbid(
             sources_under(
                 {"src/raft", "src/broker", "src/check", "src/protocol", "src/amazon", "src/auth"}),
@@ -138,7 +174,8 @@ TEST_SUITE("tidy") {
         forbid(sources_under({"src"}),
                R"((^|[^\w>])::open\(|\bfopen\(|fstream|[^\w]::socket\(|\bfsync\(|\bfdatasync\()",
                [](const auto& path) {
-                   return starts_with_any(path, {"src/store/", "src/net/", "src/config/"});
+                   return starts_with_any(path, {"src/store/", "src/net/", "src/config/",
+                                                 "src/cli/", "src/flow/", "src/launch/"});
                });
     }
 
