@@ -259,28 +259,28 @@ Failure failure_at(const client::Endpoint& endpoint, Error error, milliseconds l
 }
 
 /// What the other endpoints of the broker do.
-enum class Others { none, fail, answer };
+enum class OtherNodes { none, fail, answer };
 
-std::string remedy_for(const Failure& failure, Others others, const fs::path& ca_file) {
+std::string remedy_for(const Failure& failure, OtherNodes others, const fs::path& ca_file) {
     const auto url = failure.endpoint.url();
     if (!failure.has_connected())
         if (const auto restart = how_to_restart(url, ca_file)) return *restart;
-    if (others == Others::answer && !failure.is_refusal())
+    if (others == OtherNodes::answer && !failure.is_refusal())
         return "cmq cluster status   # is that node down? if not, check the address";
     if (failure.has_connected()) return "cmq config explain   # are the scheme and the port right?";
-    if (others == Others::none && is_on_this_machine(url))
+    if (others == OtherNodes::none && is_on_this_machine(url))
         return "cmq serve --dev --background   # a new broker; for an old one add --data DIR";
     return "cmq config explain   # is it the right address? does a broker run there?";
 }
 
-Finding finding_of(const Failure& failure, Others others, const fs::path& ca_file) {
+Finding finding_of(const Failure& failure, OtherNodes others, const fs::path& ca_file) {
     if (failure.is_of_tls)
         return {"tls-failed", failure.error.message,
                 "commands talk to no broker that they cannot trust",
                 "cmq config explain   # is it the right address, and the CA file of that broker?"};
-    const auto* why = others != Others::answer ? "no command works without a broker"
-                      : failure.is_refusal()   ? "commands that try this endpoint fail"
-                                               : "commands use the other endpoints";
+    const auto* why = others != OtherNodes::answer ? "no command works without a broker"
+                      : failure.is_refusal()       ? "commands that try this endpoint fail"
+                                                   : "commands use the other endpoints";
     return {"unreachable", failure.error.message, why, remedy_for(failure, others, ca_file)};
 }
 
@@ -310,9 +310,9 @@ std::vector<Page> check_endpoints(const std::vector<client::Endpoint>& endpoints
                                 "cmq config explain"});
         }
     }
-    const auto others = endpoints.size() == 1                 ? Others::none
-                        : failures.size() == endpoints.size() ? Others::fail
-                                                              : Others::answer;
+    const auto others = endpoints.size() == 1                 ? OtherNodes::none
+                        : failures.size() == endpoints.size() ? OtherNodes::fail
+                                                              : OtherNodes::answer;
     for (const auto& failure : failures)
         findings.push_back(finding_of(failure, others, options.ca_file));
     return pages;

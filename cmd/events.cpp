@@ -26,15 +26,15 @@ struct Event {
 };
 using Events = std::vector<Event>;
 
-struct View {
+struct Inventory {
     std::map<std::string, client::QueueName> queues;  // by name
     std::map<std::string, std::string> topics;        // ids by name
     client::ClusterDetails cluster;
     std::string refuses;  // why no messages are taken; empty: they are
 };
 
-Result<View> look(client::Client& client) {
-    View view;
+Result<Inventory> look(client::Client& client) {
+    Inventory view;
     for (auto& queue : CMQ_TRY(client.all_queues("", client::Client::Counts::wanted)))
         view.queues[queue.name] = std::move(queue);
     for (auto& topic : CMQ_TRY(client.topics().all(""))) view.topics[topic.name] = topic.id;
@@ -68,7 +68,7 @@ Result<Event> dead_letters(client::Client& client, const client::QueueName& queu
     return event;
 }
 
-Events compare_queues(client::Client& client, const View& before, const View& now) {
+Events compare_queues(client::Client& client, const Inventory& before, const Inventory& now) {
     Events events;
     for (const auto& [name, queue] : before.queues)
         if (const auto same = now.queues.find(name);
@@ -94,9 +94,9 @@ Events compare_queues(client::Client& client, const View& before, const View& no
     return events;
 }
 
-Events compare_topics(const View& before, const View& now) {
+Events compare_topics(const Inventory& before, const Inventory& now) {
     Events events;
-    const auto lacks = [](const View& view, const auto& topic) {
+    const auto lacks = [](const Inventory& view, const auto& topic) {
         const auto found = view.topics.find(topic.first);
         return found == view.topics.end() || found->second != topic.second;
     };
@@ -153,7 +153,7 @@ Events compare_leaders(const client::ClusterDetails& before, const client::Clust
     return events;
 }
 
-Events compare(client::Client& client, const View& before, const View& now) {
+Events compare(client::Client& client, const Inventory& before, const Inventory& now) {
     auto events = compare_queues(client, before, now);
     for (auto& more : {compare_topics(before, now), compare_nodes(before.cluster, now.cluster),
                        compare_leaders(before.cluster, now.cluster)})

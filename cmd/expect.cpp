@@ -23,7 +23,7 @@ using expect::Expectation;
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-constexpr milliseconds glance{50};  // between two attempts to write to a pipe
+constexpr milliseconds pipe_poll{50};  // between two attempts to write to a pipe
 
 using Assign = std::function<Status(Expectation&, const std::string&)>;
 
@@ -301,7 +301,7 @@ private:
         CMQ_TRY(write_for_waiting(*store::system_files(), ready_file, "ready\n", [&] {
             expecting.poll();
             is_late = Clock::now() >= latest;
-            return !is_late && !interrupt.wait_for(glance);
+            return !is_late && !interrupt.wait_for(pipe_poll);
         }));
         if (!is_late) return {};
         return fail(Code::timed_out, "--ready-file: nobody reads " + ready_file.string());

@@ -28,7 +28,7 @@ namespace {
 using Time = std::chrono::steady_clock::time_point;
 
 /// A stream outlives the election of a leader, a restart, and a limit of requests.
-constexpr std::chrono::seconds stream_patience{60};
+constexpr std::chrono::seconds stream_timeout{60};
 
 /// Shorter leases may end before the first renewal of all messages that are on their way.
 constexpr std::chrono::seconds short_lease{10};
@@ -226,7 +226,7 @@ struct Destination {
             options = *std::move(known);
             options.deadline = here.deadline;
         }
-        options.patience = stream_patience;
+        options.patience = stream_timeout;
         return options;
     }
 
@@ -512,7 +512,7 @@ private:
         const std::chrono::seconds lease{ends.from.attributes.visibility_timeout};
         // An outage of the target lasts longer than some leases.
         Leases leases(CMQ_TRY(client::Client::open(renewing(ends.here))), queue,
-                      std::max(lease, stream_patience));
+                      std::max(lease, stream_timeout));
         Transfer sink(ends, leases, interrupt, progress, rate, context.err);
         Receiving::Options options{queue};
         options.until = Until::drained;
@@ -521,7 +521,7 @@ private:
         options.deadline = ends.here.deadline;
         options.timeout = CMQ_TRY(context.timeout());
         if (!ends.from.attributes.fifo && !rate.is_given()) options.ahead = lease;
-        if (lease < short_lease) options.hides_for = stream_patience;
+        if (lease < short_lease) options.hides_for = stream_timeout;
         const auto received = Receiving(ends.source, interrupt, progress, options).run(sink);
         const auto finished = sink.finish();
         all.count = sink.taken();

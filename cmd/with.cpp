@@ -30,7 +30,7 @@ using Words = std::vector<std::string>;
 using Variables = std::map<std::string, std::string>;
 
 constexpr std::string_view ours = "CMQ_";
-constexpr std::chrono::milliseconds glance{10};  // between two looks at a cluster that starts
+constexpr std::chrono::milliseconds start_poll{10};  // between two looks at a cluster that starts
 
 tl::unexpected<Error> cannot(const std::string& what) {
     return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
@@ -289,7 +289,7 @@ struct With final : Command {
             const auto cluster = CMQ_TRY(client.admin().cluster());
             const bool is_ready = cluster.copies_in_sync >= nodes &&
                                   std::ranges::count_if(cluster.nodes, votes) >= ((nodes - 1) | 1);
-            if (is_ready || interrupt.wait_for(glance)) return {};
+            if (is_ready || interrupt.wait_for(start_poll)) return {};
         }
     }
 

@@ -6,7 +6,7 @@
 namespace cmq::engine {
 namespace {
 
-constexpr std::chrono::minutes pause{10};
+constexpr std::chrono::minutes lost_pause{10};
 constexpr std::chrono::seconds pause_after_partial_search{10};
 
 std::vector<broker::BodyAt> places_of(const broker::Outcome& outcome) {
@@ -118,7 +118,7 @@ void ColdBodies::not_reached(raft::Index entry) { missing_[entry].all_answered =
 void ColdBodies::not_found(raft::Index entry, Steady now) {
     auto& missing = missing_[entry];
     missing.is_lost = missing.all_answered;
-    missing.look_again = now + (missing.is_lost ? pause : pause_after_partial_search);
+    missing.look_again = now + (missing.is_lost ? lost_pause : pause_after_partial_search);
     give(entry);
 }
 

@@ -8,7 +8,7 @@ namespace {
 constexpr std::size_t stripes_a_look = 64;
 constexpr std::size_t steps_a_look = 4'096;  // stripes that hold nothing are passed over
 constexpr unsigned writes_max = 4;           // beyond: the disk is slower than the network
-constexpr std::chrono::milliseconds pause{200};
+constexpr std::chrono::milliseconds fetch_pause{200};
 
 }  // namespace
 
@@ -56,7 +56,7 @@ void MissingBodies::found(const std::vector<raft::Index>& indexes) {
 
 void MissingBodies::put_off(Steady now) {
     is_busy_ = false;
-    again_ = now + pause;
+    again_ = now + fetch_pause;
 }
 
 Result<std::vector<raft::Entry>> MissingBodies::take(const Result<BulkAnswer>& answer, Steady now) {

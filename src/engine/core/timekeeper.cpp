@@ -7,7 +7,7 @@
 namespace cmq::engine {
 namespace {
 
-constexpr std::chrono::seconds look_interval{1};
+constexpr std::chrono::seconds time_check_interval{1};
 constexpr std::chrono::seconds format_patience{1};
 constexpr std::chrono::milliseconds format_interval{10};
 
@@ -62,7 +62,7 @@ void Timekeeper::say_if_off() {
 }
 
 std::optional<broker::SetTime> Timekeeper::look(std::span<const raft::NodeId> voters) {
-    next_look_ = clock_.steady() + look_interval;
+    next_look_ = clock_.steady() + time_check_interval;
     if (telling_) return {};
     if (stands_still()) {
         be_sure();

@@ -8,7 +8,7 @@
 namespace cmq::engine {
 namespace {
 
-constexpr auto schema =
+constexpr auto track_schema =
     "PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL;"
     "CREATE TABLE IF NOT EXISTS event("
     "  entry INTEGER NOT NULL, number INTEGER NOT NULL, what INTEGER NOT NULL,"
@@ -88,7 +88,7 @@ Result<TrackFiles::Hour*> TrackFiles::hour_of(Stamp at) {
     while (hours_.size() >= open_max) hours_.erase(hours_.begin());
     auto database =
         CMQ_TRY(store::Database::open(folder_ / name, files_.vfs(), store::Access::create));
-    CMQ_TRY(database.run(schema));
+    CMQ_TRY(database.run(track_schema));
     auto statement = CMQ_TRY(store::Statement::prepare(database, put_event));
     return &hours_.emplace(name, Hour{std::move(database), std::move(statement)}).first->second;
 }
