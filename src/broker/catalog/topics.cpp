@@ -16,7 +16,7 @@ void put(Encoder& out, const std::vector<std::string>& texts) {
     for (const auto& text : texts) out.text(text);
 }
 
-std::vector<std::string> get_texts(Decoder& in) {
+std::vector<std::string> get_strings(Decoder& in) {
     std::vector<std::string> texts;
     for (auto count = in.varint(); count > 0 && in.ok(); --count) texts.emplace_back(in.text());
     return texts;
@@ -83,8 +83,8 @@ bool Subscription::decode(std::string_view bytes) {
     renewed = stamp_of(in.zigzag());
     move_at = stamp_of(in.zigzag());
     dropped = in.varint();
-    filter.tags = get_texts(in);
-    filter.bindings = get_texts(in);
+    filter.tags = get_strings(in);
+    filter.bindings = get_strings(in);
     retry = static_cast<Retry>(in.u8());
     content = static_cast<Content>(in.u8());
     failure = in.text();
