@@ -43,10 +43,12 @@ joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(BUILD) $(sort $(1
 replaced := src/broker/newest_format.cpp $(http_client)
 SRC     := $(call joined,$(filter-out $(replaced),$(call sources,src))) $(replaced:%.cpp=$(BUILD)/%.o)
 CMD     := $(call joined,$(filter-out cmd/commit.cpp,$(call sources,cmd))) $(patsubst %.cpp,$(BUILD)/%.o,$(wildcard cmd/commit.cpp))
-TESTS   := $(BUILD)/tests/main.o $(call objects,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*)))
+TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
+tests_in = $(filter $(foreach folder,$(1),$(BUILD)/tests/$(folder)/%),$(TESTS))
 # Most tests take longer to compile than to run, so only those that compute a lot are optimised.
-computing := $(filter $(foreach folder,simulation support tidy unit/broker,$(BUILD)/tests/$(folder)/%),$(TESTS))
+computing := $(call tests_in,simulation support tidy unit/broker)
 cases     := $(filter-out $(computing),$(TESTS))
+single    := $(BUILD)/tests/main.o $(FILES:%.cpp=$(BUILD)/%.o)
 
 # A first build says how far it is.
 total := $(if $(wildcard $(BUILD)/cmq)$(MODULES),,$(words $(SRC) $(CMD) $(if $(filter run-test,$(MAKECMDGOALS)),$(TESTS))))
@@ -106,11 +108,13 @@ $(BUILD)/%.o: %.cpp $(BUILD)/third_party/precompiled.h.gch
 	$(compile)
 $(BUILD)/%.o: $(BUILD)/%.cpp $(BUILD)/third_party/precompiled.h.gch
 	$(compile)
-$(cases): $(BUILD)/%.o: %.cpp $(BUILD)/tests/precompiled.h.gch
+$(single): $(BUILD)/%.o: %.cpp $(BUILD)/tests/precompiled.h.gch
 	$(compile)
-$(computing): $(BUILD)/%.o: %.cpp $(BUILD)/tests/optimised/precompiled.h.gch
+$(filter-out $(single),$(cases)): %.o: %.cpp $(BUILD)/tests/precompiled.h.gch
 	$(compile)
-$(cases) $(BUILD)/tests/precompiled.h.gch: private CXXFLAGS += -O0 -U_FORTIFY_SOURCE
+$(computing): %.o: %.cpp $(BUILD)/tests/optimised/precompiled.h.gch
+	$(compile)
+$(single) $(cases) $(BUILD)/tests/precompiled.h.gch: private CXXFLAGS += -O0 -U_FORTIFY_SOURCE
 $(computing) $(BUILD)/tests/optimised/precompiled.h.gch: private CXXFLAGS += $(if $(filter release,$(FLAVOUR)),-O1)
 
 precompiled := $(addprefix $(BUILD)/,$(addsuffix /precompiled.h.gch,third_party tests tests/optimised))
@@ -222,7 +226,7 @@ lint: $(BUILD)/tidy $(call objects,tests/fuzz tests/bench)
 	@clang-format --dry-run -Werror $(formatted)
 	@shellcheck -x -P SCRIPTDIR -S warning .ci/run completions/cmq.bash $(shell find tests third_party -name '*.sh' -o -name cmq-start)
 	$<
-$(BUILD)/tidy: $(BUILD)/tests/main.o $(call objects,tests/tidy)
+$(BUILD)/tidy: $(BUILD)/tests/main.o $(call tests_in,tidy)
 	$(say) link $@
 	$(quiet)$(link) $^ -o $@
 analyse: $(libraries).cflags
@@ -278,14 +282,13 @@ clean:
 	rm -rf build
 
 # Only the unit tests of some modules: `make unit MODULES="base broker"`.
-$(BUILD)/unit: $(foreach module,$(MODULES),$(call objects,tests/unit/$(module))) \
-               $(BUILD)/tests/main.o $(call objects,tests/support) $(SRC)
+$(BUILD)/unit: $(call tests_in,$(MODULES:%=unit/%) support) $(BUILD)/tests/main.o $(SRC)
 	$(say) link $@
 	$(quiet)$(link) $^ $(LDLIBS) -o $@
 unit: $(BUILD)/unit
 	$< $(ARGS)
 # Only some test files, and the files that help them: `make only FILES=tests/cli/expect.cpp`.
-only: $(SRC) $(BUILD)/tests/main.o $(call objects,tests/support) $(FILES:%.cpp=$(BUILD)/%.o) | $(BUILD)/cmq
+only: $(SRC) $(call tests_in,support) $(single) | $(BUILD)/cmq
 	$(say) link $(BUILD)/only
 	$(quiet)$(link) $^ $(LDLIBS) -o $(BUILD)/only
 	CMQ_BINARY=$(BUILD)/cmq $(BUILD)/only $(ARGS)

@@ -5,8 +5,8 @@
 namespace cmq::simulation {
 namespace {
 
-std::string text(raft::NodeId node) { return "node " + std::to_string(node.value); }
-std::string text(raft::Index index) { return "entry " + std::to_string(index.value); }
+std::string label(raft::NodeId node) { return "node " + std::to_string(node.value); }
+std::string label(raft::Index index) { return "entry " + std::to_string(index.value); }
 
 const RaftNode* find(const std::vector<RaftNode>& nodes, raft::NodeId id) {
     const auto node =
@@ -45,20 +45,20 @@ void Judge::on_leader(const RaftNode& node) {
     while (last > core.log.base() && committed_at(last)->committed_in >= core.hard.term)
         last = raft::previous(last);  // a late winner need not have what successors committed
     if (last > core.log.base() && core.log.term_at(last) != committed_at(last)->term)
-        wrong("leader completeness: " + text(node.id) + " leads without committed " + text(last));
+        wrong("leader completeness: " + label(node.id) + " leads without committed " + label(last));
 }
 
 void Judge::on_append(const raft::Entry& entry) {
     const auto [known, is_new] = chains_.emplace(std::pair(entry.index, entry.term), entry.chain);
-    if (!is_new && known->second != entry.chain) wrong("log matching: at " + text(entry.index));
+    if (!is_new && known->second != entry.chain) wrong("log matching: at " + label(entry.index));
 }
 
 void Judge::on_apply(RaftNode& node, const raft::Entry& entry, const std::vector<RaftNode>& nodes) {
     if (entry.index != raft::next(node.applied.index))
-        wrong(text(node.id) + " applies " + text(entry.index) + " out of order");
+        wrong(label(node.id) + " applies " + label(entry.index) + " out of order");
     if (const auto* known = committed_at(entry.index)) {
         if (known->chain != entry.chain || known->term != entry.term)
-            wrong("state machine safety: " + text(node.id) + " at " + text(entry.index));
+            wrong("state machine safety: " + label(node.id) + " at " + label(entry.index));
     } else {
         committed_.push_back({entry.term, entry.chain, node.core->hard.term});
         if (node.core->role == raft::Role::leader) check_majority(node, entry, nodes);
@@ -86,7 +86,7 @@ void Judge::check_majority(const RaftNode& leader, const raft::Entry& entry,
     const auto& latest = leader.core->configurations;
     const auto first = latest.end() - std::min<std::ptrdiff_t>(std::ssize(latest), 2);
     if (std::none_of(first, latest.end(), has_majority))
-        wrong("committed with too few copies on disk: " + text(entry.index));
+        wrong("committed with too few copies on disk: " + label(entry.index));
 }
 
 void Judge::check_copies(const RaftNode& leader, const std::vector<RaftNode>& nodes) {
@@ -100,17 +100,17 @@ void Judge::check_copies(const RaftNode& leader, const std::vector<RaftNode>& no
         if (peer.copy != raft::Peer::Copy::in || !node) continue;
         if (!raft::is_voter(leader.core->configuration(), peer.id)) continue;
         if (entry && !node->disk.holds(index, entry->term))
-            wrong("in-sync " + text(node->id) + " has not answered " + text(index) + " on disk");
+            wrong("in-sync " + label(node->id) + " has not answered " + label(index) + " on disk");
         // A successor may have sent it a snapshot that this leader does not know of.
         if (!node->disk.complete && leader.core->hard.term == latest_term_)
-            wrong("in-sync " + text(node->id) + " lacks bodies");
+            wrong("in-sync " + label(node->id) + " lacks bodies");
     }
 }
 
 void Judge::on_secured(const RaftNode& leader, const std::vector<RaftNode>& nodes) {
     if (!leader.up() || leader.core->role != raft::Role::leader) return;
     const auto index = raft::secured(*leader.core);
-    if (index.value > committed_.size()) return wrong("answered, not committed: " + text(index));
+    if (index.value > committed_.size()) return wrong("answered, not committed: " + label(index));
     secured_ = std::max(secured_, index);
     check_copies(leader, nodes);
 }
@@ -119,7 +119,7 @@ void Judge::on_ready(const raft::ReadReady& ready) {
     const auto asked = reads_.find(ready.id);
     if (asked == reads_.end()) return wrong("a read is answered twice");
     if (ready.ok && ready.index < asked->second)
-        wrong("a read does not see answered " + text(asked->second));
+        wrong("a read does not see answered " + label(asked->second));
     if (ready.ok) ++reads_done_;
     reads_.erase(asked);
 }

@@ -10,14 +10,14 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t producers = 6;
-constexpr std::chrono::seconds hide{30}, hide_longer{45}, delay_max{27};
+constexpr std::chrono::seconds hide{30}, hide_longer{45}, shop_delay_max{27};
 /// A new leader's time is behind by what messages were late; when all begin anew it is what the
 /// median of their clocks says (D8).
 constexpr std::chrono::seconds stamps_lag{14};
 /// So long a dedupId may be relied on; a broker keeps it for five minutes.
 constexpr std::chrono::seconds remembered{100};
 /// When the client of a call gives up.
-constexpr std::chrono::seconds patience{20};
+constexpr std::chrono::seconds shop_timeout{20};
 
 check::Checker::Options checker_options() {
     check::Checker::Options options;
@@ -281,7 +281,7 @@ void Shop::release() {
 void Shop::rewind() {
     const auto asked = counter_.now();
     const std::chrono::seconds back{1 + draw(60)};
-    checker_.add(check::Rewound{{asked, asked + patience}, asked - back});
+    checker_.add(check::Rewound{{asked, asked + shop_timeout}, asked - back});
     counter_.call(
         Operation::rewind, request_of(broker::RewindQueue{kind_.queue, counter_.wall() - back}),
         [this, asked, back](const broker::Answer& answer) {
@@ -293,7 +293,9 @@ void Shop::rewind() {
 
 void Shop::purge() {
     const auto asked = counter_.now();
-    const auto unknown = [this, asked] { checker_.add(check::Purged{{asked, asked + patience}}); };
+    const auto unknown = [this, asked] {
+        checker_.add(check::Purged{{asked, asked + shop_timeout}});
+    };
     counter_.call(
         Operation::purge, request_of(broker::ClearQueue{kind_.queue}),
         [this, asked, unknown](const broker::Answer& answer) {
@@ -306,7 +308,8 @@ void Shop::purge() {
 
 bool Shop::drain() {
     if (!std::exchange(draining_, true)) empty_since_.reset();
-    if (empty_since_ && counter_.now() - *empty_since_ > hide_longer + delay_max && leases_.empty())
+    if (empty_since_ && counter_.now() - *empty_since_ > hide_longer + shop_delay_max &&
+        leases_.empty())
         return true;
     if (!leases_.empty()) {
         remove();

@@ -11,9 +11,9 @@
 namespace cmq::support {
 namespace {
 
-constexpr int patience = 60'000;  // ms
+constexpr int ready_timeout = 60'000;  // ms
 
-void close_end(int& descriptor) {
+void close_pipe_end(int& descriptor) {
     if (descriptor >= 0) ::close(std::exchange(descriptor, -1));
 }
 
@@ -27,16 +27,16 @@ Readiness::Readiness() {
 }
 
 Readiness::~Readiness() {
-    close_end(read_);
-    close_end(write_);
+    close_pipe_end(read_);
+    close_pipe_end(write_);
 }
 
 /// Without our end of it, so that its end is seen when the program ends.
 bool Readiness::wait() {
-    close_end(write_);
+    close_pipe_end(write_);
     pollfd watched{read_, POLLIN, 0};
     std::array<char, 16> word;
-    return ::poll(&watched, 1, patience) > 0 && ::read(read_, word.data(), word.size()) > 0;
+    return ::poll(&watched, 1, ready_timeout) > 0 && ::read(read_, word.data(), word.size()) > 0;
 }
 
 }  // namespace cmq::support

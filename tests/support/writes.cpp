@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 using Figures = std::vector<load::BrokerFigures>;
 
-constexpr auto patience = 120s;  // a safety net
+constexpr auto write_timeout = 120s;  // a safety net
 constexpr auto glance = 20ms;
 constexpr double writes_awaited = 20;
 
@@ -31,7 +31,7 @@ void await_writes(const std::string& endpoints) {
     options.endpoints = endpoints;
     auto pages = load::FigurePages::open(options);
     if (!pages) throw std::runtime_error("no pages: " + pages.error().message);
-    const auto end = std::chrono::steady_clock::now() + patience;
+    const auto end = std::chrono::steady_clock::now() + write_timeout;
     for (const auto before = pages->ask(); !wrote(before, pages->ask());) {
         if (std::chrono::steady_clock::now() > end) throw std::runtime_error("nobody writes");
         std::this_thread::sleep_for(glance);

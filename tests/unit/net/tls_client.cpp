@@ -15,7 +15,7 @@
 namespace cmq::net {
 namespace {
 
-int connect_to(std::uint16_t port) {
+int connect_socket(std::uint16_t port) {
     const int made = ::socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -83,7 +83,7 @@ std::string sealed(std::string keys, char number, char kind, std::string text) {
 }  // namespace
 
 TlsClient::TlsClient(std::uint16_t port, const TlsWishes& wishes)
-    : context_(SSL_CTX_new(TLS_client_method())), socket_(connect_to(port)) {
+    : context_(SSL_CTX_new(TLS_client_method())), socket_(connect_socket(port)) {
     auto* context = context_.get();
     trust(context, wishes.authority);
     SSL_CTX_set_security_level(context, 0);  // also what a careless client would offer
