@@ -2,19 +2,14 @@
 #include <doctest/doctest.h>
 
 #include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 constexpr auto* description = R"(
 queues:

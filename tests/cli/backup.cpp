@@ -18,6 +18,7 @@
 #include "node/node.h"
 #include "node/setup.h"
 #include "tests/support/broker.h"
+#include "tests/support/good.h"
 #include "tests/support/needs.h"
 
 using namespace cmq::support;
@@ -26,11 +27,6 @@ namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
 namespace {
-
-Outcome good(Outcome outcome) {
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
-    return outcome;
-}
 
 std::string numbers(int count) {
     std::string lines;

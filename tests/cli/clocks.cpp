@@ -9,21 +9,15 @@
 #include "base/text.h"
 #include "tests/chaos/faked_clock.h"
 #include "tests/support/broker.h"
+#include "tests/support/good.h"
 #include "tests/support/needs.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
 using Json = nlohmann::json;
 
 namespace {
-
-std::size_t count(const std::string& text, std::string_view what) {
-    std::size_t found = 0;
-    for (auto at = text.find(what); at != std::string::npos; at = text.find(what, at + 1)) ++found;
-    return found;
-}
-
-void good(const Outcome& outcome) { REQUIRE_MESSAGE(outcome.status == 0, outcome.err); }
 
 /// Moves the clock, and waits until the broker goes by it.
 void move(const cmq::chaos::FakedClock& clock, const Broker& broker, std::chrono::hours from_ours) {

@@ -9,6 +9,7 @@
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 namespace fs = std::filesystem;
@@ -19,8 +20,6 @@ using Words = std::vector<std::string>;
 using Environment = std::map<std::string, std::string>;
 
 constexpr unsigned user = 54321;  // has no account
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 /// A volume, and what a container is told.
 struct Container {

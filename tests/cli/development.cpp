@@ -7,12 +7,11 @@
 #include <thread>
 
 #include "tests/support/broker.h"
+#include "tests/support/good.h"
 
 using namespace cmq::support;
 
 namespace {
-
-void good(const Outcome& outcome) { REQUIRE_MESSAGE(outcome.status == 0, outcome.err); }
 
 std::string lines_of(const Outcome& outcome) {
     REQUIRE_MESSAGE(outcome.status == 0, outcome.err);

@@ -7,6 +7,7 @@
 #include "tests/chaos/faked_clock.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/needs.h"
 
 using namespace cmq::support;
@@ -15,11 +16,6 @@ using Json = nlohmann::json;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 struct Found {
     int status = 0;

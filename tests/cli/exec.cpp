@@ -5,7 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/needs.h"
 
 using namespace cmq::support;
@@ -14,11 +14,6 @@ using Json = nlohmann::json;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// A queue with messages in it.
 struct Tasks {

@@ -8,18 +8,12 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
 
 using namespace cmq::support;
 
 namespace {
-
-/// One broker for this file: starting it is most of the time.
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// A client of a broker that answers as the test says.
 Outcome with_fake(const FakeBroker& fake, std::vector<std::string> words) {

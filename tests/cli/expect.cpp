@@ -5,21 +5,16 @@
 #include <algorithm>
 
 #include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 
 namespace {
 
 constexpr int exit_unmet = 11;
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 std::string good(const std::vector<std::string>& words, const std::string& input = {}) {
     const auto outcome = broker().cmq(words, input);

@@ -8,17 +8,13 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/raw_server.h"
 
 using namespace cmq::support;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// A node that dies with the first request open.
 class Dying {

@@ -9,6 +9,7 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 
@@ -35,12 +36,6 @@ void create_plain(const std::string& queue, Words options = {},
                   const Broker& broker = shared_broker()) {
     options.insert(options.begin(), {"queue", "create", queue, "--rewind", "0s"});
     succeed(options, {}, broker);
-}
-
-std::string numbered_lines(int count) {
-    std::string lines;
-    for (int number = 1; number <= count; ++number) lines += std::to_string(number) + '\n';
-    return lines;
 }
 
 bool mentions(const std::string& text, std::string_view part) {

@@ -5,6 +5,8 @@
 #include <sstream>
 
 #include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::string_literals;
@@ -12,13 +14,6 @@ using namespace std::string_literals;
 namespace {
 
 using Texts = std::vector<std::string>;
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 /// As Windows PowerShell 5 writes ASCII text.
 std::string utf16(std::string_view text) {

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "client/endpoint.h"
 #include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/readiness.h"
 #include "tests/support/sanitized.h"
 #include "tests/unit/net/raw_client.h"
@@ -21,11 +22,6 @@ namespace {
 
 std::uint16_t port_of(const std::string& url) {
     return static_cast<std::uint16_t>(std::stoul(url.substr(url.rfind(':') + 1)));
-}
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
 }
 
 RawClient client() { return RawClient(port_of(broker().http())); }

@@ -8,19 +8,14 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// A fresh queue, gone with the test.
 struct Queue {

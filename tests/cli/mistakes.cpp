@@ -6,17 +6,12 @@
 #include <set>
 
 #include "tests/cli/listed.h"
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 
 using namespace cmq::support;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// What the group of `pattern` matched.
 std::set<std::string> found_in(const std::string& text, const char* pattern) {

@@ -1,16 +1,11 @@
 // The forms of results: templates, emphasis, progress.
 #include <doctest/doctest.h>
 
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 
 using namespace cmq::support;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 Outcome on_terminal(const std::map<std::string, std::string>& environment,
                     std::vector<std::string> words) {

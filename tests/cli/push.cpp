@@ -5,7 +5,8 @@
 #include <set>
 #include <thread>
 
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
 #include "tests/support/needs.h"
 
 using namespace cmq::support;
@@ -14,17 +15,6 @@ using Json = nlohmann::json;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-Outcome good(const Words& words, const std::string& input = {}) {
-    const auto outcome = broker().cmq(words, input);
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-    return outcome;
-}
 
 /// tests/cli/hook.py: behaves as the path says.
 struct Hook {

@@ -6,17 +6,12 @@
 
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 namespace {
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
-
-std::string numbered_lines(int count) {
-    std::string lines;
-    for (int number = 1; number <= count; ++number) lines += std::to_string(number) + '\n';
-    return lines;
-}
 
 /// A broker that has `messages` in the queue "q", and limits the messages per second.
 class LimitedBroker {

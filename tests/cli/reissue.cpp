@@ -8,6 +8,7 @@
 #include "net/certificates.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
@@ -16,8 +17,6 @@ namespace fs = std::filesystem;
 namespace {
 
 using Words = std::vector<std::string>;
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 /// A home directory with a broker in `broker`.
 class Site {

@@ -7,6 +7,7 @@
 
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 namespace fs = std::filesystem;
@@ -14,8 +15,6 @@ namespace fs = std::filesystem;
 namespace {
 
 using Words = std::vector<std::string>;
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 /// A user with a home directory, and a directory from mktemp. Stops the brokers in the end.
 struct User {

@@ -3,14 +3,13 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 
 namespace {
 
 using Texts = std::vector<std::string>;
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 struct Seeded {
     TemporaryDirectory home;

@@ -16,6 +16,7 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
@@ -70,12 +71,6 @@ private:
     }
     const pid_t thread_;
 };
-
-std::size_t count(const std::string& text, const std::string& word) {
-    std::size_t found = 0;
-    for (auto at = text.find(word); at != text.npos; at = text.find(word, at + 1)) ++found;
-    return found;
-}
 
 void await_silence(const Broker& broker) {
     const auto before = count(broker.log(), "not_responding");

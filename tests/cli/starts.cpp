@@ -18,6 +18,7 @@
 #include "tests/support/process.h"
 #include "tests/support/raw_server.h"
 #include "tests/support/temporary.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using namespace std::chrono_literals;
@@ -36,8 +37,6 @@ std::jthread knock_at(std::uint16_t port, const std::filesystem::path& ca_file) 
 }
 
 using Words = std::vector<std::string>;
-
-bool has(const std::string& text, std::string_view part) { return text.find(part) != text.npos; }
 
 /// A home directory, and development brokers that run there.
 struct Home {

@@ -1,17 +1,12 @@
 // What a person at a terminal is asked.
 #include <doctest/doctest.h>
 
-#include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
 
 using namespace cmq::support;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 /// A shell runs `cmq` with these words, and then says what is left of the lines that were typed.
 Outcome typed(const std::string& words, const std::string& lines) {

@@ -3,7 +3,7 @@
 
 #include <chrono>
 
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
 #include "tests/support/raw_server.h"
 
 using namespace cmq::support;
@@ -11,11 +11,6 @@ using namespace std::chrono_literals;
 using Words = std::vector<std::string>;
 
 namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
 
 struct Timed {
     Outcome outcome;

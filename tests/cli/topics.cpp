@@ -4,26 +4,12 @@
 
 #include <nlohmann/json.hpp>
 
-#include "tests/support/broker.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
 using Words = std::vector<std::string>;
-
-namespace {
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-Outcome good(const Words& words, const std::string& input = {}) {
-    const auto outcome = broker().cmq(words, input);
-    REQUIRE_MESSAGE(outcome.status == 0, outcome.err);
-    return outcome;
-}
-
-}  // namespace
 
 TEST_SUITE("cli") {
     SCENARIO("events go to two queues by their tags, in order, and none twice") {

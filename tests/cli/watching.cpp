@@ -9,6 +9,8 @@
 #include "client/connection.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
@@ -17,16 +19,6 @@ using Words = std::vector<std::string>;
 namespace {
 
 constexpr int exit_interrupted = 130;
-
-const Broker& broker() {
-    static const Broker one;
-    return one;
-}
-
-void good(const Words& words, const std::string& input = {}) {
-    const auto done = broker().cmq(words, input);
-    REQUIRE_MESSAGE(done.status == 0, done.err);
-}
 
 /// `cmq top` on a terminal, after its first picture.
 std::unique_ptr<Process> top_on_terminal() {

@@ -13,6 +13,8 @@
 #include "cluster/rpc/links.h"
 #include "node/setup.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using cmq::chaos::Nodes;
@@ -38,20 +40,6 @@ int knock(cmq::client::Connection& at, const std::string& body) {
 std::string request_with(const std::string& token) {
     return cmq::cluster::encode(cmq::cluster::JoinRequest{
         token, *cmq::net::make_request(cmq::net::make_key()), "b:3", "https://b:0", "", {}});
-}
-
-std::size_t count(const std::string& text, const std::string& word) {
-    std::size_t found = 0;
-    for (auto at = text.find(word); at != text.npos; at = text.find(word, at + 1)) ++found;
-    return found;
-}
-
-/// Until it holds; a deadline is only a safety net.
-template <class Holds>
-void await(const std::string& what, Holds holds) {
-    for (int rounds = 0; rounds < 1'200; ++rounds, std::this_thread::sleep_for(50ms))
-        if (holds()) return;
-    FAIL("still not: " << what);
 }
 
 /// Until each node knows the others by their keys, and not by their names alone.

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 
 using namespace cmq::support;
 using cmq::chaos::Nodes;
@@ -12,14 +13,6 @@ using cmq::chaos::Number;
 using namespace std::chrono_literals;
 
 namespace {
-
-/// Until it holds; a deadline is only a safety net.
-template <class Holds>
-void await(const std::string& what, Holds holds) {
-    for (int rounds = 0; rounds < 1'200; ++rounds, std::this_thread::sleep_for(50ms))
-        if (holds()) return;
-    FAIL("still not: " << what);
-}
 
 /// Asked again: it may have no vote yet.
 void lead(const Nodes& nodes, Number node) {
