@@ -1,7 +1,6 @@
 #include "protocol/http_actions.h"
 
 #include <algorithm>
-#include <array>
 
 #include "base/text.h"
 #include "broker/trace_context.h"
@@ -13,61 +12,6 @@ namespace cmq::protocol {
 namespace {
 
 namespace in = decoders;
-namespace out = encoders;
-
-constexpr auto table = std::to_array<ActionRow>({
-    {"CreateQueue", in::create_queue, out::queue_id},
-    {"SetQueueAttributes", in::set_queue_attributes, out::settings},
-    {"GetQueueAttributes", in::get_queue_attributes, out::attributes},
-    {"ListQueue", in::list_queue, out::queue_list},
-    {"DeleteQueue", in::delete_queue, out::nothing},
-    {"ClearQueue", in::clear_queue, out::nothing},
-    {"RewindQueue", in::rewind_queue, out::nothing},
-    {"SendMessage", in::send_message, out::message_id},
-    {"BatchSendMessage", in::batch_send_message, out::message_ids},
-    {"ReceiveMessage", in::receive_message, out::message},
-    {"BatchReceiveMessage", in::batch_receive_message, out::messages},
-    {"DeleteMessage", in::delete_message, out::nothing},
-    {"BatchDeleteMessage", in::batch_delete_message, out::nothing},
-    {"QueryQueueRoute", in::query_queue_route, out::route},
-    {"QueryTopicRoute", in::query_topic_route, out::route},
-    {"UnbindDeadLetter", in::unbind_dead_letter, out::nothing},
-    {"CreateTopic", in::create_topic, out::topic_id},
-    {"SetTopicAttributes", in::set_topic_attributes, out::nothing},
-    {"GetTopicAttributes", in::get_topic_attributes, out::topic_attributes},
-    {"ListTopic", in::list_topic, out::topic_list},
-    {"DeleteTopic", in::delete_topic, out::nothing},
-    {"PublishMessage", in::publish_message, out::message_id},
-    {"BatchPublishMessage", in::batch_publish_message, out::message_ids},
-    {"Subscribe", in::subscribe, out::subscription_id},
-    {"SetSubscriptionAttributes", in::set_subscription_attributes, out::nothing},
-    {"ClearSubscriptionFilterTags", in::clear_subscription_filter_tags, out::nothing},
-    {"GetSubscriptionAttributes", in::get_subscription_attributes, out::subscription_attributes},
-    {"ListSubscriptionByTopic", in::list_subscription_by_topic, out::subscription_list},
-    {"Unsubscribe", in::unsubscribe, out::nothing},
-    // Not part of CMQ: for the command line.
-    {"TestSubscription", in::test_subscription, out::tested},
-    {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
-    {"CancelMessage", in::cancel_message, out::next_visible_time},
-    {"MoveMessages", in::move_messages, out::moved},
-    {"ConfirmTransaction", in::confirm_transaction, out::nothing},
-    {"ListTransactions", in::list_transactions, out::peeked},
-    {"CreateSchedule", in::create_schedule, out::nothing},
-    {"DeleteSchedule", in::delete_schedule, out::nothing},
-    {"ListSchedule", in::list_schedule, out::schedules},
-    {"QueryMessageTrace", in::query_message_trace, out::track},
-    {"PeekMessage", in::peek_message, out::peeked},
-    {"WatchMessages", in::watch_messages, out::watched},
-    {"UnwatchMessages", in::unwatch_messages, out::nothing},
-    {"PeekRewind", in::peek_rewind, out::rewind_peeked},
-    {"DescribeCluster", in::describe_cluster, out::cluster},
-    {"CreateJoinToken", in::create_join_token, out::join_token},
-    {"RemoveNode", in::remove_node, out::nothing},
-    {"TransferLead", in::transfer_lead, out::nothing},
-    {"DrainNode", in::drain_node, out::nothing},
-    {"MoveClock", in::move_clock, out::nothing},
-    {"InjectFault", in::inject_fault, out::nothing},
-});
 
 /// Limited because every answer repeats it, even to clients that are not authenticated.
 constexpr std::size_t client_request_id_bytes_max = 256;
@@ -218,9 +162,10 @@ Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters
 }
 
 const ActionRow* find_action(std::string_view name) {
-    const auto row = std::ranges::find_if(
-        table, [name](const ActionRow& action) { return equal_ignoring_case(action.name, name); });
-    return row == table.end() ? nullptr : &*row;
+    const auto row = std::ranges::find_if(actions::table, [name](const ActionRow& action) {
+        return equal_ignoring_case(action.name, name);
+    });
+    return row == actions::table.end() ? nullptr : &*row;
 }
 
 WireError transaction_error(const broker::Deleted& ended, std::size_t asked) {
@@ -288,7 +233,7 @@ std::string_view action_name(const Requested& asked) { return asked.action->name
 
 std::vector<std::string_view> action_names() {
     std::vector<std::string_view> names;
-    for (const auto& row : table) names.push_back(row.name);
+    for (const auto& row : actions::table) names.push_back(row.name);
     return names;
 }
 
