@@ -17,6 +17,9 @@ struct Id {
 /// Position in a group's replicated log; the first entry has 1.
 using LogIndex = Id<struct LogIndexTag>;
 
+/// A node's number and incarnation (broker/node_id.h); 0: nobody.
+using NodeId = Id<struct NodeTag>;
+
 /// Wall time as data, UTC, whole milliseconds. Never read from a clock by a pure module.
 using Stamp = std::chrono::sys_time<std::chrono::milliseconds>;
 

@@ -10,7 +10,7 @@
 
 namespace cmq::broker {
 
-using NodeId = Id<struct NodeTag>;  // number << 16 | incarnation, as in raft; 0: nobody
+using cmq::NodeId;  // number << 16 | incarnation
 
 inline constexpr unsigned incarnation_bits = 16;
 inline constexpr std::uint64_t incarnation_max = (1u << incarnation_bits) - 1;

@@ -15,7 +15,7 @@ namespace cmq::raft {
 using Term = Id<struct TermTag>;
 using Index = LogIndex;
 using Group = Id<struct GroupTag>;  // the first group has 1
-using NodeId = Id<struct NodeTag>;  // node and incarnation; 0: nobody
+using cmq::NodeId;
 
 constexpr Index next(Index index) { return Index{index.value + 1}; }
 constexpr Index previous(Index index) { return Index{index.value == 0 ? 0 : index.value - 1}; }
