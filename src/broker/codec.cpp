@@ -96,32 +96,6 @@ bool has_later(const AttributeChanges& changes) {
            has_third(changes);
 }
 
-/// Whether a command has the fields that are new in version 9.
-struct IsForSqs {
-    bool operator()(const CreateQueue& create) const { return has_third(create.attributes); }
-    bool operator()(const SetQueueAttributes& set) const { return has_third(set.attributes); }
-    bool operator()(const CreateTopic& create) const { return has_third(create.attributes); }
-    bool operator()(const Send& send) const {
-        return send.dedup_by != DedupBy::id_and_content || send.skips_delay ||
-               send.counted_bytes > 0;
-    }
-    bool operator()(const Publish& publish) const {
-        return publish.dedup_by != DedupBy::id_and_content || publish.has_envelope;
-    }
-    bool operator()(const Receive& receive) const { return receive.sqs_rules; }
-    bool operator()(const DeleteMessages& command) const { return command.may_be_late; }
-    bool operator()(const Subscribe& subscribe) const {
-        return !subscribe.policy.empty() || subscribe.policy_of_body ||
-               subscribe.content == Content::envelope || subscribe.content == Content::scf;
-    }
-    bool operator()(const SetSubscription& set) const {
-        return set.policy || set.policy_of_body || set.content == Content::envelope ||
-               set.content == Content::scf;
-    }
-    bool operator()(const auto&) const { return false; }
-};
-constexpr IsForSqs is_for_sqs;
-
 void put(Encoder& out, std::optional<bool> choice) { out.u8(choice ? (*choice ? 2 : 1) : 0); }
 
 std::optional<bool> get_choice(Decoder& in) {
@@ -235,14 +209,9 @@ Endpoint get_endpoint(Decoder& in) {
     return {protocol, address, in.text()};
 }
 
-bool is_empty(const Properties& properties) {
-    return properties.routing_key.empty() && properties.tags.empty() && properties.group.empty() &&
-           properties.attributes.empty();
-}
-
 std::string block_of(const Properties& properties) {
     std::string block;
-    if (is_empty(properties)) return block;
+    if (properties.empty()) return block;
     Encoder out(block);
     put(out.text(properties.routing_key), properties.tags);
     out.text(properties.group).varint(properties.attributes.size());
@@ -252,6 +221,7 @@ std::string block_of(const Properties& properties) {
 
 struct Put {
     Encoder& out;
+    FormatVersion version;  // of the command
 
     Encoder& tag(Tag value) const { return out.u8(value); }
     void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
@@ -269,10 +239,10 @@ struct Put {
     void operator()(const Send& send) const {
         tag(tag_send).text(send.queue).zigzag(send.delay).text(send.dedup_id);
         put(out, send.bodies);
-        if (send.stream.source.empty() && is_empty(send.properties) && !is_for_sqs(send)) return;
+        if (version < topic_format) return;
         put(out.text(send.stream.source), send.stream.positions);
         out.text(block_of(send.properties));
-        if (is_for_sqs(send))
+        if (version >= sqs_format)
             out.u8(static_cast<std::uint8_t>(send.dedup_by))
                 .u8(send.skips_delay)
                 .u32(send.counted_bytes);
@@ -316,7 +286,7 @@ struct Put {
     void operator()(const Publish& publish) const {
         tag(tag_publish).text(publish.topic).text(publish.dedup_id);
         put(out.text(block_of(publish.properties)), publish.bodies);
-        if (is_for_sqs(publish))
+        if (version >= sqs_format)
             out.u8(static_cast<std::uint8_t>(publish.dedup_by)).u8(publish.has_envelope);
     }
     void operator()(const Subscribe& subscribe) const {
@@ -327,7 +297,7 @@ struct Put {
         put_numbers<subscription_rows>(out.zigzag(subscribe.lifetime), subscribe.attributes);
         out.u8(static_cast<std::uint8_t>(subscribe.retry));
         out.u8(static_cast<std::uint8_t>(subscribe.content));
-        if (is_for_sqs(subscribe)) out.text(subscribe.policy).u8(subscribe.policy_of_body);
+        if (version >= sqs_format) out.text(subscribe.policy).u8(subscribe.policy_of_body);
     }
     void operator()(const SetSubscription& set) const {
         tag(tag_set_subscription).text(set.topic).text(set.name);
@@ -339,7 +309,7 @@ struct Put {
         out.u8(set.retry ? static_cast<std::uint8_t>(*set.retry) : 0);
         out.u8(set.content ? static_cast<std::uint8_t>(*set.content) : 0);
         put(out, set.secret);
-        if (!is_for_sqs(set)) return;
+        if (version < sqs_format) return;
         put(out, set.policy);
         put(out, set.policy_of_body);
     }
@@ -737,37 +707,32 @@ Result<Properties> decode_properties(std::string_view block) {
     return properties;
 }
 
-const std::vector<std::string_view>& bodies_of(const Action& action) {
-    static const std::vector<std::string_view> none;
-    if (const auto* send = std::get_if<Send>(&action)) return send->bodies;
-    if (const auto* publish = std::get_if<Publish>(&action)) return publish->bodies;
-    if (const auto* run = std::get_if<RunSchedule>(&action)) return run->bodies;
-    return none;
+Traits traits_of(const Action& action) {
+    return std::visit([](const auto& command) { return command.traits(); }, action);
 }
 
-std::string_view properties_of(const Action& action) {
-    if (const auto* send = std::get_if<Send>(&action)) return send->block;
-    if (const auto* publish = std::get_if<Publish>(&action)) return publish->block;
-    return {};
+const std::vector<std::string_view>& bodies_of(const Action& action) {
+    static const std::vector<std::string_view> none;
+    const auto* bodies = traits_of(action).payload.bodies;
+    return bodies ? *bodies : none;
 }
 
 Command with_bodies(Command command, std::size_t first, std::size_t count) {
-    const auto cut = [&](std::vector<std::string_view>& bodies) {
-        const auto begin = bodies.begin() + static_cast<std::ptrdiff_t>(first);
-        bodies = {begin, begin + static_cast<std::ptrdiff_t>(count)};
-    };
     command.caller = {};
+    // The traits point into `command`, which is not const.
+    if (auto* bodies =
+            const_cast<std::vector<std::string_view>*>(traits_of(command.action).payload.bodies)) {
+        const auto begin = bodies->begin() + static_cast<std::ptrdiff_t>(first);
+        *bodies = {begin, begin + static_cast<std::ptrdiff_t>(count)};
+    }
     if (auto* send = std::get_if<Send>(&command.action)) {
-        cut(send->bodies);
         send->dedup_id = {};
         send->stream = {};
     }
     if (auto* publish = std::get_if<Publish>(&command.action)) {
-        cut(publish->bodies);
         publish->dedup_id = {};
         publish->has_envelope &= count == 2;
     }
-    if (auto* run = std::get_if<RunSchedule>(&command.action)) cut(run->bodies);
     return command;
 }
 
@@ -780,39 +745,18 @@ void encode(const Command& command, std::string& out) {
         encoder.varint(command.space.value).u8(tag_called).text(command.caller).text(called);
         return;
     }
-    encoder.u8(byte_of(version_of(command.action))).varint(command.space.value);
-    std::visit(Put{encoder}, command.action);
+    const auto version = version_of(command.action);
+    encoder.u8(byte_of(version)).varint(command.space.value);
+    std::visit(Put{encoder, version}, command.action);
 }
 
-FormatVersion version_of(const Action& action) {
-    const auto* subscribe = std::get_if<Subscribe>(&action);
-    const auto* resubscribe = std::get_if<SetSubscription>(&action);
-    if (subscribe && subscribe->content == Content::scf) return push_format;
-    if (resubscribe && resubscribe->content == Content::scf) return push_format;
-    if (const auto* run = std::get_if<RunSchedule>(&action); run && run->failure)
-        return content_format;
-    if (std::holds_alternative<RepairQueryLimits>(action)) return digest_format;
-    if (std::holds_alternative<SkipNumbers>(action)) return skip_format;
-    if (std::visit(is_for_sqs, action)) return sqs_format;
-    if (std::holds_alternative<MoveClock>(action)) return clock_format;
-    if (std::holds_alternative<EndTransactions>(action)) return transaction_format;
-    constexpr std::size_t first_of_topics = 17;  // CreateTopic and what follows it
-    if (action.index() >= first_of_topics) return topic_format;
-    if (std::holds_alternative<SetTime>(action)) return timed_format;
-    const auto* send = std::get_if<Send>(&action);
-    if (send && (!send->stream.source.empty() || !is_empty(send->properties))) return topic_format;
-    const auto* create = std::get_if<CreateQueue>(&action);
-    const auto* change = std::get_if<SetQueueAttributes>(&action);
-    const auto* attributes = create ? &create->attributes : change ? &change->attributes : nullptr;
-    if (attributes && has_queries(*attributes)) return transaction_format;
-    if (attributes && has_later(*attributes)) return topic_format;
-    const auto* receive = std::get_if<Receive>(&action);
-    if (receive && receive->visibility_timeout != 0) return transaction_format;
-    const auto* visibility = std::get_if<ChangeVisibility>(&action);
-    if (visibility && visibility->delay) return topic_format;
-    const auto* set = std::get_if<SetNode>(&action);
-    return set && !set->key.empty() ? FormatVersion{2} : oldest_format;
+FormatVersion version_of(const AttributeChanges& changes) {
+    if (has_third(changes)) return sqs_format;
+    if (has_queries(changes)) return transaction_format;
+    return has_later(changes) ? topic_format : oldest_format;
 }
+
+FormatVersion version_of(const Action& action) { return traits_of(action).format; }
 
 FormatVersion version_of(std::string_view bytes) { return {Decoder(bytes).u8()}; }
 

@@ -17,6 +17,7 @@
 #include "broker/format_version.h"
 #include "broker/limits.h"
 #include "broker/node_id.h"
+#include "broker/traits.h"
 
 namespace cmq::broker {
 
@@ -58,6 +59,10 @@ struct Properties {
     std::vector<std::string_view> tags{};
     std::string_view group{};  // a FIFO queue delivers the messages of one group in order
     std::vector<std::pair<std::string_view, std::string_view>> attributes{};  // names and values
+
+    bool empty() const {
+        return routing_key.empty() && tags.empty() && group.empty() && attributes.empty();
+    }
 
     /// Returns the value of an attribute; empty: there is none.
     std::string_view find(std::string_view name) const {
@@ -107,6 +112,8 @@ struct AttributeChanges {
     /// share a dead-letter queue.
     bool sqs_ranges = false;
 };
+/// The oldest version that can express `changes`.
+FormatVersion version_of(const AttributeChanges& changes);
 
 /// The same for a subscription.
 struct SubscriptionChanges {
@@ -118,24 +125,54 @@ struct SubscriptionChanges {
 /// The first command of every log: what all replicas must agree on for ever.
 struct FoundCluster {
     std::string_view secret;  // 32 random bytes; receipt handles are keyed by it
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 struct CreateQueue {
     std::string_view queue;
     AttributeChanges attributes;
+
+    Traits traits() const {
+        return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 struct SetQueueAttributes {
     std::string_view queue;
     AttributeChanges attributes;
+
+    Traits traits() const {
+        return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 struct DeleteQueue {
     std::string_view queue;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::empties, queue, no_payload);
+    }
 };
 struct ClearQueue {
     std::string_view queue;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::empties, queue, no_payload);
+    }
 };
 struct RewindQueue {
     std::string_view queue;
     Stamp to;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 /// Numbers the messages that another cluster pushes, so that repeated ones are recognised
 /// (broker/catalog/streams.h).
@@ -164,6 +201,16 @@ struct Send {
     /// Unless 0, the size of each message as its client counts it, which the queue's limit is
     /// compared with. The API must have limited the real one. Since version 9.
     std::uint32_t counted_bytes = 0;
+
+    Traits traits() const {
+        const bool is_for_sqs =
+            dedup_by != DedupBy::id_and_content || skips_delay || counted_bytes > 0;
+        const bool is_plain = stream.source.empty() && properties.empty();
+        const auto format = is_for_sqs ? sqs_format : is_plain ? oldest_format : topic_format;
+        const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
+        return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
+                      {&bodies, block});
+    }
 };
 /// As Receive::visibility_timeout: the messages can be received again at once. Needs `sqs_rules`.
 inline constexpr std::int64_t unhidden = -1;
@@ -177,12 +224,26 @@ struct Receive {
     /// Needs `sqs_rules`. Unless 0, a receive with the same number gets the same messages and
     /// handles, while they are in flight and for dedup_seconds at most.
     std::uint64_t attempt = 0;
+
+    Traits traits() const {
+        const auto format = sqs_rules                 ? sqs_format
+                            : visibility_timeout != 0 ? transaction_format
+                                                      : oldest_format;
+        return Traits(format, Repetition::harmless, Issuer::client, Cost::receive, Effect::other,
+                      queue, no_payload);
+    }
 };
 struct DeleteMessages {
     std::string_view queue;
     std::vector<std::uint64_t> handles;  // as the client gave them; 0 is never valid
     /// A handle holds beyond its lease, until the message is received again. Since version 9.
     bool may_be_late = false;
+
+    Traits traits() const {
+        const auto format = may_be_late ? sqs_format : oldest_format;
+        return Traits(format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
+                      queue, no_payload);
+    }
 };
 /// Ours: hides a received message for `timeout` from now; 0 gives it back.
 struct ChangeVisibility {
@@ -190,18 +251,34 @@ struct ChangeVisibility {
     std::uint64_t handle = 0;
     std::int64_t timeout = 0;             // s, 0 .. 43200
     std::optional<std::int64_t> delay{};  // s, with timeout 0; nothing: the queue's retry delay
+
+    Traits traits() const {
+        const auto format = delay ? topic_format : oldest_format;
+        return Traits(format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
+                      queue, no_payload);
+    }
 };
 /// Ours: deletes a message that was never received, or gives a delayed one a new time.
 struct CancelMessage {
     std::string_view queue;
     MessageId id;
     std::optional<std::int64_t> delay{};  // s from now; nothing: delete it
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 /// Commits or rolls back messages that were sent in transactions: they enter the queue, or are
 /// deleted. Since version 7.
 struct EndTransactions {
     std::string_view queue;
     std::vector<std::uint64_t> committed{}, rolled_back{};  // ids of messages
+
+    Traits traits() const {
+        return Traits(transaction_format, Repetition::no_effect, Issuer::client, Cost::free,
+                      Effect::enqueues, queue, no_payload);
+    }
 };
 /// Ours: moves ready messages to another queue, those from sequence `from` on.
 struct MoveMessages {
@@ -209,6 +286,11 @@ struct MoveMessages {
     std::string_view to{};  // empty: each goes back to where it became a dead letter
     std::uint64_t from = 0;
     std::uint32_t count = 1;
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::uses_ids, queue, no_payload);
+    }
 };
 /// Ours: adds a recurring message, sent each `every` seconds, or as `cron` says
 /// (schedule/next_run.h).
@@ -216,9 +298,19 @@ struct AddSchedule {
     std::string_view name, queue, body;
     std::int64_t every = 0;
     std::string_view cron{}, time_zone{};
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 struct RemoveSchedule {
     std::string_view name;
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 /// From the leader: sends the run that was due at `due`, or counts it as missed if there is no
 /// body, and says when the next one is. `due` 0: the schedule is new and had no run yet.
@@ -229,17 +321,36 @@ struct RunSchedule {
     /// If given, this is not a run: it reports why the leader cannot compute the next one, or, if
     /// empty, that it can again. Since version 11.
     std::optional<std::string_view> failure{};
+
+    Traits traits() const {
+        const auto format = failure ? content_format : topic_format;
+        return Traits(format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::enqueues, {}, {&bodies});
+    }
 };
 /// Undoes receives whose answer could not be delivered: the messages' receive counts go down again.
 struct Unreceive {
     std::string_view queue;
     std::vector<std::uint64_t> handles;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::no_effect, Issuer::client, Cost::free,
+                      Effect::other, queue, no_payload);
+    }
 };
 // Topics. Commands on queues also change and delete topics, in the space of topics.
 struct CreateTopic {
     std::string_view topic;
     AttributeChanges attributes;
     FilterType filter = FilterType::tags;
+
+    Traits traits() const {
+        // The attributes of version 7 are for transactions, which topics do not have.
+        const auto needed = version_of(attributes);
+        const auto format = needed >= sqs_format ? needed : topic_format;
+        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
+                      topic, no_payload);
+    }
 };
 struct Publish {
     std::string_view topic;
@@ -250,6 +361,14 @@ struct Publish {
     DedupBy dedup_by = DedupBy::id_and_content;
     /// There are two bodies: a message, and the same for Content::envelope. Since version 9.
     bool has_envelope = false;
+
+    Traits traits() const {
+        const bool is_for_sqs = dedup_by != DedupBy::id_and_content || has_envelope;
+        const auto format = is_for_sqs ? sqs_format : topic_format;
+        const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
+        return Traits(format, repetition, Issuer::client, Cost::publish, Effect::enqueues, topic,
+                      {&bodies, block});
+    }
 };
 struct Subscribe {
     std::string_view topic;
@@ -262,6 +381,15 @@ struct Subscribe {
     Content content = Content::json;
     std::string_view policy{};    // broker/policy.h; empty: none. Since version 9
     bool policy_of_body = false;  // it looks at the body, not at the attributes
+
+    Traits traits() const {
+        const bool is_for_sqs = !policy.empty() || policy_of_body || content == Content::envelope;
+        const auto format = content == Content::scf ? push_format
+                            : is_for_sqs            ? sqs_format
+                                                    : topic_format;
+        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
+                      topic, {.endpoint = &to});
+    }
 };
 /// Lists that are given replace the old ones. Also renews a subscription that has a lifetime.
 struct SetSubscription {
@@ -275,10 +403,25 @@ struct SetSubscription {
     std::optional<std::string_view> secret{};
     std::optional<std::string_view> policy{};
     std::optional<bool> policy_of_body{};
+
+    Traits traits() const {
+        const bool is_for_sqs =
+            policy || policy_of_body.has_value() || content == Content::envelope;
+        const auto format = content == Content::scf ? push_format
+                            : is_for_sqs            ? sqs_format
+                                                    : topic_format;
+        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
+                      topic, {.endpoint = to ? &*to : nullptr});
+    }
 };
 struct Unsubscribe {
     std::string_view topic;
     std::string_view name;
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, topic, no_payload);
+    }
 };
 /// Reports what became of messages that were received to be pushed. Only the leader sends it.
 struct Settle {
@@ -289,20 +432,40 @@ struct Settle {
     std::int64_t retry_after = 0;          // ms, of the failed one; below 0: it is given up
     std::string_view failure;              // what its endpoint answered, for people
     bool anew = false;                     // a new pusher begins: undo all other receives, too
+
+    Traits traits() const {
+        return Traits(topic_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, queue, no_payload);
+    }
 };
 /// Does a bounded amount of what is due: ends leases and delays, removes expired messages.
-struct Tick {};
+struct Tick {
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::may_use_ids, {}, no_payload);
+    }
+};
 /// Tells the state what the leader knows of the time (broker/timeline.h). No client sends it.
 struct SetTime {
     Stamp now;               // state time; later than the state's clock only after a start
     Stamp wall;              // the wall clock time at `now`
     bool confirmed = false;  // it held for long, and a majority agrees
+
+    Traits traits() const {
+        return Traits(timed_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 /// For testing what waits: moves the clock on by `by`. Then time stands still, goes on, or does as
 /// before (`still`: true, false, nothing). For brokers in development. Since version 7.
 struct MoveClock {
     std::int64_t by = 0;  // ms
     std::optional<bool> still{};
+
+    Traits traits() const {
+        return Traits(clock_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 
 // The directory of nodes (broker/catalog/directory.h). No client asks for these: a leader proposes
@@ -318,27 +481,53 @@ struct AddNode {
     NodeId replaces;                      // 0: nobody; else it gets that node's next incarnation
     FormatVersion knows = oldest_format;  // the newest version of its program; refused if too old
     std::string_view key = {};            // the digest of its public key; empty: cannot ask again
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 /// Sets the addresses of a node. The first of all founds the directory.
 struct SetNode {
     NodeId node;
     std::string_view peer_address, endpoint, zone;
     std::string_view key = {};  // as in AddNode; empty: as before. Since version 2
+
+    Traits traits() const {
+        const auto format = key.empty() ? oldest_format : FormatVersion{2};
+        return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
+                      {}, no_payload);
+    }
 };
 struct DropNode {
     NodeId node;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 /// Puts version `to` in force from the next command on (broker/format_version.h). Refused when the
 /// directory has a node that is not in `heard`, the nodes known to support it.
 struct RaiseFormat {
     FormatVersion to;
     std::vector<NodeId> heard;
+
+    Traits traits() const {
+        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 /// Moves the counters of message ids, queue ids and leases past numbers that the cluster which this
 /// one was copied from may have given out (engine/repair/sole_voter.h). Puts `skip_format` in
 /// force.
 struct SkipNumbers {
     Stamp now;  // by the wall clock; see `skipped` in broker/apply/core.h
+
+    Traits traits() const {
+        return Traits(skip_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::uses_ids, {}, no_payload);
+    }
 };
 /// Gives all replicas the same `max_queries`. Before `digest_format` a node lost it when it loaded
 /// its state, so the leader proposes its own values once that version is in force. A queue whose
@@ -346,19 +535,24 @@ struct SkipNumbers {
 struct RepairQueryLimits {
     /// Queues in the space of transactions, each with its limit; 0: the default.
     std::vector<std::pair<QueueId, std::int64_t>> limits;
+
+    Traits traits() const {
+        return Traits(digest_format, Repetition::harmful, Issuer::internal, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
 };
 
-using Action = std::variant<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue,
-                            RewindQueue, Send, Receive, DeleteMessages, ChangeVisibility, Unreceive,
-                            Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime, CreateTopic,
-                            Publish, Subscribe, SetSubscription, Unsubscribe, Settle, CancelMessage,
-                            MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
-                            EndTransactions, SkipNumbers, RepairQueryLimits>;
+using Action =
+    OneOf<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue, RewindQueue, Send,
+          Receive, DeleteMessages, ChangeVisibility, Unreceive, Tick, AddNode, SetNode, DropNode,
+          RaiseFormat, SetTime, CreateTopic, Publish, Subscribe, SetSubscription, Unsubscribe,
+          Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
+          EndTransactions, SkipNumbers, RepairQueryLimits>;
 
+/// The traits point into `action`.
+Traits traits_of(const Action& action);
 /// The message bodies in `action`; most commands have none.
 const std::vector<std::string_view>& bodies_of(const Action& action);
-/// The encoded properties (broker/codec.h) of those bodies. Only decoded commands have them.
-std::string_view properties_of(const Action& action);
 
 struct Command {
     Namespace space;  // of the caller's key; requests name none

@@ -19,16 +19,27 @@
 //     9   what the SQS API needs: longer names and attributes, labels, delays of queues, repeated
 //         receives, late deletes, filter policies, envelopes
 //     10  a restored copy skips the ids and handles that the original may have given out
-//     11  replicas compare digests; watches; more about pushes; trace context is not content
+//     11  digest_format: replicas compare digests of their states; RepairQueryLimits; a queue's
+//         undecided transactions are rescheduled when it is changed or cleared
+//         watch_format: the question Watch
+//         push_format: Content::scf; rows keep the sizes of messages that wait for a subscription,
+//         so its limit in bytes is exact; those that expire count as dropped
+//         content_format: trace context counts neither for deduplication nor for the limits of
+//         attributes, nor does the overhead of Base64 for those limits; a delay must be shorter
+//         than the retention; a schedule's body must fit its queue; RunSchedule::failure; the
+//         question ListSchedulePage
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
 // first byte tells a leader whether it may write the command yet.
 //
-// To add a field: read and write it last, only where the version of the command (`version_of` in
-// codec.cpp) or of the row is the new one, and give it a default that means "as before". A row may
-// have it only once its version is in force: apply looks at Core::format. To add a command: give it
-// a tag, and a line in `version_of`.
+// To add a field: read and write it last, only where the version of the command (its `traits()` in
+// command.h) or of the row is the new one, and give it a default that means "as before". A row may
+// have it only once its version is in force: apply looks at Core::format.
+//
+// To add a command: name its version here; declare it with its `traits()` in command.h, and list it
+// last in `Action`; give it a tag, a `Put` and a case for reading in codec.cpp; declare its `on` in
+// apply/core.h, and define that in one of apply/apply*.cpp.
 #pragma once
 
 #include "base/ids.h"

@@ -11,22 +11,16 @@ namespace {
 
 using namespace std::chrono_literals;
 
-template <class... Actions>
-bool is_any(const protocol::Call& call) {
+const broker::Action* action_in(const protocol::Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
-    return command && (std::holds_alternative<Actions>(command->action) || ...);
+    return command ? &command->action : nullptr;
 }
 
 /// Whether a subscription names a private host to push to. Names that resolve to a private address
 /// are refused at each push.
 bool names_private_host(const protocol::Call& call) {
-    const auto* command = std::get_if<broker::Command>(&call.what);
-    if (command == nullptr) return false;
-    const broker::Endpoint* to = nullptr;
-    if (const auto* subscribe = std::get_if<broker::Subscribe>(&command->action))
-        to = &subscribe->to;
-    if (const auto* set = std::get_if<broker::SetSubscription>(&command->action); set && set->to)
-        to = &*set->to;
+    const auto* action = action_in(call);
+    const auto* to = action ? broker::traits_of(*action).payload.endpoint : nullptr;
     if (to == nullptr || to->protocol == broker::Protocol::queue) return false;
     const auto url = parse_url(to->address);
     return url && net::is_private_host(url->host);
@@ -132,9 +126,11 @@ std::optional<protocol::WireError> Service::objection_to(const protocol::Call& c
 void Service::serve(const Shared& exchange, protocol::Call call) {
     using namespace broker;
     const auto& session = exchange->session;
-    exchange->request->is_send = session && is_any<Send, Publish, EndTransactions>(call);
+    const auto* action = session ? action_in(call) : nullptr;
+    exchange->request->is_send = action && traits_of(*action).effect == Effect::enqueues;
     if (exchange->request->is_send) session->last_send = exchange;
-    const bool may_miss = session && is_any<Receive>(call) && call.polling_wait.value_or(0s) == 0s;
+    const bool may_miss =
+        action && std::holds_alternative<Receive>(*action) && call.polling_wait.value_or(0s) == 0s;
     const auto send = may_miss ? session->last_send.lock() : nullptr;
     if (!send) return begin(exchange, std::move(call));
     send->request->followers.emplace_back([this, exchange, call] { begin(exchange, call); });

@@ -10,11 +10,12 @@ constexpr double receive_share = 1.1;         // of the limit for sends
 
 }  // namespace
 
-RateLimit::Need RateLimit::messages(broker::Namespace space, std::string_view queue,
-                                    Direction direction, std::size_t count) const {
+std::optional<RateLimit::Need> RateLimit::messages(broker::Namespace space, std::string_view queue,
+                                                   Direction direction, std::size_t count) const {
+    if (limits_.messages == 0) return {};
     const double share = direction == Direction::receive ? receive_share : 1;
-    return {Name{space.value, queue, direction}, limits_.messages * share,
-            static_cast<double>(count)};
+    return Need{Name{space.value, queue, direction}, limits_.messages * share,
+                static_cast<double>(count)};
 }
 
 std::optional<RateLimit::Need> RateLimit::control(broker::Namespace space) const {
@@ -26,25 +27,23 @@ std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) const {
     if (const auto* query = std::get_if<broker::Query>(&call.what)) return control(query->space);
     const auto* command = std::get_if<broker::Command>(&call.what);
     if (command == nullptr) return control({});
-    const auto& action = command->action;
-    if (const auto* send = std::get_if<broker::Send>(&action)) {
-        if (limits_.messages == 0) return {};
-        return messages(command->space, send->queue, Direction::send, send->bodies.size());
+    const auto traits = broker::traits_of(command->action);
+    const auto space = command->space;
+    const auto bodies = traits.payload.bodies ? traits.payload.bodies->size() : 0;
+    switch (traits.cost) {
+        case broker::Cost::free:
+            break;
+        case broker::Cost::control:
+            return control(space);
+        case broker::Cost::send:
+            return messages(space, traits.target, Direction::send, bodies);
+        case broker::Cost::publish:
+            return messages(broker::space_of(space, broker::Kind::topic), traits.target,
+                            Direction::send, bodies);
+        case broker::Cost::receive:
+            return messages(space, traits.target, Direction::receive, 1);
     }
-    if (const auto* publish = std::get_if<broker::Publish>(&action)) {
-        if (limits_.messages == 0) return {};
-        return messages(broker::space_of(command->space, broker::Kind::topic), publish->topic,
-                        Direction::send, publish->bodies.size());
-    }
-    if (const auto* receive = std::get_if<broker::Receive>(&action)) {
-        if (limits_.messages == 0) return {};
-        return messages(command->space, receive->queue, Direction::receive, 1);
-    }
-    const bool frees = std::holds_alternative<broker::DeleteMessages>(action) ||
-                       std::holds_alternative<broker::ChangeVisibility>(action) ||
-                       std::holds_alternative<broker::Unreceive>(action) ||
-                       std::holds_alternative<broker::EndTransactions>(action);
-    return frees ? std::nullopt : control(command->space);
+    return {};
 }
 
 std::optional<broker::Reason> RateLimit::take(const Call& call, Steady now) {

@@ -52,8 +52,8 @@ private:
 
     std::optional<Need> need_of(const Call& call) const;
     std::optional<Need> control(broker::Namespace space) const;  // nothing: no limit
-    Need messages(broker::Namespace space, std::string_view queue, Direction direction,
-                  std::size_t count) const;
+    std::optional<Need> messages(broker::Namespace space, std::string_view queue,
+                                 Direction direction, std::size_t count) const;
     bool take(const Need& need, Steady now, bool even_in_debt);
     void forget_full(Steady now);
 

@@ -23,35 +23,18 @@ std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
 }
 
 Routing::Twice twice(const Call& call) {
-    using enum Routing::Twice;
+    using enum broker::Repetition;
     if (std::holds_alternative<engine::ClusterRequest>(call.what) ||
         std::holds_alternative<broker::TestSubscription>(call.what))
         return no_effect;
     const auto* command = std::get_if<broker::Command>(&call.what);
-    if (!command || receive_in(call)) return harmless;
-    const auto& action = command->action;
-    if (const auto* send = std::get_if<broker::Send>(&action))
-        return send->dedup_id.empty() ? harmful : no_effect;
-    if (const auto* publish = std::get_if<broker::Publish>(&action))
-        return publish->dedup_id.empty() ? harmful : no_effect;
-    const bool names_leases = std::holds_alternative<broker::DeleteMessages>(action) ||
-                              std::holds_alternative<broker::ChangeVisibility>(action) ||
-                              std::holds_alternative<broker::Unreceive>(action) ||
-                              std::holds_alternative<broker::EndTransactions>(action);
-    return names_leases ? no_effect : harmful;
-}
-
-template <class... Kinds>
-bool is_any(const broker::Action& action) {
-    return (std::holds_alternative<Kinds>(action) || ...);
+    return command ? broker::traits_of(command->action).repetition : harmless;
 }
 
 /// What only a leader proposes: no other node may ask for it.
 bool is_internal(const Call& call) {
-    using namespace broker;
-    const auto* command = std::get_if<Command>(&call.what);
-    return command && is_any<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
-                             Settle, RunSchedule, SkipNumbers, RepairQueryLimits>(command->action);
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command && broker::traits_of(command->action).issuer == broker::Issuer::internal;
 }
 
 /// The customer's own namespace. Calls about topics and subscriptions name one that is derived from
@@ -196,10 +179,8 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;
         const auto now = clock_.steady();
-        if (reason == broker::Reason::not_leader) {
-            const raft::NodeId leader{answer.outcome.error().leader.value};
-            return go_on(errand, route.refused_here(leader, now));
-        }
+        if (reason == broker::Reason::not_leader)
+            return go_on(errand, route.refused_here(answer.outcome.error().leader, now));
         if (reason == broker::Reason::unknown_outcome)
             return go_on(errand, route.failed(Code::unknown_outcome, now));
     }

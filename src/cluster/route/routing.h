@@ -15,18 +15,14 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "broker/reply.h"
+#include "broker/traits.h"
 #include "raft/types.h"
 
 namespace cmq::cluster {
 
 class Routing {
 public:
-    /// What happens if the request is carried out twice.
-    enum class Twice : std::uint8_t {
-        harmless,   // a read, or a receive: the leases of a lost answer expire
-        no_effect,  // the second changes nothing, but may be refused
-        harmful,
-    };
+    using Twice = broker::Repetition;
     /// `end`: when the client stops waiting.
     Routing(Twice twice, Steady end) : end_(end), twice_(twice) {}
 

@@ -79,8 +79,9 @@ Result<std::vector<Carried>> read_bodies(std::string_view payload, broker::Forma
     for (std::size_t at = 0; at < entry.commands.size(); ++at) {
         const auto command = CMQ_TRY(broker::decode(entry.commands[at]));
         if (!entry.slots.empty()) slot = entry.slots[at];
+        const auto properties = broker::traits_of(command.action).payload.properties;
         for (const auto body : broker::bodies_of(command.action))
-            bodies.push_back({slot++, body, broker::properties_of(command.action)});
+            bodies.push_back({slot++, body, properties});
     }
     return bodies;
 }

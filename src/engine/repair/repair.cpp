@@ -24,14 +24,6 @@ const broker::Send* send_in(const broker::Command& command) {
     return std::get_if<broker::Send>(&command.action);
 }
 
-std::optional<std::string_view> emptied_by(const broker::Command& command) {
-    if (const auto* cleared = std::get_if<broker::ClearQueue>(&command.action))
-        return cleared->queue;
-    if (const auto* deleted = std::get_if<broker::DeleteQueue>(&command.action))
-        return deleted->queue;
-    return std::nullopt;
-}
-
 broker::LoggedSend logged(broker::Namespace space, const broker::Publish& publish,
                           broker::BodyAt first, Stamp born, bool follows) {
     const auto& properties = publish.properties;
@@ -313,8 +305,9 @@ private:
                     follows = false;
                     before = {};
                 }
-                if (const auto queue = emptied_by(command))
-                    emptied_at[{command.space, std::string(*queue)}] = sends.size();
+                const auto traits = broker::traits_of(command.action);
+                if (traits.effect == broker::Effect::empties)
+                    emptied_at[{command.space, std::string(traits.target)}] = sends.size();
                 const auto count =
                     static_cast<std::uint32_t>(broker::bodies_of(command.action).size());
                 if (const auto* send = send_in(command))
@@ -325,10 +318,8 @@ private:
                     sends.push_back(logged(command.space, *publish, {*index, slot}, view.stamp,
                                            std::exchange(follows, true)));
                 // Messages that the command moved got ids, too, so the next send does not follow.
-                const bool is_tick = std::holds_alternative<broker::Tick>(command.action);
-                const bool is_move = std::holds_alternative<broker::MoveMessages>(command.action);
-                const bool skips = std::holds_alternative<broker::SkipNumbers>(command.action);
-                follows &= !(buries || is_move || skips || (moves && is_tick));
+                follows &= !(buries || traits.effect == broker::Effect::uses_ids ||
+                             (moves && traits.effect == broker::Effect::may_use_ids));
                 slot += count;
             }
         }
