@@ -31,7 +31,7 @@ struct Due {
     Stamp age = never;        // a message is a dead letter by its age then, or later
 
     // Not in the row.
-    Stamp attend = never;  // from its subscription: it ends, or moves messages (topics.h)
+    Stamp attend = never;  // from its subscription: it ends, or moves messages (catalog/topics.h)
     Stamp listed = never;  // its place in Core::due
     bool woken = false;    // is in Core::woken
 };
