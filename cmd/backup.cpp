@@ -125,8 +125,7 @@ Result<std::optional<std::string>> member_in(store::Files& files, client::Client
     const auto identity = CMQ_TRY(cluster::look_at_identity(files, directory));
     const auto told = CMQ_TRY(node::read_joined(files, directory));
     if (!identity || !told) return std::nullopt;
-    const auto own = std::ranges::find(told->nodes, broker::NodeId{identity->node.value},
-                                       &broker::NodeEntry::node);
+    const auto own = std::ranges::find(told->nodes, identity->node, &broker::NodeEntry::node);
     if (own == told->nodes.end()) return std::nullopt;
     const auto cluster = CMQ_TRY(client.admin().cluster());
     for (const auto& node : cluster.nodes)

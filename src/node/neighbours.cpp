@@ -18,8 +18,6 @@ constexpr std::chrono::milliseconds old_leader_patience{300};
 constexpr std::chrono::seconds question_patience{1};
 constexpr std::chrono::hours idle_time{1};  // arbitrary: new work wakes the introducer
 
-raft::NodeId raft_id(broker::NodeId node) { return raft::NodeId{node.value}; }
-
 }  // namespace
 
 Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options options,
@@ -114,8 +112,7 @@ void Neighbours::follow(raft::NodeId leader) {
 }
 
 void Neighbours::end_calls_at(Steady deadline) {
-    for (const auto& node : nodes())
-        links_->hurry(raft::NodeId{node.node.value}, cluster::Stream::calls, deadline);
+    for (const auto& node : nodes()) links_->hurry(node.node, cluster::Stream::calls, deadline);
 }
 
 void Neighbours::on_call(std::string request, const cluster::Responder& reply) {
@@ -163,7 +160,7 @@ void Neighbours::found(raft::NodeId node, const net::PeerAddress& at) {
         return changed_.notify_one();
     }
     for (auto row : nodes()) {
-        if (raft_id(row.node) != node) continue;
+        if (row.node != node) continue;
         row.peer_address = net::local_authority(at.host, at.port);
         engine->asked(node, engine::encode(engine::OwnRow{row}), [](const auto&) {});
     }
@@ -185,8 +182,8 @@ std::string Neighbours::unreached() const {
     std::string nodes;
     for (const auto& [node, streams] : links_->figures())
         if (!streams.front().failure.empty())
-            nodes += (nodes.empty() ? "node " : ", node ") +
-                     std::to_string(broker::number_of(broker::NodeId{node.value}));
+            nodes +=
+                (nodes.empty() ? "node " : ", node ") + std::to_string(broker::number_of(node));
     return nodes;
 }
 
@@ -231,7 +228,7 @@ void Neighbours::meet(const broker::DirectoryView& directory) {
     std::map<raft::NodeId, net::PeerAddress> peers;
     for (const auto& entry : directory.nodes)
         if (const auto address = peer_address_of(entry.peer_address))
-            peers.emplace(raft_id(entry.node), *address);
+            peers.emplace(entry.node, *address);
     if (!directory.nodes.empty()) remember_(directory);
     links_->set_peers(peers);
 }

@@ -159,7 +159,7 @@ Status Node::Parts::start_engine() {
     fit_into(CMQ_TRY(usable_bytes(*files, options.data)),
              options.dev ? std::nullopt : std::optional(options.disk_reserve_bytes),
              engine_options);
-    engine_options.founder = identity.node.value == cluster::founder.value;
+    engine_options.founder = identity.node == cluster::founder;
     engine_options.fatal = [data = options.data](const Error& error) { stop_loudly(error, data); };
     engine_options.send = [this](raft::Group, const raft::Message& message,
                                  const engine::JournalNote& note) {  // there is one group
@@ -300,8 +300,7 @@ void Node::Parts::tell_where_we_are() {
                          : port_of("http") ? "http://" + at(*port_of("http"))
                                            : std::string("none");
     const auto peers = at(neighbours->port());
-    engine->set_self({broker::NodeId{identity.node.value},
-                      options.peer_address.empty() ? peers : options.peer_address,
+    engine->set_self({identity.node, options.peer_address.empty() ? peers : options.peer_address,
                       options.advertise.empty() ? listens : options.advertise, options.zone,
                       neighbours->links().key()},
                      neighbours->directory());
@@ -471,8 +470,7 @@ std::vector<std::string> Node::others() const {
     std::vector<std::string> endpoints;
     if (!parts_->neighbours) return endpoints;
     for (const auto& row : parts_->neighbours->nodes())
-        if (row.node.value != id().value && row.endpoint.starts_with("http"))
-            endpoints.push_back(row.endpoint);
+        if (row.node != id() && row.endpoint.starts_with("http")) endpoints.push_back(row.endpoint);
     std::ranges::sort(endpoints);
     return endpoints;
 }

@@ -148,9 +148,7 @@ Result<net::Identity> read_authority(store::Files& files, const fs::path& folder
 }
 
 /// The founder keeps no certificate: its own is issued at each start (node/node_certificate.h).
-bool is_founder(const cluster::Identity& identity) {
-    return identity.node.value == cluster::founder.value;
-}
+bool is_founder(const cluster::Identity& identity) { return identity.node == cluster::founder; }
 
 /// Who a node is, and what it proves that with. Each part is nothing if its file is missing.
 struct Papers {
@@ -247,7 +245,7 @@ Result<std::optional<raft::NodeId>> only_member(store::Files& files, const fs::p
         return std::nullopt;
     // A log without entries is taken for a founder's, but only a node that joined has this file.
     const bool has_joined = CMQ_TRY(files.exists(data / "identity" / "node.pem"));
-    if (has_joined && members.voters.front().value == cluster::founder.value) return std::nullopt;
+    if (has_joined && members.voters.front() == cluster::founder) return std::nullopt;
     return members.voters.front();
 }
 
@@ -275,7 +273,7 @@ std::optional<raft::NodeId> member_with_own_key(store::Files& files, const fs::p
     if (const auto joined = read_joined(files, data); joined && *joined)
         nodes.insert(nodes.end(), (*joined)->nodes.begin(), (*joined)->nodes.end());
     const auto own = std::ranges::find(nodes, *key, &broker::NodeEntry::key);
-    return own == nodes.end() ? std::nullopt : std::optional(raft::NodeId{own->node.value});
+    return own == nodes.end() ? std::nullopt : std::optional(own->node);
 }
 
 /// The cluster gets a new name, which is right only if no other node is to know it.
@@ -283,8 +281,7 @@ Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& dat
                                         bool goes_on_alone) {
     auto self = CMQ_TRY(only_member(files, data));
     if (!self && goes_on_alone) self = member_with_own_key(files, data);
-    if (self)
-        return cluster::identity_of(broker::NodeId{self->value}, hex_encode(random_bytes(16)));
+    if (self) return cluster::identity_of(*self, hex_encode(random_bytes(16)));
     return fail(Code::unavailable,
                 (data / "node.db").string() +
                     ": nobody knows which node of its cluster this is. Put the file back, or " +

@@ -99,7 +99,7 @@ private:
         if (!engine) die(engine.error().message);
         engines_[at] = *std::move(engine);
         const auto name = std::to_string(at);
-        engines_[at]->set_self({broker::NodeId{id_of(at).value}, name, name, {}});
+        engines_[at]->set_self({id_of(at), name, name, {}});
         open_[at] = true;
     }
 

@@ -20,7 +20,7 @@ constexpr auto unpurged = 60s;
 
 std::string number(raft::NodeId id) { return std::to_string(id.value >> 16); }
 
-constexpr raft::NodeId founder{broker::node_id(1, 1).value};
+constexpr auto founder = broker::node_id(1, 1);
 
 }  // namespace
 
@@ -167,8 +167,7 @@ void Cluster::add_node(raft::NodeId id, std::string key, std::vector<broker::Nod
                                 options_.planted.whole_snapshots_dropped};
     node->settings.self = id;
     const auto name = "n" + number(id);
-    node->settings.group.self = {
-        broker::NodeId{id.value}, name + ":1", "http://" + name + ":2", {}, std::move(key)};
+    node->settings.group.self = {id, name + ":1", "http://" + name + ":2", {}, std::move(key)};
     if (!known.empty()) known.push_back(node->settings.group.self);
     node->admission.emplace(id, broker::DirectoryView{{}, std::move(known)});
     node->settings.directory = [self](broker::DirectoryView directory) {

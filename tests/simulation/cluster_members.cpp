@@ -87,7 +87,7 @@ void Cluster::describe(Node& leads) {
                        });
     // A node that was added by a call whose answer was lost never started.
     for (const auto& known : view_.nodes) {
-        const raft::NodeId id{known.id.value};
+        const auto id = known.id;
         const bool expected = find(id) || id == change_.replaces || id == change_.leaves;
         if (!expected && !change_.asked) change_.leaves = id;
     }
@@ -105,14 +105,8 @@ void Cluster::join(raft::NodeId replaces) {
     const auto name = "new" + std::to_string(tokens_);
     auto key = name;
     key.resize(broker::node_key_bytes, '.');
-    const engine::AddNode add{token,
-                              clock_.now + 1h,
-                              name + ":1",
-                              "http://" + name + ":2",
-                              {},
-                              broker::NodeId{replaces.value},
-                              options_.newest,
-                              key};
+    const engine::AddNode add{token, clock_.now + 1h, name + ":1",     "http://" + name + ":2",
+                              {},    replaces,        options_.newest, key};
     leads->wake = clock_.ticks;
     leads->machine->ask(
         engine::ClusterRequest{add},
@@ -121,7 +115,7 @@ void Cluster::join(raft::NodeId replaces) {
                 answer.outcome ? std::get_if<broker::NodeAdded>(&*answer.outcome) : nullptr;
             if (!added) return;
             change_.asked = false;
-            change_.joins = raft::NodeId{added->node.value};
+            change_.joins = added->node;
             const auto* welcomes = find(from);
             add_node(change_.joins, key,
                      welcomes ? welcomes->admission->directory().nodes
@@ -143,7 +137,7 @@ void Cluster::ask_to_leave() {
     if (auto* node = find(id); node && node->up())
         coverage_.struck(Trouble::node_leaves, node->part, clock_.ticks);
     leads->wake = clock_.ticks;
-    leads->machine->ask(engine::ClusterRequest{broker::RemoveNode{broker::NodeId{id.value}, true}},
+    leads->machine->ask(engine::ClusterRequest{broker::RemoveNode{id, true}},
                         [](const broker::Answer&) {});
 }
 

@@ -257,7 +257,7 @@ TEST_SUITE("simulation") {
         tale.mend_links();
         tale.live(5s);
         if (const auto other = tale.leader_number(); other != leader)
-            tale.machine(other).hand_over(raft::NodeId{broker::node_id(leader, 1).value});
+            tale.machine(other).hand_over(broker::node_id(leader, 1));
         REQUIRE(tale.live_until(10s, [&] { return tale.leader_number() == leader; }));
         std::optional<std::string> got;
         const auto take = [&](const broker::Answer& answer) {

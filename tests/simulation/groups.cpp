@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t nodes = 3;
 constexpr std::array groups{raft::Group{1}, raft::Group{2}};
 
-raft::NodeId id_of(std::size_t at) { return raft::NodeId{broker::node_id(at + 1, 1).value}; }
+raft::NodeId id_of(std::size_t at) { return broker::node_id(at + 1, 1); }
 
 /// Three nodes that vote in both groups, and a client of each group, which sends numbered messages.
 class Trio {

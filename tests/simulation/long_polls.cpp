@@ -78,8 +78,7 @@ void LongPolls::ask_here(const Shared& poll, raft::NodeId tried) {
             if (poll->over || step != poll->step) return;
             const auto now = cluster_.now();
             if (is(answer, Reason::not_leader))
-                return go_on(poll, poll->route.refused_here(
-                                       raft::NodeId{answer.outcome.error().leader.value}, now));
+                return go_on(poll, poll->route.refused_here(answer.outcome.error().leader, now));
             if (is(answer, Reason::unknown_outcome))
                 return go_on(poll, poll->route.failed(Code::unknown_outcome, now));
             end(poll, answer);

@@ -95,7 +95,7 @@ struct Story {
         REQUIRE(cluster.live_until(60s, [&] {
             auto* leader = cluster.leading();
             if (leader == &cluster.machine(node)) return true;
-            if (leader) leader->hand_over(raft::NodeId{broker::node_id(node, 1).value});
+            if (leader) leader->hand_over(broker::node_id(node, 1));
             return false;
         }));
         std::set<std::string> found;

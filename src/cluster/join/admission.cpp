@@ -14,8 +14,8 @@ constexpr unsigned lost_after = 10;  // questions without a result; restarting m
 constexpr std::size_t several = 2;
 
 bool contains(const broker::DirectoryView& directory, raft::NodeId node) {
-    return std::ranges::find(directory.nodes, broker::NodeId{node.value},
-                             &broker::NodeEntry::node) != directory.nodes.end();
+    return std::ranges::find(directory.nodes, node, &broker::NodeEntry::node) !=
+           directory.nodes.end();
 }
 
 }  // namespace
@@ -44,12 +44,10 @@ bool Admission::was_removed(broker::NodeId node) const {
 }
 
 Status Admission::judge(raft::NodeId node, std::string_view key, Steady now) {
-    const auto entry =
-        std::ranges::find(known_.nodes, broker::NodeId{node.value}, &broker::NodeEntry::node);
+    const auto entry = std::ranges::find(known_.nodes, node, &broker::NodeEntry::node);
     const bool has_name = entry != known_.nodes.end();
     if (has_name && (entry->key.empty() || entry->key == key)) return {};
-    if (was_removed(broker::NodeId{node.value}))
-        return fail(Code::not_found, "it was removed from the cluster");
+    if (was_removed(node)) return fail(Code::not_found, "it was removed from the cluster");
     if (now < certain_until_)
         return fail(Code::forbidden, has_name ? "it does not have the key of that node, and may be "
                                                 "somebody else"
@@ -68,7 +66,7 @@ std::vector<raft::NodeId> Admission::ask(Steady now) {
     CMQ_CHECK(unheard_ == 0);
     std::vector<raft::NodeId> others;
     for (const auto& entry : known_.nodes)
-        if (entry.node.value != self_.value) others.push_back(raft::NodeId{entry.node.value});
+        if (entry.node != self_) others.push_back(entry.node);
     wanted_ = answered_ = false;
     unheard_ = others.size();
     next_question_ = now + question_pause;

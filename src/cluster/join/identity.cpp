@@ -124,8 +124,7 @@ Result<std::optional<Identity>> look_at_identity(store::Files& files, const fs::
         return std::nullopt;
     }
     const auto& [node, incarnation, cluster, is_new] = **identity;
-    const broker::NodeId id{node.value};
-    if (!broker::is_node_id(id) || broker::incarnation_of(id) != incarnation ||
+    if (!broker::is_node_id(node) || broker::incarnation_of(node) != incarnation ||
         !hex_decode(cluster))
         return fail(Code::corrupt, file.string() + ": it does not say who this node is");
     return identity;
@@ -145,7 +144,7 @@ Status restore_identity(store::Files& files, const fs::path& data, const Identit
 }
 
 Identity identity_of(broker::NodeId node, std::string cluster) {
-    return {raft::NodeId{node.value}, broker::incarnation_of(node), std::move(cluster)};
+    return {node, broker::incarnation_of(node), std::move(cluster)};
 }
 
 Result<bool> has_identity(store::Files& files, const fs::path& data) {

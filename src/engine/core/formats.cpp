@@ -31,7 +31,7 @@ std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group
     };
     for (const auto& peer : group.peers) take(peer.id, peer.heard);
     for (const auto& node : directory) {
-        take(raft::NodeId{node.node.value}, true);
+        take(node.node, true);
         raise.heard.push_back(node.node);
     }
     if (raise.to <= in_force_) return {};

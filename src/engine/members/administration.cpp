@@ -15,8 +15,6 @@ constexpr std::chrono::milliseconds member_interval{50};
 /// How often silent nodes are told where this one is.
 constexpr std::chrono::seconds tell_pause{1};
 
-raft::NodeId raft_id(broker::NodeId node) { return raft::NodeId{node.value}; }
-
 broker::Answer done_answer() { return {broker::Reply{broker::Done{}}, {}}; }
 
 std::string text_of(const std::vector<raft::NodeId>& nodes) {
@@ -64,7 +62,7 @@ void Administration::begin(const AddNode& add, const Continuation& done) {
                               add.zone,  add.replaces,      add.knows,        add.key};
     const auto added = [this, done](broker::Answer answer) {
         if (!answer.outcome) return done(std::move(answer));
-        const auto node = raft_id(std::get<broker::NodeAdded>(*answer.outcome).node);
+        const auto node = std::get<broker::NodeAdded>(*answer.outcome).node;
         const auto changed = [done, answer](const broker::Answer& change) {
             done(change.outcome ? answer : change);
         };
@@ -80,19 +78,19 @@ void Administration::begin(const broker::RemoveNode& remove, const Continuation&
         return commands_.refuse(done, broker::Reason::node_missing);
     if (!remove.force && broker::would_leave_one_zone(cluster, remove.node))
         return commands_.refuse(done, broker::Reason::one_zone);
-    membership_.ask({Membership::Request::Kind::remove, raft_id(remove.node), done,
-                     group_.now() + change_patience});
+    membership_.ask(
+        {Membership::Request::Kind::remove, remove.node, done, group_.now() + change_patience});
 }
 
 void Administration::begin(const broker::TransferLead& transfer, const Continuation& done) {
-    if (raft_id(transfer.node) == consensus_.raft().self) return done(done_answer());
-    if (!give_lead(raft_id(transfer.node), change_patience))
+    if (transfer.node == consensus_.raft().self) return done(done_answer());
+    if (!give_lead(transfer.node, change_patience))
         return commands_.refuse(done, broker::Reason::not_caught_up);
     membership_.await_transfer(done);
 }
 
 void Administration::begin(const broker::DrainNode& drain, const Continuation& done) {
-    const auto node = raft_id(drain.node);
+    const auto node = drain.node;
     if (node != consensus_.raft().self) {
         if (!raft::is_member(consensus_.raft().configuration(), node))
             return commands_.refuse(done, broker::Reason::node_missing);
@@ -168,8 +166,7 @@ void Administration::lose_lead() {
         const bool stays = request.kind == Membership::Request::Kind::remove &&
                            raft::is_member(consensus_.raft().configuration(), request.node);
         if (!stays) commands_.refuse(request.done, broker::Reason::unknown_outcome);
-        const broker::RemoveNode again{broker::NodeId{request.node.value},
-                                       true};  // zones were checked
+        const broker::RemoveNode again{request.node, true};  // zones were checked
         if (stays) commands_.hold(Submit{{}, ClusterRequest{again}, std::move(request.done)});
     }
 }
@@ -189,7 +186,7 @@ GroupView Administration::group_view() const {
                                 peer.copy != raft::Peer::Copy::out, peer.stands_back, silent});
     }
     for (const auto& node : group_.state.nodes()) {
-        view.directory.push_back(raft_id(node.node));
+        view.directory.push_back(node.node);
         const auto member = std::ranges::find(view.members, view.directory.back(), &Member::id);
         if (member == view.members.end()) continue;
         member->is_copier = node.endpoint == copier_endpoint;
@@ -217,7 +214,7 @@ void Administration::make(const raft::Change& change) {
 void Administration::make(const raft::Transfer& transfer) { consensus_.step(transfer); }
 
 void Administration::make(Forget forget) {
-    const broker::DropNode drop{broker::NodeId{forget.node.value}};
+    const broker::DropNode drop{forget.node};
     commands_.enqueue(broker::Command{{}, drop}, Origin{std::move(forget.done), {}, 0});
 }
 
@@ -232,7 +229,7 @@ broker::ClusterView Administration::cluster_view() const {
     broker::ClusterView view;
     for (const auto& node : group_.state.nodes()) view.nodes.push_back(view_of(node, status));
     view.copies_in_sync = raft::copies_in_sync(consensus_.raft(), group_.now());
-    view.leader = broker::NodeId{status.leader.value};
+    view.leader = status.leader;
     view.term = status.term.value;
     view.commit = status.commit.value;
     view.format = group_.formats.in_force();
@@ -246,7 +243,7 @@ broker::NodeView Administration::view_of(const broker::NodeEntry& node,
     view.address = node.peer_address;
     view.endpoint = node.endpoint;
     view.zone = node.zone;
-    const auto id = raft_id(node.node);
+    const auto id = node.node;
     const bool is_self = id == consensus_.raft().self;
     if (const auto knows = group_.formats.known_by(id)) view.knows = *knows;
     if (is_self) view.knows = group_.options.newest_format;
@@ -306,7 +303,7 @@ void Administration::tell_the_silent() {
     tell_again_ = now + tell_pause;
     if (raft::leader(consensus_.raft()) == raft::NodeId{})
         for (const auto& row : directory_.view(group_.state).nodes)
-            if (row.node != self().node) reached(raft_id(row.node));
+            if (row.node != self().node) reached(row.node);
     for (const auto& peer : consensus_.raft().leading.peers)
         if (now - peer.heard >= group_.options.raft.election) reached(peer.id);
 }
@@ -323,7 +320,7 @@ void Administration::reached(raft::NodeId node) {
 
 void Administration::answer(raft::NodeId from, const OwnRow& own, const BulkReply& reply) {
     const auto& row = own.row;
-    if (row.node.value != from.value) return reply(fail(Code::invalid, "the row of another node"));
+    if (row.node != from) return reply(fail(Code::invalid, "the row of another node"));
     directory_.heard(group_.state, row);
     const bool is_right = std::ranges::count(group_.state.nodes(), row) > 0;
     const bool can_write =

@@ -116,8 +116,7 @@ std::optional<std::vector<Member>> spread_over_zones(std::vector<Member> ranked,
 std::string numbers_of(const std::vector<Member>& members) {
     std::string text;
     for (const auto& member : members)
-        text += (text.empty() ? "" : ", ") +
-                std::to_string(broker::number_of(broker::NodeId{member.id.value}));
+        text += (text.empty() ? "" : ", ") + std::to_string(broker::number_of(member.id));
     return text;
 }
 

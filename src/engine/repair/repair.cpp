@@ -498,7 +498,7 @@ Status replace_state(store::Files& files, const fs::path& directory, const Flush
 }  // namespace
 
 Result<raft::Configuration> members_of(store::Files& files, const fs::path& directory) {
-    const raft::NodeId founder{broker::node_id(1, 1).value};
+    const auto founder = broker::node_id(1, 1);
     return Planner(files, {directory, founder}).members();
 }
 

@@ -50,14 +50,14 @@ Result<Stamp> last_stamp(const broker::State& state, const raft::Start& start) {
 
 /// Returns the nodes that the state knows, and those that became members after it. A node whose
 /// join was not finished is removed later (engine/members/membership.h).
-Result<std::set<std::uint64_t>> known_nodes(const broker::State& state, const raft::Start& start) {
-    std::set<std::uint64_t> nodes;
-    for (const auto& member : state.nodes()) nodes.insert(member.node.value);
+Result<std::set<NodeId>> known_nodes(const broker::State& state, const raft::Start& start) {
+    std::set<NodeId> nodes;
+    for (const auto& member : state.nodes()) nodes.insert(member.node);
     for (const auto& entry : start.entries) {
         if (entry.kind != raft::Kind::configuration) continue;
         const auto members = CMQ_TRY(raft::decode_configuration(*entry.payload));
         for (const auto* some : {&members.voters, &members.learners})
-            for (const auto node : *some) nodes.insert(node.value);
+            for (const auto node : *some) nodes.insert(node);
     }
     return nodes;
 }
@@ -74,7 +74,7 @@ Result<std::string> parting_entry(const broker::State& state, const raft::Start&
     };
     add(broker::SkipNumbers{now});
     for (const auto node : CMQ_TRY(known_nodes(state, start)))
-        if (node != self.value) add(broker::DropNode{broker::NodeId{node}});
+        if (node != self) add(broker::DropNode{node});
     return std::move(writer).take();
 }
 

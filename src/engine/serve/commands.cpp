@@ -44,7 +44,7 @@ void Commands::refuse(const Continuation& done, broker::Reason reason) const {
     if (!done) return;
     broker::Refusal refusal{reason, {}, {}};
     if (reason == broker::Reason::disk_low) refusal.field = group_.disk.why();
-    if (reason == broker::Reason::not_leader) refusal.leader.value = known_leader().value;
+    if (reason == broker::Reason::not_leader) refusal.leader = known_leader();
     done(broker::Answer{tl::unexpected(std::move(refusal)), {}});
 }
 

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 constexpr raft::NodeId one{65'537}, two{131'073}, three{196'609}, four{262'145};
 
 broker::NodeEntry entry(raft::NodeId node, std::string key) {
-    return {broker::NodeId{node.value}, "a:1", "https://a:2", "", std::move(key)};
+    return {node, "a:1", "https://a:2", "", std::move(key)};
 }
 
 broker::DirectoryView view(std::uint64_t as_of, std::vector<broker::NodeEntry> nodes) {
