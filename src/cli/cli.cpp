@@ -50,6 +50,7 @@ std::size_t words_of_option(const Arguments& general, const std::string& word) {
 }
 
 std::size_t words_before_command(const Words& words) {
+    if (words.empty() || !words.front().starts_with('-')) return 0;
     const auto general = before_command();
     std::size_t at = 0;
     while (at < words.size() && words[at].starts_with('-'))
