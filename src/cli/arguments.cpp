@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "cli/help.h"
+#include "cli/parser.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
@@ -30,22 +31,9 @@ struct Slot {
     bool is_typed = false;
 };
 
-/// `--wait=5s`, `-ojson`: an option, with its value where that is not the next word.
-struct OptionWord {
-    std::string name;
-    std::optional<std::string> value;
-};
-
 /// No option begins with a digit, so -5 is a number.
 bool is_option(std::string_view word) {
     return word.size() > 1 && word[0] == '-' && !(word[1] >= '0' && word[1] <= '9');
-}
-
-OptionWord split_option(const std::string& word) {
-    const bool is_long = word.starts_with("--");
-    const auto end = is_long ? std::min(word.find('='), word.size()) : 2;
-    if (end == word.size()) return {word, {}};
-    return {word.substr(0, end), word.substr(end + (word[end] == '=' ? 1 : 0))};
 }
 
 /// Whether the argument was added by Arguments::words_behind.
@@ -137,13 +125,11 @@ public:
     std::vector<Slot>& slots() { return slots_; }
 
 private:
-    using Place = Words::const_iterator;
-
-    Status take_option(Place& at, Place end);
     Status take_value(const std::string& word);
     Slot* find_option(const std::string& name);
     Slot* next_positional();
     Slot* slot_behind();
+    Error wrong_option(const std::string& word);
     Error no_such_option(const std::string& word);
 
     std::vector<Slot> slots_;
@@ -152,33 +138,24 @@ private:
 /// Words after `--` are never options.
 Status Sorting::take(const Words& words) {
     const auto options_end = std::find(words.begin(), words.end(), "--");
-    for (auto at = words.begin(); at != options_end; ++at)
-        CMQ_TRY(is_option(*at) ? take_option(at, options_end) : take_value(*at));
+    std::vector<OptionBinding> options;
+    for (auto& slot : slots_) {
+        const auto& argument = *slot.argument;
+        if (argument.kind == Argument::Kind::positional) continue;
+        options.push_back({argument.name, argument.letter, argument.kind == Argument::Kind::option,
+                           &slot.values});
+    }
+    const auto others = CMQ_TRY(parse_options(options, Words(words.begin(), options_end)));
+    for (const auto& word : others) {
+        if (is_option(word)) return tl::unexpected(wrong_option(word));
+        CMQ_TRY(take_value(word));
+    }
     if (options_end == words.end()) return {};
     for (auto at = std::next(options_end); at != words.end(); ++at) {
         auto* slot = slot_behind();
         if (slot) slot->values.push_back(*at);
         if (!slot) CMQ_TRY(take_value(*at));
     }
-    return {};
-}
-
-/// Advances `at` to the option's value when that is the next word.
-Status Sorting::take_option(Place& at, Place end) {
-    auto [name, value] = split_option(*at);
-    auto* slot = find_option(name);
-    if (!slot) return tl::unexpected(no_such_option(*at));
-    const auto& argument = *slot->argument;
-    if (argument.kind == Argument::Kind::flag) {
-        if (value && !at->starts_with("--")) return tl::unexpected(no_such_option(*at));  // -hello
-        if (value) return fail(Code::invalid, argument.name + " takes no value");
-        value.emplace();
-    } else if (!value) {
-        if (std::next(at) == end)
-            return fail(Code::invalid, argument.name + " wants a value: " + argument.value);
-        value = *++at;
-    }
-    slot->values.push_back(*std::move(value));
     return {};
 }
 
@@ -234,6 +211,16 @@ Status Sorting::check_partners() {
             return fail(Code::invalid, argument.name + " goes with " + argument.partner);
     }
     return {};
+}
+
+/// Explains an option that the parser did not take.
+Error Sorting::wrong_option(const std::string& word) {
+    const auto* slot = find_option(word.starts_with("--") ? word.substr(0, word.find('=')) : word);
+    if (!slot) return no_such_option(word);
+    const auto& argument = *slot->argument;
+    if (argument.kind == Argument::Kind::flag)
+        return {Code::invalid, argument.name + " takes no value"};
+    return {Code::invalid, argument.name + " wants a value: " + argument.value};
 }
 
 Error Sorting::no_such_option(const std::string& word) {

@@ -1,0 +1,34 @@
+// cli/parser.h: finds the options among the words of a command, with CLI11. What the values mean,
+// and what is said about a wrong word, is decided in cli/arguments.h.
+//
+//     --wait 5s   --wait=5s   -o json   -ojson   -o=json   --drain
+//
+// A value is kept byte for byte; it may be empty or begin with a dash. A flag takes no value, and
+// letters are not bundled.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace cmq::cmd {
+
+struct OptionBinding {
+    std::string_view name;    // "--output"
+    std::string_view letter;  // "-o"; empty: none
+    bool takes_value = true;
+    std::vector<std::string>* values = nullptr;  // one per occurrence; empty ones for a flag
+};
+
+/// Appends the values that `words` give to each option.
+///
+/// words    those before `--`.
+/// returns  the other words in order: positional arguments and unknown options. Parsing stops at a
+///          flag with a value or an option without one, which is then the last word returned.
+/// errors   internal: CLI11 rejects the options, for example two with the same name.
+Result<std::vector<std::string>> parse_options(const std::vector<OptionBinding>& options,
+                                               const std::vector<std::string>& words);
+
+}  // namespace cmq::cmd
