@@ -39,9 +39,9 @@ say   := @$(if $(V),:,echo)
 sources = $(shell find $(1) -name '*.cpp' 2>/dev/null)
 objects = $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,$(1)))
 joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(BUILD) $(sort $(1))))
-# These are compiled alone: a test of upgrades replaces the first, and the static binary the second.
-replaced := src/broker/newest_format.cpp $(http_client)
-SRC     := $(call joined,$(filter-out $(replaced),$(call sources,src))) $(replaced:%.cpp=$(BUILD)/%.o)
+# These are compiled alone: a test of upgrades replaces the first, the static binary the second, and the third has CLI11.
+alone   := src/broker/newest_format.cpp $(http_client) src/cli/parser.cpp
+SRC     := $(call joined,$(filter-out $(alone),$(call sources,src))) $(alone:%.cpp=$(BUILD)/%.o)
 CMD     := $(call joined,$(filter-out cmd/commit.cpp,$(call sources,cmd))) $(patsubst %.cpp,$(BUILD)/%.o,$(wildcard cmd/commit.cpp))
 TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
 tests_in = $(filter $(foreach folder,$(1),$(BUILD)/tests/$(folder)/%),$(TESTS))
