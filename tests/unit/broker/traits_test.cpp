@@ -1,0 +1,197 @@
+#include <doctest/doctest.h>
+
+#include <set>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "broker/codec.h"
+
+namespace cmq::broker::traits_test {
+namespace {
+
+struct WithoutTraits {
+    std::string_view queue;
+};
+struct WithOtherTraits {
+    FormatVersion format;
+    [[maybe_unused]] FormatVersion traits() const { return format; }
+};
+template <class Candidate>
+concept CanBeAnAction = requires {
+    typename OneOf<Tick, Candidate>;
+};
+
+static_assert(HasTraits<Send> && CanBeAnAction<Send>);
+static_assert(!HasTraits<WithoutTraits> && !CanBeAnAction<WithoutTraits>);
+static_assert(!HasTraits<WithOtherTraits> && !CanBeAnAction<WithOtherTraits>);
+
+// No trait can be left out.
+static_assert(std::is_constructible_v<Traits, FormatVersion, Repetition, Issuer, Cost, Effect,
+                                      std::string_view, Payload>);
+static_assert(!std::is_constructible_v<Traits, FormatVersion, Repetition, Issuer, Cost, Effect,
+                                       std::string_view>);
+static_assert(!std::is_default_constructible_v<Traits> && !std::is_aggregate_v<Traits>);
+
+template <std::size_t... places>
+std::vector<Action> default_actions(std::index_sequence<places...>) {
+    return {Action(std::in_place_index<places>)...};
+}
+
+/// One of each command, with default values.
+std::vector<Action> default_actions() {
+    return default_actions(std::make_index_sequence<std::variant_size_v<Action>>());
+}
+
+using Places = std::set<std::size_t>;
+
+template <class... Commands>
+Places places_of() {
+    return {Action(Commands{}).index()...};
+}
+
+/// The places in Action of the commands that have `value` for `trait` by default.
+template <class Value>
+Places having(Value Traits::*trait, Value value) {
+    Places places;
+    for (const auto& action : default_actions())
+        if (traits_of(action).*trait == value) places.insert(action.index());
+    return places;
+}
+
+/// Returns the version of a command after `change`, and checks that it can be read back.
+template <class Changed>
+std::uint64_t version_with(void (*change)(Changed&)) {
+    Changed command{};
+    change(command);
+    std::string bytes;
+    encode({Namespace{1}, command}, bytes);
+    CHECK(decode(bytes).has_value());
+    CHECK(version_of(bytes) == command.traits().format);
+    return version_of(bytes).value;
+}
+
+}  // namespace
+
+TEST_SUITE("unit/broker") {
+    TEST_CASE("traits: the codec reads every command of Action") {
+        for (const auto& action : default_actions()) {
+            CAPTURE(action.index());
+            std::string bytes;
+            encode({Namespace{1}, action}, bytes);
+            const auto back = decode(bytes);
+            REQUIRE(back);
+            CHECK(back->action.index() == action.index());
+        }
+    }
+
+    TEST_CASE("traits: each command has the version that introduced it") {
+        const auto since = [](std::uint64_t version) {
+            return having(&Traits::format, FormatVersion{version});
+        };
+        CHECK(since(1) ==
+              places_of<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue,
+                        RewindQueue, Send, Receive, DeleteMessages, ChangeVisibility, Unreceive,
+                        Tick, AddNode, SetNode, DropNode, RaiseFormat>());
+        CHECK(since(2) == places_of<SetTime>());
+        CHECK(since(3) ==
+              places_of<CreateTopic, Publish, Subscribe, SetSubscription, Unsubscribe, Settle,
+                        CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule>());
+        CHECK(since(7) == places_of<MoveClock, EndTransactions>());
+        CHECK(since(10) == places_of<SkipNumbers>());
+        CHECK(since(11) == places_of<RepairQueryLimits>());
+    }
+
+    TEST_CASE("traits: a later field raises the version of its command") {
+        CHECK(version_with<SetNode>([](auto& c) { c.key = "k"; }) == 2);
+        CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.rewind = 1; }) == 1);
+        CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.fifo = false; }) == 3);
+        CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.max_queries = 1; }) == 7);
+        CHECK(version_with<SetQueueAttributes>([](auto& c) { c.attributes.delay = 0; }) == 9);
+        CHECK(version_with<CreateTopic>([](auto& c) { c.attributes.max_queries = 1; }) == 3);
+        CHECK(version_with<CreateTopic>([](auto& c) { c.attributes.sqs_ranges = true; }) == 9);
+        CHECK(version_with<Send>([](auto& c) { c.stream.source = "s"; }) == 3);
+        CHECK(version_with<Send>([](auto& c) { c.properties.group = "g"; }) == 3);
+        CHECK(version_with<Send>([](auto& c) { c.dedup_by = DedupBy::id; }) == 9);
+        CHECK(version_with<Send>([](auto& c) { c.skips_delay = true; }) == 9);
+        CHECK(version_with<Send>([](auto& c) { c.counted_bytes = 1; }) == 9);
+        CHECK(version_with<Receive>([](auto& c) { c.visibility_timeout = 1; }) == 7);
+        CHECK(version_with<Receive>([](auto& c) { c.sqs_rules = true; }) == 9);
+        CHECK(version_with<DeleteMessages>([](auto& c) { c.may_be_late = true; }) == 9);
+        CHECK(version_with<ChangeVisibility>([](auto& c) { c.delay = 0; }) == 3);
+        CHECK(version_with<Publish>([](auto& c) { c.dedup_by = DedupBy::content; }) == 9);
+        CHECK(version_with<Publish>([](auto& c) { c.has_envelope = true; }) == 9);
+        CHECK(version_with<Subscribe>([](auto& c) { c.policy = "{}"; }) == 9);
+        CHECK(version_with<Subscribe>([](auto& c) { c.policy_of_body = true; }) == 9);
+        CHECK(version_with<Subscribe>([](auto& c) { c.content = Content::envelope; }) == 9);
+        CHECK(version_with<Subscribe>([](auto& c) { c.content = Content::scf; }) == 11);
+        CHECK(version_with<SetSubscription>([](auto& c) { c.policy = ""; }) == 9);
+        CHECK(version_with<SetSubscription>([](auto& c) { c.policy_of_body = false; }) == 9);
+        CHECK(version_with<SetSubscription>([](auto& c) { c.content = Content::envelope; }) == 9);
+        CHECK(version_with<SetSubscription>([](auto& c) { c.content = Content::scf; }) == 11);
+        CHECK(version_with<RunSchedule>([](auto& c) { c.failure = ""; }) == 11);
+    }
+
+    TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
+        CHECK(having(&Traits::repetition, Repetition::harmless) == places_of<Receive>());
+        CHECK(having(&Traits::repetition, Repetition::no_effect) ==
+              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions>());
+        CHECK(Send{"q", 0, "id", {}}.traits().repetition == Repetition::no_effect);
+        CHECK(Publish{"t", "id", {}, {}}.traits().repetition == Repetition::no_effect);
+    }
+
+    TEST_CASE("traits: what a leader proposes by itself is internal") {
+        CHECK(having(&Traits::issuer, Issuer::internal) ==
+              places_of<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
+                        Settle, RunSchedule, SkipNumbers, RepairQueryLimits>());
+    }
+
+    TEST_CASE("traits: messages are charged to their queue or topic, and making room is free") {
+        CHECK(having(&Traits::cost, Cost::send) == places_of<Send>());
+        CHECK(having(&Traits::cost, Cost::publish) == places_of<Publish>());
+        CHECK(having(&Traits::cost, Cost::receive) == places_of<Receive>());
+        CHECK(having(&Traits::cost, Cost::free) ==
+              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions>());
+        CHECK(Send{"q", 0, "id", {}}.traits().target == "q");
+        CHECK(Receive{"q"}.traits().target == "q");
+        CHECK(Publish{"t", "id", {}, {}}.traits().target == "t");
+    }
+
+    TEST_CASE("traits: commands say what they do to messages and their ids") {
+        CHECK(having(&Traits::effect, Effect::enqueues) ==
+              places_of<Send, Publish, EndTransactions, RunSchedule>());
+        CHECK(having(&Traits::effect, Effect::empties) == places_of<ClearQueue, DeleteQueue>());
+        CHECK(having(&Traits::effect, Effect::uses_ids) == places_of<MoveMessages, SkipNumbers>());
+        CHECK(having(&Traits::effect, Effect::may_use_ids) == places_of<Tick>());
+        CHECK(ClearQueue{"q"}.traits().target == "q");
+        CHECK(DeleteQueue{"q"}.traits().target == "q");
+    }
+
+    TEST_CASE("traits: the payload has a command's bodies, properties and endpoint") {
+        const auto is_whole = [](const auto& command) {
+            const auto payload = command.traits().payload;
+            if constexpr (requires { command.bodies; })
+                return payload.bodies == &command.bodies;
+            else
+                return payload.bodies == nullptr;
+        };
+        for (const auto& action : default_actions()) {
+            CAPTURE(action.index());
+            CHECK(std::visit(is_whole, action));
+        }
+        CHECK(Send{"q", 0, "", {}, {}, {}, "block"}.traits().payload.properties == "block");
+        CHECK(Publish{"t", "", {}, {}, "block"}.traits().payload.properties == "block");
+
+        const Subscribe subscribe{"t", "s"};
+        CHECK(subscribe.traits().payload.endpoint == &subscribe.to);
+        SetSubscription set{"t", "s"};
+        CHECK(set.traits().payload.endpoint == nullptr);
+        const auto& endpoint = set.to.emplace();
+        CHECK(set.traits().payload.endpoint == &endpoint);
+
+        const auto part = with_bodies({{}, RunSchedule{1, {}, {}, {"a", "b", "c"}}}, 1, 1);
+        CHECK(bodies_of(part.action) == std::vector<std::string_view>{"b"});
+    }
+}
+
+}  // namespace cmq::broker::traits_test
