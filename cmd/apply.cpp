@@ -38,7 +38,7 @@ broker::Attributes new_queue(std::int64_t retention) {
 }
 client::TopicDetails new_topic() {
     client::TopicDetails usual;
-    usual.max_message_bytes = broker::max_message_bytes.usual;
+    usual.attributes = broker::usual_attributes();
     return usual;
 }
 client::SubscriptionDetails new_subscription() {
@@ -437,9 +437,7 @@ private:
         const auto given = topic.given.changes();
         auto after = before;
         after.by_routing_key = topic.by_routing_key.value_or(before.by_routing_key);
-        after.max_message_bytes = given.max_message_bytes.value_or(before.max_message_bytes);
-        after.trace = given.trace.value_or(before.trace);
-        after.dedup_by_content = given.dedup_by_content.value_or(before.dedup_by_content);
+        (void)change(broker::topic_table, after.attributes, given);  // as parsed, all are in range
         topics_[topic.name] = after.by_routing_key;
 
         auto all = differences(settings_of(before), settings_of(after));
@@ -674,17 +672,30 @@ std::vector<Difference> in_full(Pairs settings, const Pairs& if_absent) {
     return differences({}, settings);
 }
 
+/// Adds the defaults of the tagged texts and booleans in `table`, which `settings_of` leaves out.
+Pairs with_defaults(Pairs if_absent, const auto& table) {
+    for (const auto& row : table.texts)
+        if (broker::is_tagged(row) && !row.option.empty() && row.secrecy == broker::Secrecy::open)
+            if_absent.emplace_back(key_of(row.option), "''");
+    for (const auto& row : table.booleans)
+        if (broker::is_tagged(row) && !row.option.empty())
+            if_absent.emplace_back(key_of(row.option), "off");
+    return if_absent;
+}
+
 std::vector<Difference> in_full(const client::QueueDetails& details) {
     const auto& queue = details.attributes;
     Pairs if_absent{{"retry_delay", "0s"}, {"dead_letter", "''"}};
     if (queue.fifo)
         if_absent.insert(if_absent.end(), {{"dedup_by_content", "off"}, {"dedup_by_group", "off"}});
-    return in_full(settings_of(queue, details.transactions), if_absent);
+    return in_full(settings_of(queue, details.transactions),
+                   with_defaults(if_absent, broker::queue_table));
 }
 
 std::vector<Difference> in_full(const std::string& name, const client::TopicDetails& topic) {
-    if (!broker::is_fifo_name(name)) return in_full(settings_of(topic), {});
-    return in_full(settings_of(topic), {{"dedup_by_content", "off"}});
+    Pairs if_absent;
+    if (broker::is_fifo_name(name)) if_absent.emplace_back("dedup_by_content", "off");
+    return in_full(settings_of(topic), with_defaults(if_absent, broker::topic_table));
 }
 
 std::vector<Difference> in_full(const client::SubscriptionDetails& subscription) {
@@ -696,7 +707,7 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
         });
     Pairs if_absent{{"content", "body"}, {"filter_policy", "'{}'"}, {"filter_scope", "attributes"}};
     if (subscription.bindings.empty()) if_absent.emplace_back("tag", "['']");
-    return in_full(std::move(settings), if_absent);
+    return in_full(std::move(settings), with_defaults(if_absent, broker::subscription_table));
 }
 
 void write(std::ostream& out, std::size_t depth, const std::string& name,
@@ -724,9 +735,9 @@ Status write_all(Context& context, client::Client& client) {
                       [](const auto& one) { return LiveSubscription::is_name(one.name); });
         std::ranges::sort(subscriptions, {}, &client::SubscriptionName::name);
         const auto its = CMQ_TRY(client.topics().find(topic.name));
-        if (its.retention != broker::topic_retention)
+        if (its.attributes.retention != broker::topic_retention)
             context.err << "cmq: warning: topic " << in_quotes(topic.name) << " has a retention of "
-                        << config::format_duration(std::chrono::seconds{its.retention})
+                        << config::format_duration(std::chrono::seconds{its.attributes.retention})
                         << ", which a file cannot set\n";
         write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";

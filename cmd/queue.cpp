@@ -81,12 +81,7 @@ struct QueueCreate final : Command {
     Status compare(Context& context, const client::QueueDetails& present,
                    const broker::AttributeChanges& given, const Form& form) const {
         auto wanted = present.attributes;
-        (void)broker::change<broker::attribute_rows>(wanted, given);  // as parsed, all are in range
-        wanted.dead_letters = given.dead_letters.value_or(wanted.dead_letters);
-        wanted.fifo = given.fifo.value_or(wanted.fifo);
-        wanted.trace = given.trace.value_or(wanted.trace);
-        wanted.dedup_by_content = given.dedup_by_content.value_or(wanted.dedup_by_content);
-        wanted.dedup_by_group = given.dedup_by_group.value_or(wanted.dedup_by_group);
+        (void)change(broker::queue_table, wanted, given);  // as parsed, all are in range
         CMQ_TRY(check_same(
             "queue \"" + queue + '"', settings_of(present.attributes, present.transactions),
             settings_of(wanted, changed(present.transactions, given)),
@@ -196,7 +191,7 @@ Record queue_record(const client::QueueDetails& queue) {
         {{"deleted", "deleted, can be rewound"}, queue.rewindable},
         {{"oldest", "oldest undeleted"}, queue.undeleted() == 0 ? Value{} : Value{queue.oldest}},
     }};
-    show_numbers<broker::attribute_rows>(record, queue.attributes);
+    show_attributes(record, broker::queue_table, queue.attributes);
     const auto& attributes = queue.attributes;
     const auto add = [&record](const char* key, const char* title, Value value) {
         record.fields.push_back({{key, title}, std::move(value)});

@@ -33,7 +33,7 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
         {{"created", "created"}, subscription.created},
         {{"modified", "modified"}, subscription.modified},
     }};
-    show_numbers<broker::subscription_rows>(record, subscription.attributes);
+    show_attributes(record, broker::subscription_table, subscription.attributes);
     return record;
 }
 

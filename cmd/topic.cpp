@@ -11,18 +11,20 @@ namespace {
 Record topic_record(const std::string& topic) { return {{{{"topic", "TOPIC"}, topic}}}; }
 
 Record topic_record(const client::TopicDetails& topic) {
-    return {{
+    Record record{{
         {{"topic", "topic"}, topic.name},
         {{"id", "id"}, topic.id},
         {{"chooses_by", "filters by"}, std::string(topic.by_routing_key ? "routing key" : "tags")},
         {{"subscriptions", "subscriptions"}, topic.subscriptions},
         {{"waiting", "waiting"}, topic.waiting},
-        {{"max_message_size", "largest body, bytes"}, topic.max_message_bytes},
-        {{"dedup_by_content", "deduplication by content"}, topic.dedup_by_content},
-        {{"trace", "keeps a track"}, topic.trace},
+        {{"max_message_size", "largest body, bytes"}, topic.attributes.max_message_bytes},
+        {{"dedup_by_content", "deduplication by content"}, topic.attributes.dedup_by_content},
+        {{"trace", "keeps a track"}, topic.attributes.trace},
         {{"created", "created"}, topic.created},
         {{"modified", "modified"}, topic.modified},
     }};
+    show_attributes(record, broker::topic_table, topic.attributes, broker::first_tagged_format);
+    return record;
 }
 
 /// A command about one topic.
@@ -83,9 +85,8 @@ struct TopicCreate final : TopicCommand {
                    const broker::AttributeChanges& given, const Form& form) const {
         auto wanted = present;
         wanted.by_routing_key = by_routing_key || present.by_routing_key;
-        wanted.max_message_bytes = given.max_message_bytes.value_or(present.max_message_bytes);
-        wanted.trace = given.trace.value_or(present.trace);
-        wanted.dedup_by_content = given.dedup_by_content.value_or(present.dedup_by_content);
+        // As parsed, all are in range.
+        (void)broker::change(broker::topic_table, wanted.attributes, given);
         CMQ_TRY(check_same("topic \"" + topic + '"', settings_of(present), settings_of(wanted),
                            wanted.by_routing_key != present.by_routing_key
                                ? "That cannot be changed; take another name"

@@ -11,14 +11,31 @@ bool is_name_character(char c) {
     return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '_';
 }
 
-bool is_later(const AttributeRow& row) {
-    return first_places <= row.place && row.place < later_places;
+// Every field has a row, except the labels; in changes also sqs_ranges, and the two settings for
+// transactions, which are attributes of another queue (Core::adapt_undecided).
+static_assert(field_count<Attributes>() == queue_table.size() + 1, "a field has no row");
+static_assert(field_count<AttributeChanges>() == queue_table.size() + 4, "a field has no row");
+static_assert(field_count<SubscriptionAttributes>() == subscription_table.size(),
+              "a field has no row");
+static_assert(field_count<SubscriptionChanges>() == subscription_table.size(),
+              "a field has no row");
+static_assert(has_distinct_rows(queue_table) && has_distinct_rows(subscription_table));
+static_assert(std::max(queue_table.newest(), subscription_table.newest()) <= latest_format);
+
+constexpr std::size_t fixed_rows_in(const auto& table) {
+    std::size_t count = 0;
+    table.for_each([&count](const auto& row) { count += is_tagged(row) ? 0U : 1U; });
+    return count;
 }
+static_assert(fixed_rows_in(queue_table) == 16 && fixed_rows_in(subscription_table) == 3,
+              "a new attribute needs a version after last_fixed_format");
+
+constexpr QueueTable stored_queue_table{oldest_format, by_tag<queue_numbers>, by_tag<queue_texts>,
+                                        by_tag<queue_booleans>};
 
 /// A dead-letter queue needs max_receives or max_age, and these need a dead-letter queue.
 std::optional<Refusal> change_dead_letters(Attributes& attributes,
                                            const AttributeChanges& changes) {
-    attributes.dead_letters = changes.dead_letters.value_or(attributes.dead_letters);
     if (changes.dead_letters && attributes.dead_letters.empty())
         attributes.max_receives = attributes.max_age = 0;
     const bool has_numbers = attributes.max_receives > 0 || attributes.max_age > 0;
@@ -53,17 +70,18 @@ std::optional<Refusal> change_labels(Attributes& attributes, const AttributeChan
 
 Attributes usual_attributes() {
     Attributes attributes;
-    for (const auto& row : attribute_rows) attributes.*row.value = row.range.usual;
+    for (const auto& row : queue_numbers) attributes.*row.value = row.range.usual;
     return attributes;
 }
 
 tl::expected<Attributes, Refusal> changed(Attributes attributes, const AttributeChanges& changes) {
-    auto numbers = changes;
+    const bool is_fifo = attributes.fifo;
+    auto others = changes;
     if (changes.sqs_ranges && changes.visibility_timeout == 0) {
         attributes.visibility_timeout = 0;
-        numbers.visibility_timeout.reset();
+        others.visibility_timeout.reset();
     }
-    if (auto refusal = change<attribute_rows>(attributes, numbers))
+    if (auto refusal = change(queue_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
     if (!query_interval.holds(changes.query_interval.value_or(query_interval.usual)))
         return tl::unexpected(Refusal{Reason::out_of_range, "firstQueryInterval"});
@@ -72,8 +90,7 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     if (attributes.rewind > attributes.retention) {
         return tl::unexpected(Refusal{Reason::rewind_beyond_retention, "rewindSeconds"});
     }
-    if (changes.fifo.value_or(attributes.fifo) != attributes.fifo)
-        return tl::unexpected(Refusal{Reason::out_of_range, "fifo"});
+    if (attributes.fifo != is_fifo) return tl::unexpected(Refusal{Reason::out_of_range, "fifo"});
     if (changes.max_retry_delay.value_or(INT64_MAX) < attributes.retry_delay ||
         (attributes.retry_delay == 0 && changes.max_retry_delay.value_or(0) > 0))
         return tl::unexpected(Refusal{Reason::out_of_range, "maxRetryDelaySeconds"});
@@ -83,9 +100,6 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = change_labels(attributes, changes))
         return tl::unexpected(std::move(*refusal));
-    attributes.trace = changes.trace.value_or(attributes.trace);
-    attributes.dedup_by_content = changes.dedup_by_content.value_or(attributes.dedup_by_content);
-    attributes.dedup_by_group = changes.dedup_by_group.value_or(attributes.dedup_by_group);
     return attributes;
 }
 
@@ -106,62 +120,55 @@ std::optional<SubscriptionName> subscription_in(std::string_view queue) {
     return SubscriptionName{queue.substr(0, dot), queue.substr(dot + 1)};
 }
 
-void encode(const Attributes& attributes, Encoder& out) {
-    for (const auto& row : by_place<attribute_rows>)
-        if (row.place < first_places) out.zigzag(attributes.*row.value);
-    out.u8(attributes.trace ? 1 : 0);
+FormatVersion version_of(const Attributes& attributes) {
+    return std::max(version_in(queue_table, attributes),
+                    attributes.labels ? sqs_format : oldest_format);
 }
 
-Attributes decode_attributes(Decoder& in) {
-    Attributes attributes;
-    for (const auto& row : by_place<attribute_rows>)
-        if (row.place < first_places) attributes.*row.value = in.zigzag();
-    attributes.trace = in.u8() != 0;
-    return attributes;
+FormatVersion version_of(const AttributeChanges& changes) {
+    const bool has_queries = changes.query_interval || changes.max_queries;
+    const bool is_for_sqs = !changes.labels.empty() || changes.sqs_ranges;
+    return std::max({version_in(queue_table, changes),
+                     has_queries ? transaction_format : oldest_format,
+                     is_for_sqs ? sqs_format : oldest_format});
 }
 
-bool has_later(const Attributes& attributes) {
-    const bool has_number = std::ranges::any_of(attribute_rows, [&](const auto& row) {
-        return is_later(row) && attributes.*row.value != 0;
+FormatVersion version_of(const SubscriptionChanges& changes) {
+    return version_in(subscription_table, changes);
+}
+
+void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,
+                  Encoder& out) {
+    stored_queue_table.for_each([&](const auto& row) {
+        if (first <= row.since && row.since <= last) encode_value(attributes.*row.value, out);
     });
-    return has_number || attributes.fifo || !attributes.dead_letters.empty();
-}
-
-void encode_later(const Attributes& attributes, Encoder& out) {
-    for (const auto& row : by_place<attribute_rows>)
-        if (is_later(row)) out.zigzag(attributes.*row.value);
-    out.text(attributes.dead_letters).u8(attributes.fifo ? 1 : 0);
-}
-
-void decode_later(Attributes& attributes, Decoder& in) {
-    for (const auto& row : by_place<attribute_rows>)
-        if (is_later(row)) attributes.*row.value = in.zigzag();
-    attributes.dead_letters = in.text();
-    attributes.fifo = in.u8() != 0;
-}
-
-bool has_third(const Attributes& attributes) {
-    return attributes.delay != 0 || attributes.dedup_by_content || attributes.dedup_by_group ||
-           attributes.labels;
-}
-
-void encode_third(const Attributes& attributes, Encoder& out) {
-    out.zigzag(attributes.delay).u8(attributes.dedup_by_content).u8(attributes.dedup_by_group);
+    if (first > sqs_format || last < sqs_format) return;
     out.varint(attributes.labels ? attributes.labels->size() : 0);
     if (!attributes.labels) return;
     for (const auto& [name, value] : *attributes.labels) out.text(name).text(value);
 }
 
-void decode_third(Attributes& attributes, Decoder& in) {
-    attributes.delay = in.zigzag();
-    attributes.dedup_by_content = in.u8() != 0;
-    attributes.dedup_by_group = in.u8() != 0;
+void decode_fixed(Attributes& attributes, FormatVersion first, FormatVersion last, Decoder& in) {
+    stored_queue_table.for_each([&](const auto& row) {
+        if (first <= row.since && row.since <= last) decode_value(attributes.*row.value, in);
+    });
+    if (first > sqs_format || last < sqs_format) return;
     Labels labels;
     for (auto count = in.varint(); count > 0 && in.ok(); --count) {
         const auto name = in.text();
         labels.emplace(name, in.text());
     }
     if (!labels.empty()) attributes.labels = std::make_shared<const Labels>(std::move(labels));
+}
+
+void encode_fixed(const SubscriptionAttributes& attributes, Encoder& out) {
+    for (const auto& row : by_tag<subscription_numbers>)
+        if (!is_tagged(row)) encode_value(attributes.*row.value, out);
+}
+
+void decode_fixed(SubscriptionAttributes& attributes, Decoder& in) {
+    for (const auto& row : by_tag<subscription_numbers>)
+        if (!is_tagged(row)) decode_value(attributes.*row.value, in);
 }
 
 }  // namespace cmq::broker

@@ -1,8 +1,16 @@
-// broker/attributes.h: the numeric attributes of queues and subscriptions, in one table for all who
-// name them: the log, both APIs, the client, the command line and its manual.
+// broker/attributes.h: the attributes of queues, topics and subscriptions, one table for each. The
+// tables drive the rows of the state, the commands, the answers between nodes, the CMQ API, the
+// client, the options, `show`, and the files of `cmq apply`.
 //
-// A new one needs a row here, a field in the two structures that the row points into, and its rule
-// in `changed`.
+// To add an attribute:
+//   1. Add an optional field to AttributeChanges or SubscriptionChanges (command.h), and a field to
+//      Attributes or SubscriptionAttributes (reply.h), initialised to its default. Rows leave out
+//      defaults, so a default never changes.
+//   2. Add its row here, with an unused tag and a format version that no release has had
+//      (format_version.h). Its range or size goes into limits.h. A field without a row does not
+//      compile. For a topic, name the row in the topic's table as well.
+//   3. Use it. Rules that involve other attributes go into `changed` (attributes.cpp; for
+//      subscriptions apply/apply_topics.cpp).
 #pragma once
 
 #include <algorithm>
@@ -12,106 +20,109 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "broker/attribute_table.h"
 #include "broker/command.h"
 #include "broker/limits.h"
 #include "broker/reply.h"
 
 namespace cmq::broker {
 
-enum class Unit { seconds, bytes, count };
+using QueueTable = AttributeTable<Attributes, AttributeChanges>;
+using QueueNumber = NumberRow<Attributes, AttributeChanges>;
+using QueueText = TextRow<Attributes, AttributeChanges>;
+using QueueBoolean = BooleanRow<Attributes, AttributeChanges>;
 
-template <class Values, class Changes>
-struct NumberRow {
-    std::string_view name;    // of the HTTP API; API 3.0 begins it with a capital letter
-    std::string_view option;  // of the command line; without dashes its JSON key; empty: none
-    std::string_view title;   // in tables
-    std::string_view help;
-    Unit unit;
-    Range range;
-    std::optional<std::int64_t> Changes::*change;
-    std::int64_t Values::*value;
-    unsigned place;  // position in encoded commands and rows
-};
-using AttributeRow = NumberRow<Attributes, AttributeChanges>;
-using SubscriptionRow = NumberRow<SubscriptionAttributes, SubscriptionChanges>;
-
-inline constexpr std::array attribute_rows{
-    AttributeRow{"visibilityTimeout", "--visibility-timeout", "visibility timeout",
-                 "how long a receive hides a message", Unit::seconds, visibility_timeout,
-                 &AttributeChanges::visibility_timeout, &Attributes::visibility_timeout, 2},
-    AttributeRow{"pollingWaitSeconds", "--polling-wait", "polling wait",
-                 "how long a receive waits for a message by default", Unit::seconds, polling_wait,
-                 &AttributeChanges::polling_wait, &Attributes::polling_wait, 1},
-    AttributeRow{"msgRetentionSeconds", "--retention", "retention", "how long a message is kept",
-                 Unit::seconds, retention, &AttributeChanges::retention, &Attributes::retention, 4},
-    AttributeRow{"rewindSeconds", "--rewind", "rewind",
-                 "how long a deleted message can be brought back, at most the retention",
-                 Unit::seconds, rewind, &AttributeChanges::rewind, &Attributes::rewind, 5},
-    AttributeRow{"maxMsgSize", "--max-message-size", "maximum body size, bytes",
-                 "maximum body size", Unit::bytes, max_message_bytes,
-                 &AttributeChanges::max_message_bytes, &Attributes::max_message_bytes, 3},
-    AttributeRow{"maxMsgHeapNum", "--max-messages", "maximum messages",
-                 "maximum number of undeleted messages", Unit::count, max_messages,
-                 &AttributeChanges::max_messages, &Attributes::max_messages, 0},
-    AttributeRow{
+inline constexpr std::array queue_numbers{
+    QueueNumber{"visibilityTimeout", "--visibility-timeout", "visibility timeout",
+                "how long a receive hides a message", Unit::seconds, visibility_timeout,
+                &AttributeChanges::visibility_timeout, &Attributes::visibility_timeout,
+                oldest_format, 2},
+    QueueNumber{"pollingWaitSeconds", "--polling-wait", "polling wait",
+                "how long a receive waits for a message by default", Unit::seconds, polling_wait,
+                &AttributeChanges::polling_wait, &Attributes::polling_wait, oldest_format, 1},
+    QueueNumber{"msgRetentionSeconds", "--retention", "retention", "how long a message is kept",
+                Unit::seconds, retention, &AttributeChanges::retention, &Attributes::retention,
+                oldest_format, 4},
+    QueueNumber{"rewindSeconds", "--rewind", "rewind",
+                "how long a deleted message can be brought back, at most the retention",
+                Unit::seconds, rewind, &AttributeChanges::rewind, &Attributes::rewind,
+                oldest_format, 5},
+    QueueNumber{"maxMsgSize", "--max-message-size", "maximum body size, bytes", "maximum body size",
+                Unit::bytes, max_message_bytes, &AttributeChanges::max_message_bytes,
+                &Attributes::max_message_bytes, oldest_format, 3},
+    QueueNumber{"maxMsgHeapNum", "--max-messages", "maximum messages",
+                "maximum number of undeleted messages", Unit::count, max_messages,
+                &AttributeChanges::max_messages, &Attributes::max_messages, oldest_format, 0},
+    QueueNumber{
         "maxReceiveCount", "--max-receives", "maximum receives",
         "a message that was received this many times and not deleted becomes a dead letter; "
         "--retry-delay keeps a short outage from using up all attempts",
-        Unit::count, max_receives, &AttributeChanges::max_receives, &Attributes::max_receives, 8},
-    AttributeRow{"maxTimeToLive", "--max-age", "maximum age",
-                 "a message not deleted within this time becomes a dead letter", Unit::seconds,
-                 max_age, &AttributeChanges::max_age, &Attributes::max_age, 9},
-    AttributeRow{"delaySeconds", "--delay", "delay", "delay of messages that are sent without one",
-                 Unit::seconds, delay, &AttributeChanges::delay, &Attributes::delay, 10},
-    AttributeRow{"retryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
-                 &AttributeChanges::retry_delay, &Attributes::retry_delay, 6},
-    AttributeRow{"maxRetryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
-                 &AttributeChanges::max_retry_delay, &Attributes::max_retry_delay, 7},
+        Unit::count, max_receives, &AttributeChanges::max_receives, &Attributes::max_receives,
+        topic_format, 8},
+    QueueNumber{"maxTimeToLive", "--max-age", "maximum age",
+                "a message not deleted within this time becomes a dead letter", Unit::seconds,
+                max_age, &AttributeChanges::max_age, &Attributes::max_age, topic_format, 9},
+    QueueNumber{"delaySeconds", "--delay", "delay", "delay of messages that are sent without one",
+                Unit::seconds, delay, &AttributeChanges::delay, &Attributes::delay, sqs_format, 10},
+    QueueNumber{"retryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
+                &AttributeChanges::retry_delay, &Attributes::retry_delay, topic_format, 6},
+    QueueNumber{"maxRetryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
+                &AttributeChanges::max_retry_delay, &Attributes::max_retry_delay, topic_format, 7},
 };
-inline constexpr unsigned first_places = 6;   // attributes with later places are new in version 3
-inline constexpr unsigned later_places = 10;  // from here on in version 9
-
-inline constexpr std::array subscription_rows{
-    SubscriptionRow{"parallel", "--parallel", "parallel pushes",
-                    "number of messages pushed at the same time; order is kept only with 1",
-                    Unit::count, parallel, &SubscriptionChanges::parallel,
-                    &SubscriptionAttributes::parallel, 0},
-    SubscriptionRow{"maxMsgHeapNum", "--max-messages", "max waiting messages",
-                    "maximum number of waiting messages; beyond it the oldest are dropped",
-                    Unit::count, backlog_messages, &SubscriptionChanges::max_messages,
-                    &SubscriptionAttributes::max_messages, 1},
-    SubscriptionRow{"maxMsgHeapBytes", "--max-size", "max waiting bytes",
-                    "maximum total size of waiting messages; beyond it the oldest are dropped",
-                    Unit::bytes, backlog_bytes, &SubscriptionChanges::max_bytes,
-                    &SubscriptionAttributes::max_bytes, 2},
+inline constexpr std::array queue_texts{
+    // It must name a queue, which limits its size. The API and the options have their own rules.
+    QueueText{"deadLetterQueueName", "", "", "", SIZE_MAX, Secrecy::open,
+              &AttributeChanges::dead_letters, &Attributes::dead_letters, topic_format, 11},
 };
+inline constexpr std::array queue_booleans{
+    QueueBoolean{"fifo", "", "", "", &AttributeChanges::fifo, &Attributes::fifo, topic_format, 12},
+    QueueBoolean{"trace", "--trace", "", "record each message's history for cmq trace",
+                 &AttributeChanges::trace, &Attributes::trace, oldest_format, 13},
+    QueueBoolean{"dedupByContent", "--dedup-by-content", "",
+                 "let SQS and SNS clients omit the deduplication id; messages are then "
+                 "deduplicated by body",
+                 &AttributeChanges::dedup_by_content, &Attributes::dedup_by_content, sqs_format,
+                 14},
+    QueueBoolean{"dedupByGroup", "--dedup-by-group", "",
+                 "scope deduplication ids to the message group", &AttributeChanges::dedup_by_group,
+                 &Attributes::dedup_by_group, sqs_format, 15},
+};
+inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 
-/// The rows in the order of their places.
-template <const auto& rows>
-inline constexpr auto by_place = [] {
-    auto placed = rows;
-    for (const auto& row : rows) placed[row.place] = row;
-    return placed;
-}();
-
-/// Applies those `changes` that name a number. Stops at the first one out of range and returns a
-/// refusal with its wire name.
-template <const auto& rows>
-std::optional<Refusal> change(auto& values, const auto& changes) {
-    for (const auto& row : rows) {
-        const auto& wanted = changes.*row.change;
-        if (!wanted) continue;
-        if (!row.range.takes(*wanted)) return Refusal{Reason::out_of_range, std::string(row.name)};
-        values.*row.value = *wanted;
-    }
-    return std::nullopt;
+/// A name that is not in `rows` does not compile.
+consteval auto row_named(const auto& rows, std::string_view name) {
+    return *std::ranges::find(rows, name, [](const auto& row) { return row.name; });
 }
 
-template <const auto& rows>
-bool names_any(const auto& changes) {
-    return std::ranges::any_of(rows,
-                               [&](const auto& row) { return (changes.*row.change).has_value(); });
-}
+/// A topic is stored as a queue. These are the attributes that its clients can set.
+inline constexpr std::array topic_numbers{row_named(queue_numbers, "maxMsgSize")};
+inline constexpr std::array topic_booleans{row_named(queue_booleans, "trace"),
+                                           row_named(queue_booleans, "dedupByContent")};
+inline constexpr QueueTable topic_table{oldest_format, topic_numbers, {}, topic_booleans};
+
+using SubscriptionTable = AttributeTable<SubscriptionAttributes, SubscriptionChanges>;
+using SubscriptionNumber = NumberRow<SubscriptionAttributes, SubscriptionChanges>;
+using SubscriptionText = TextRow<SubscriptionAttributes, SubscriptionChanges>;
+using SubscriptionBoolean = BooleanRow<SubscriptionAttributes, SubscriptionChanges>;
+
+inline constexpr std::array subscription_numbers{
+    SubscriptionNumber{"parallel", "--parallel", "parallel pushes",
+                       "number of messages pushed at the same time; order is kept only with 1",
+                       Unit::count, parallel, &SubscriptionChanges::parallel,
+                       &SubscriptionAttributes::parallel, topic_format, 0},
+    SubscriptionNumber{"maxMsgHeapNum", "--max-messages", "max waiting messages",
+                       "maximum number of waiting messages; beyond it the oldest are dropped",
+                       Unit::count, backlog_messages, &SubscriptionChanges::max_messages,
+                       &SubscriptionAttributes::max_messages, topic_format, 1},
+    SubscriptionNumber{"maxMsgHeapBytes", "--max-size", "max waiting bytes",
+                       "maximum total size of waiting messages; beyond it the oldest are dropped",
+                       Unit::bytes, backlog_bytes, &SubscriptionChanges::max_bytes,
+                       &SubscriptionAttributes::max_bytes, topic_format, 2},
+};
+inline constexpr std::array<SubscriptionText, 0> subscription_texts{};
+inline constexpr std::array<SubscriptionBoolean, 0> subscription_booleans{};
+inline constexpr SubscriptionTable subscription_table{topic_format, subscription_numbers,
+                                                      subscription_texts, subscription_booleans};
 
 Attributes usual_attributes();
 
@@ -134,15 +145,15 @@ struct SubscriptionName {
 /// Nothing: `queue` is not the name of a subscription's queue.
 std::optional<SubscriptionName> subscription_in(std::string_view queue);
 
-/// Encoded in three parts. The second (`later`) is new in version 3, the third in version 9; a part
-/// is left out unless it or a later one has something to say.
-void encode(const Attributes& attributes, Encoder& out);
-Attributes decode_attributes(Decoder& in);
-bool has_later(const Attributes& attributes);
-void encode_later(const Attributes& attributes, Encoder& out);
-void decode_later(Attributes& attributes, Decoder& in);
-bool has_third(const Attributes& attributes);
-void encode_third(const Attributes& attributes, Encoder& out);
-void decode_third(Attributes& attributes, Decoder& in);
+/// Returns the oldest version of a row that can express `attributes`.
+FormatVersion version_of(const Attributes& attributes);
+
+/// Writes the attributes with fixed positions that the versions `first` to `last` introduced:
+/// numbers, texts, booleans, then labels.
+void encode_fixed(const Attributes& attributes, FormatVersion first, FormatVersion last,
+                  Encoder& out);
+void decode_fixed(Attributes& attributes, FormatVersion first, FormatVersion last, Decoder& in);
+void encode_fixed(const SubscriptionAttributes& attributes, Encoder& out);
+void decode_fixed(SubscriptionAttributes& attributes, Decoder& in);
 
 }  // namespace cmq::broker

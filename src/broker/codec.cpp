@@ -49,28 +49,29 @@ enum Tag : std::uint8_t {
 constexpr unsigned trace_given = 1U << 6;
 constexpr unsigned trace_on = 1U << 7;
 
-/// Writes the numbers with places in [first, end) that `changes` names: first a byte with a bit for
-/// each, combined with the bits of `others`, then the values.
+/// Writes the numbers of version `since` that `changes` names: first a byte with a bit for each,
+/// combined with the bits of `others`, then the values.
 template <const auto& rows>
-void put_numbers(Encoder& out, const auto& changes, unsigned first = 0, unsigned end = 8,
-                 unsigned others = 0) {
-    const auto is_put = [&](const auto& row) {
-        return first <= row.place && row.place < end && changes.*row.change;
-    };
-    for (const auto& row : rows)
-        if (is_put(row)) others |= 1U << (row.place - first);
+void put_numbers(Encoder& out, const auto& changes, FormatVersion since, unsigned others = 0) {
+    for (unsigned bit = 1; const auto& row : by_tag<rows>) {
+        if (row.since != since) continue;
+        if (changes.*row.change) others |= bit;
+        bit <<= 1;
+    }
     out.u8(static_cast<std::uint8_t>(others));
-    for (const auto& row : by_place<rows>)
-        if (is_put(row)) out.zigzag(*(changes.*row.change));
+    for (const auto& row : by_tag<rows>)
+        if (row.since == since && changes.*row.change) out.zigzag(*(changes.*row.change));
 }
 
 /// Returns that first byte.
 template <const auto& rows>
-unsigned get_numbers(Decoder& in, auto& changes, unsigned first = 0, unsigned end = 8) {
+unsigned get_numbers(Decoder& in, auto& changes, FormatVersion since) {
     const unsigned given = in.u8();
-    for (const auto& row : by_place<rows>)
-        if (first <= row.place && row.place < end && (given & (1U << (row.place - first))) != 0)
-            changes.*row.change = in.zigzag();
+    for (unsigned bit = 1; const auto& row : by_tag<rows>) {
+        if (row.since != since) continue;
+        if ((given & bit) != 0) changes.*row.change = in.zigzag();
+        bit <<= 1;
+    }
     return given;
 }
 
@@ -79,21 +80,9 @@ constexpr unsigned queries_given = 1U << 5;
 constexpr unsigned fifo_given = 1U << 6;
 constexpr unsigned fifo_on = 1U << 7;
 
-bool has_queries(const AttributeChanges& changes) {
-    return changes.query_interval || changes.max_queries;
-}
-
-bool has_third(const AttributeChanges& changes) {
-    return changes.delay || changes.dedup_by_content || changes.dedup_by_group ||
-           !changes.labels.empty() || changes.sqs_ranges;
-}
-
-bool has_later(const AttributeChanges& changes) {
-    const bool has_number = std::ranges::any_of(attribute_rows, [&](const auto& row) {
-        return row.place >= first_places && changes.*row.change;
-    });
-    return has_number || changes.dead_letters || changes.fifo || has_queries(changes) ||
-           has_third(changes);
+/// Whether a command of `version` has the attributes of version 3, which a CreateTopic may omit.
+bool has_later(const AttributeChanges& changes, FormatVersion version) {
+    return version >= sqs_format || version_of(changes) >= topic_format;
 }
 
 void put(Encoder& out, std::optional<bool> choice) { out.u8(choice ? (*choice ? 2 : 1) : 0); }
@@ -114,7 +103,7 @@ std::optional<std::string_view> get_optional_text(Decoder& in) {
 }
 
 void put_third(Encoder& out, const AttributeChanges& changes) {
-    put_numbers<attribute_rows>(out, changes, later_places, later_places + 8);
+    put_numbers<queue_numbers>(out, changes, sqs_format);
     put(out, changes.dedup_by_content);
     put(out, changes.dedup_by_group);
     out.u8(changes.sqs_ranges).varint(changes.labels.size());
@@ -122,7 +111,7 @@ void put_third(Encoder& out, const AttributeChanges& changes) {
 }
 
 void get_third(Decoder& in, AttributeChanges& changes) {
-    get_numbers<attribute_rows>(in, changes, later_places, later_places + 8);
+    get_numbers<queue_numbers>(in, changes, sqs_format);
     changes.dedup_by_content = get_choice(in);
     changes.dedup_by_group = get_choice(in);
     changes.sqs_ranges = in.u8() != 0;
@@ -132,33 +121,35 @@ void get_third(Decoder& in, AttributeChanges& changes) {
     }
 }
 
-void put(Encoder& out, const AttributeChanges& changes) {
+void put(Encoder& out, const AttributeChanges& changes, FormatVersion version) {
     const auto trace = changes.trace ? trace_given | (*changes.trace ? trace_on : 0U) : 0U;
-    put_numbers<attribute_rows>(out, changes, 0, first_places, trace);
-    if (!has_later(changes)) return;
+    put_numbers<queue_numbers>(out, changes, oldest_format, trace);
+    if (!has_later(changes, version)) return;
     auto others = changes.fifo ? fifo_given | (*changes.fifo ? fifo_on : 0U) : 0U;
     if (changes.query_interval) others |= interval_given;
     if (changes.max_queries) others |= queries_given;
-    put_numbers<attribute_rows>(out, changes, first_places, later_places, others);
+    put_numbers<queue_numbers>(out, changes, topic_format, others);
     out.u8(changes.dead_letters ? 1 : 0);
     if (changes.dead_letters) out.text(*changes.dead_letters);
     for (const auto& number : {changes.query_interval, changes.max_queries})
         if (number) out.zigzag(*number);
-    if (has_third(changes)) put_third(out, changes);
+    if (version >= sqs_format) put_third(out, changes);
+    encode_tagged(queue_table, changes, version, out);
 }
 
 /// has_later  whether the fields of version 3 follow
 AttributeChanges get_changes(Decoder& in, bool has_later, FormatVersion version) {
     AttributeChanges changes;
-    const auto given = get_numbers<attribute_rows>(in, changes, 0, first_places);
+    const auto given = get_numbers<queue_numbers>(in, changes, oldest_format);
     if ((given & trace_given) != 0) changes.trace = (given & trace_on) != 0;
     if (!has_later) return changes;
-    const auto later = get_numbers<attribute_rows>(in, changes, first_places, later_places);
+    const auto later = get_numbers<queue_numbers>(in, changes, topic_format);
     if ((later & fifo_given) != 0) changes.fifo = (later & fifo_on) != 0;
     if (in.u8() != 0) changes.dead_letters = in.text();
     if ((later & interval_given) != 0) changes.query_interval = in.zigzag();
     if ((later & queries_given) != 0) changes.max_queries = in.zigzag();
     if (version >= sqs_format) get_third(in, changes);
+    decode_tagged(queue_table, changes, version, in);
     return changes;
 }
 
@@ -226,10 +217,10 @@ struct Put {
     Encoder& tag(Tag value) const { return out.u8(value); }
     void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
     void operator()(const CreateQueue& create) const {
-        put(tag(tag_create_queue).text(create.queue), create.attributes);
+        put(tag(tag_create_queue).text(create.queue), create.attributes, version);
     }
     void operator()(const SetQueueAttributes& set) const {
-        put(tag(tag_set_attributes).text(set.queue), set.attributes);
+        put(tag(tag_set_attributes).text(set.queue), set.attributes, version);
     }
     void operator()(const DeleteQueue& command) const { tag(tag_delete_queue).text(command.queue); }
     void operator()(const ClearQueue& command) const { tag(tag_clear_queue).text(command.queue); }
@@ -280,8 +271,8 @@ struct Put {
     }
     void operator()(const CreateTopic& create) const {
         tag(tag_create_topic).text(create.topic).u8(static_cast<std::uint8_t>(create.filter));
-        out.u8(has_later(create.attributes) ? 1 : 0);
-        put(out, create.attributes);
+        out.u8(has_later(create.attributes, version) ? 1 : 0);
+        put(out, create.attributes, version);
     }
     void operator()(const Publish& publish) const {
         tag(tag_publish).text(publish.topic).text(publish.dedup_id);
@@ -294,10 +285,12 @@ struct Put {
         put(out, subscribe.to);
         put(out, subscribe.tags);
         put(out, subscribe.bindings);
-        put_numbers<subscription_rows>(out.zigzag(subscribe.lifetime), subscribe.attributes);
+        put_numbers<subscription_numbers>(out.zigzag(subscribe.lifetime), subscribe.attributes,
+                                          topic_format);
         out.u8(static_cast<std::uint8_t>(subscribe.retry));
         out.u8(static_cast<std::uint8_t>(subscribe.content));
         if (version >= sqs_format) out.text(subscribe.policy).u8(subscribe.policy_of_body);
+        encode_tagged(subscription_table, subscribe.attributes, version, out);
     }
     void operator()(const SetSubscription& set) const {
         tag(tag_set_subscription).text(set.topic).text(set.name);
@@ -305,13 +298,14 @@ struct Put {
         put(out, set.bindings);
         out.u8(set.to ? 1 : 0);
         if (set.to) put(out, *set.to);
-        put_numbers<subscription_rows>(out, set.attributes);
+        put_numbers<subscription_numbers>(out, set.attributes, topic_format);
         out.u8(set.retry ? static_cast<std::uint8_t>(*set.retry) : 0);
         out.u8(set.content ? static_cast<std::uint8_t>(*set.content) : 0);
         put(out, set.secret);
         if (version < sqs_format) return;
         put(out, set.policy);
         put(out, set.policy_of_body);
+        encode_tagged(subscription_table, set.attributes, version, out);
     }
     void operator()(const Settle& settle) const {
         put(tag(tag_settle).text(settle.queue), settle.delivered);
@@ -511,13 +505,14 @@ Action get_subscribe(Decoder& in, FormatVersion version) {
     subscribe.tags = get_texts(in);
     subscribe.bindings = get_texts(in);
     subscribe.lifetime = in.zigzag();
-    get_numbers<subscription_rows>(in, subscribe.attributes);
+    get_numbers<subscription_numbers>(in, subscribe.attributes, topic_format);
     subscribe.retry = static_cast<Retry>(in.u8());
     subscribe.content = static_cast<Content>(in.u8());
     if (version >= sqs_format) {
         subscribe.policy = in.text();
         subscribe.policy_of_body = in.u8() != 0;
     }
+    decode_tagged(subscription_table, subscribe.attributes, version, in);
     return subscribe;
 }
 
@@ -574,7 +569,7 @@ Action get_set_subscription(Decoder& in, FormatVersion version) {
     set.tags = get_optional_texts(in);
     set.bindings = get_optional_texts(in);
     if (in.u8() != 0) set.to = get_endpoint(in);
-    get_numbers<subscription_rows>(in, set.attributes);
+    get_numbers<subscription_numbers>(in, set.attributes, topic_format);
     if (const auto retry = in.u8(); retry != 0) set.retry = static_cast<Retry>(retry);
     if (const auto content = in.u8(); content != 0) set.content = static_cast<Content>(content);
     set.secret = get_optional_text(in);
@@ -582,6 +577,7 @@ Action get_set_subscription(Decoder& in, FormatVersion version) {
         set.policy = get_optional_text(in);
         set.policy_of_body = get_choice(in);
     }
+    decode_tagged(subscription_table, set.attributes, version, in);
     return set;
 }
 
@@ -748,12 +744,6 @@ void encode(const Command& command, std::string& out) {
     const auto version = version_of(command.action);
     encoder.u8(byte_of(version)).varint(command.space.value);
     std::visit(Put{encoder, version}, command.action);
-}
-
-FormatVersion version_of(const AttributeChanges& changes) {
-    if (has_third(changes)) return sqs_format;
-    if (has_queries(changes)) return transaction_format;
-    return has_later(changes) ? topic_format : oldest_format;
 }
 
 FormatVersion version_of(const Action& action) { return traits_of(action).format; }

@@ -5,6 +5,7 @@
 // does that, so that no listener can forget it. "Ours" marks what the CMQ API does not have.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -121,6 +122,7 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> max_messages{}, max_bytes{};  // waiting; beyond it the oldest go
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
+FormatVersion version_of(const SubscriptionChanges& changes);
 
 /// The first command of every log: what all replicas must agree on for ever.
 struct FoundCluster {
@@ -387,8 +389,8 @@ struct Subscribe {
         const auto format = content == Content::scf ? push_format
                             : is_for_sqs            ? sqs_format
                                                     : topic_format;
-        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
-                      topic, {.endpoint = &to});
+        return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::other, topic, {.endpoint = &to});
     }
 };
 /// Lists that are given replace the old ones. Also renews a subscription that has a lifetime.
@@ -410,8 +412,8 @@ struct SetSubscription {
         const auto format = content == Content::scf ? push_format
                             : is_for_sqs            ? sqs_format
                                                     : topic_format;
-        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
-                      topic, {.endpoint = to ? &*to : nullptr});
+        return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::other, topic, {.endpoint = to ? &*to : nullptr});
     }
 };
 struct Unsubscribe {

@@ -18,10 +18,6 @@ namespace {
 constexpr std::string_view to_queue = "queue:", to_function = "function:", to_cluster = "cmq+";
 constexpr std::string_view none = "none";  // shown in place of a setting that is left out
 
-constexpr auto trace_help = "record each message's history for cmq trace";
-constexpr auto by_content_help =
-    "let SQS and SNS clients omit the deduplication id; messages are then deduplicated by body";
-
 std::string text_of(std::int64_t number, broker::Unit unit) {
     switch (unit) {
         case broker::Unit::seconds:
@@ -72,11 +68,20 @@ Status check_address(std::string_view to) {
 }
 
 /// A value outside its range means that there is none.
-template <const auto& rows>
-void add_numbers(Pairs& settings, const auto& values) {
-    for (const auto& row : rows)
+void add_numbers(Pairs& settings, const auto& table, const auto& values) {
+    for (const auto& row : table.numbers)
         if (const auto number = values.*row.value; !row.option.empty() && row.range.holds(number))
             settings.emplace_back(key_of(row.option), text_of(number, row.unit));
+}
+
+void add_texts_and_booleans(Pairs& settings, const auto& table, const auto& values) {
+    for (const auto& row : table.texts)
+        if (const auto& text = values.*row.value;
+            !row.option.empty() && !text.empty() && row.secrecy == broker::Secrecy::open)
+            settings.emplace_back(key_of(row.option), config::yaml_quoted(text));
+    for (const auto& row : table.booleans)
+        if (!row.option.empty() && broker::is_listed(row, values))
+            settings.emplace_back(key_of(row.option), values.*row.value ? "on" : "off");
 }
 
 }  // namespace
@@ -109,7 +114,7 @@ std::string in_words_of_options(std::string message, std::string (*shown)(std::s
         if (at != message.npos) message.replace(at, name.size(), shown(option));
     };
     replace("deadLetterQueueName", "--dead-letter");
-    for (const auto& row : broker::attribute_rows)
+    for (const auto& row : broker::queue_numbers)
         replace(row.name, row.option.empty() ? "--retry-delay" : row.option);
     return message;
 }
@@ -145,8 +150,24 @@ Status parse_value(const std::string& text, RetryDelay& value) {
                                    seconds_within(broker::retry_delay).text + ", or 0 for none");
 }
 
-void Switch::describe(Arguments& arguments, const std::string& name, const std::string& help) {
-    arguments.option(name, text_, help).one_of({"on", "off"});
+void TextOption::describe(Arguments& arguments, std::string_view name, std::string_view help,
+                          std::size_t bytes_max, broker::Secrecy secrecy) {
+    const bool is_file = secrecy == broker::Secrecy::secret;
+    auto& option = arguments.option(std::string(name), text_, std::string(help));
+    if (is_file) option.placeholder("PATH").offers(Offer::file);
+    option.assign = [this, is_file, bytes_max](const std::string& word) -> Status {
+        auto text = word;
+        if (is_file && !word.empty()) text = CMQ_TRY(config::read_secret(word));
+        if (text.size() > bytes_max)
+            return fail(Code::invalid, "the value has " + std::to_string(text.size()) +
+                                           " bytes; the limit is " + std::to_string(bytes_max));
+        text_ = std::move(text);
+        return {};
+    };
+}
+
+void Switch::describe(Arguments& arguments, std::string_view name, std::string_view help) {
+    arguments.option(std::string(name), text_, std::string(help)).one_of({"on", "off"});
 }
 
 std::optional<bool> Switch::value() const {
@@ -155,7 +176,7 @@ std::optional<bool> Switch::value() const {
 }
 
 void QueueAttributes::describe(Arguments& arguments) {
-    numbers_.describe(arguments);
+    rows_.describe_numbers(arguments);
     arguments
         .option("--dead-letter", dead_letter_,
                 "dead-letter queue, or '' for none; see --max-receives and --max-age")
@@ -164,10 +185,7 @@ void QueueAttributes::describe(Arguments& arguments) {
     arguments.option("--retry-delay", retry_,
                      "delay before redelivering a message that was received but not deleted; "
                      "starts at MIN and doubles each time up to MAX; 0 for none");
-    trace_.describe(arguments, "--trace", trace_help);
-    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
-    by_group_.describe(arguments, "--dedup-by-group",
-                       "scope deduplication ids to the message group");
+    rows_.describe_texts_and_booleans(arguments);
     arguments.option("--query-interval", query_interval_,
                      "interval at which the producer is queried about a pending transaction",
                      seconds_within(broker::query_interval));
@@ -179,11 +197,7 @@ void QueueAttributes::describe(Arguments& arguments) {
 
 Result<broker::AttributeChanges> QueueAttributes::changes(
     std::optional<std::int64_t> unless_given) const {
-    broker::AttributeChanges changes;
-    numbers_.put_into(changes);
-    changes.trace = trace_.value();
-    changes.dedup_by_content = by_content_.value();
-    changes.dedup_by_group = by_group_.value();
+    auto changes = rows_.changes();
     if (query_interval_) changes.query_interval = query_interval_->count();
     changes.max_queries = max_queries_;
     if (dead_letter_) changes.dead_letters = *dead_letter_;  // a view into this object
@@ -205,34 +219,17 @@ Result<broker::AttributeChanges> QueueAttributes::changes(
                                    "; a longer one: --retention " + rewind);
 }
 
-void TopicAttributes::describe(Arguments& arguments) {
-    arguments.option("--max-message-size", max_message_size_, "maximum body size",
-                     bytes_within(broker::max_message_bytes));
-    trace_.describe(arguments, "--trace", trace_help);
-    by_content_.describe(arguments, "--dedup-by-content", by_content_help);
-}
-
-broker::AttributeChanges TopicAttributes::changes() const {
-    broker::AttributeChanges given;
-    if (max_message_size_) given.max_message_bytes = number_in(*max_message_size_);
-    given.trace = trace_.value();
-    given.dedup_by_content = by_content_.value();
-    return given;
-}
-
 Pairs settings_of(const broker::Attributes& queue,
                   const std::optional<broker::TransactionPolicy>& transactions) {
     Pairs settings;
-    add_numbers<broker::attribute_rows>(settings, queue);
+    add_numbers(settings, broker::queue_table, queue);
     if (const auto retry = retry_delay_of(queue); !retry.empty())
         settings.emplace_back("retry_delay", retry);
     if (const auto& to = queue.dead_letters; !to.empty())  // a queue may be called none
         settings.emplace_back("dead_letter",
                               to == none ? config::yaml_quoted(to) : config::yaml_text(to));
     settings.emplace_back("fifo", queue.fifo ? "true" : "false");
-    settings.emplace_back("trace", queue.trace ? "on" : "off");
-    if (queue.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
-    if (queue.dedup_by_group) settings.emplace_back("dedup_by_group", "on");
+    add_texts_and_booleans(settings, broker::queue_table, queue);
     if (!transactions || queue.fifo) return settings;
     settings.emplace_back("query_interval",
                           text_of(transactions->query_interval, broker::Unit::seconds));
@@ -242,10 +239,10 @@ Pairs settings_of(const broker::Attributes& queue,
 }
 
 Pairs settings_of(const client::TopicDetails& topic) {
-    Pairs settings{{"max_message_size", text_of(topic.max_message_bytes, broker::Unit::bytes)},
-                   {"by_routing_key", topic.by_routing_key ? "true" : "false"},
-                   {"trace", topic.trace ? "on" : "off"}};
-    if (topic.dedup_by_content) settings.emplace_back("dedup_by_content", "on");
+    Pairs settings;
+    add_numbers(settings, broker::topic_table, topic.attributes);
+    settings.emplace_back("by_routing_key", topic.by_routing_key ? "true" : "false");
+    add_texts_and_booleans(settings, broker::topic_table, topic.attributes);
     return settings;
 }
 
@@ -268,7 +265,8 @@ Pairs settings_of(const client::SubscriptionDetails& subscription) {
     const bool is_pushed = !to.empty() && !to.starts_with(to_queue);
     settings.emplace_back(
         "content", is_pushed || subscription.content == "envelope" ? subscription.content : "json");
-    add_numbers<broker::subscription_rows>(settings, subscription.attributes);
+    add_numbers(settings, broker::subscription_table, subscription.attributes);
+    add_texts_and_booleans(settings, broker::subscription_table, subscription.attributes);
     return settings;
 }
 
@@ -307,7 +305,7 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     set(details.policy, options.policy);
     if (details.policy == "{}") details.policy.clear();
     set(details.scope, options.scope);
-    (void)broker::change<broker::subscription_rows>(details.attributes, options.attributes);
+    (void)broker::change(broker::subscription_table, details.attributes, options.attributes);
     return details;
 }
 
@@ -398,7 +396,7 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
     arguments.option("--secret-file", options.secret_file,
                      "file containing the signing secret for a function, or a key for the other "
                      "cluster as ID:SECRET");
-    options.numbers.describe(arguments);
+    options.rows.describe(arguments);
 }
 
 Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
@@ -414,7 +412,7 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
     if (options.content == "scf" && !options.to.empty() && !is(to_function))
         return fail(Code::invalid, "--content scf is for --to function:URL");
     client::SubscribeOptions all = options;
-    options.numbers.put_into(all.attributes);
+    all.attributes = options.rows.changes();
     if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));
     if (all.secret.size() > broker::secret_bytes_max)
         return fail(Code::invalid, "--secret-file holds " + std::to_string(all.secret.size()) +

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 
 #include "broker/attributes.h"
 #include "cli/arguments.h"
@@ -33,25 +34,72 @@ private:
     std::optional<std::int64_t> count_;
 };
 
-/// The options of all attributes in `rows`.
-template <const auto& rows>
-class NumberOptions {
+/// One boolean attribute as an option that is `on` or `off`.
+class Switch {
 public:
+    void describe(Arguments& arguments, std::string_view name, std::string_view help);
+    std::optional<bool> value() const;
+
+private:
+    std::string text_;
+};
+
+/// One text attribute as an option; '' empties it. The option of a secret names a file.
+class TextOption {
+public:
+    void describe(Arguments& arguments, std::string_view name, std::string_view help,
+                  std::size_t bytes_max, broker::Secrecy secrecy);
+    /// The result points into this object.
+    std::optional<std::string_view> value() const { return text_; }
+
+private:
+    std::optional<std::string> text_;
+};
+
+/// The options of all attributes in `table`.
+template <const auto& table>
+class TableOptions {
+public:
+    using Changes = typename std::remove_cvref_t<decltype(table)>::Changes;
+
     void describe(Arguments& arguments) {
-        for (std::size_t at = 0; at < rows.size(); ++at)
-            if (!rows[at].option.empty()) given_[at].describe(arguments, rows[at]);
+        describe_numbers(arguments);
+        describe_texts_and_booleans(arguments);
     }
-    bool are_given() const {
-        return std::ranges::any_of(given_,
-                                   [](const auto& one) { return one.number().has_value(); });
+    void describe_numbers(Arguments& arguments) {
+        for (auto given = numbers_.begin(); const auto& row : table.numbers) {
+            if (!row.option.empty()) given->describe(arguments, row);
+            ++given;
+        }
     }
-    void put_into(auto& changes) const {
-        for (std::size_t at = 0; at < rows.size(); ++at)
-            changes.*rows[at].change = given_[at].number();
+    void describe_texts_and_booleans(Arguments& arguments) {
+        for (auto given = texts_.begin(); const auto& row : table.texts) {
+            if (!row.option.empty())
+                given->describe(arguments, row.option, row.help, row.bytes_max, row.secrecy);
+            ++given;
+        }
+        for (auto given = booleans_.begin(); const auto& row : table.booleans) {
+            if (!row.option.empty()) given->describe(arguments, row.option, row.help);
+            ++given;
+        }
+    }
+    bool are_given() const { return names_any(table, changes()); }
+    /// The result points into this object.
+    Changes changes() const {
+        Changes all;
+        for (auto given = numbers_.begin(); const auto& row : table.numbers)
+            all.*row.change = (given++)->number();
+        for (auto given = texts_.begin(); const auto& row : table.texts)
+            all.*row.change = (given++)->value();
+        for (auto given = booleans_.begin(); const auto& row : table.booleans)
+            all.*row.change = (given++)->value();
+        return all;
     }
 
 private:
-    std::array<NumberOption, rows.size()> given_;
+    std::array<NumberOption, table.numbers.size()> numbers_;
+    std::array<TextOption, table.texts.size()> texts_;
+    std::array<Switch, table.booleans.size()> booleans_;
 };
 
 std::string key_of(std::string_view option);  // in JSON
@@ -62,15 +110,21 @@ std::string in_words_of_options(std::string message, std::string (*shown)(std::s
 
 Value value_of(std::int64_t number, broker::Unit unit);
 
-/// Adds the attributes to `record`. A value outside its range means that there is none.
-template <const auto& rows>
-void show_numbers(Record& record, const auto& values) {
-    for (const auto& row : rows) {
-        if (row.option.empty()) continue;
+/// Adds the attributes that have an option and a title to `record`, except secrets and those older
+/// than `since`. A number outside its range means that there is none.
+void show_attributes(Record& record, const auto& table, const auto& values,
+                     broker::FormatVersion since = broker::oldest_format) {
+    const auto add = [&](const auto& row, Value value) {
+        if (row.option.empty() || row.title.empty() || row.since < since) return;
+        record.fields.push_back({{key_of(row.option), std::string(row.title)}, std::move(value)});
+    };
+    for (const auto& row : table.numbers) {
         const auto number = values.*row.value;
-        record.fields.push_back({{key_of(row.option), std::string(row.title)},
-                                 row.range.holds(number) ? value_of(number, row.unit) : Value{}});
+        add(row, row.range.holds(number) ? value_of(number, row.unit) : Value{});
     }
+    for (const auto& row : table.texts)
+        if (row.secrecy == broker::Secrecy::open) add(row, or_none(values.*row.value));
+    for (const auto& row : table.booleans) add(row, values.*row.value);
 }
 
 /// "1s..10m"; empty: it has none.
@@ -87,23 +141,12 @@ struct Placeholder<RetryDelay> {
     static constexpr auto text = "MIN..MAX";
 };
 
-/// An option that is `on` or `off`.
-class Switch {
-public:
-    void describe(Arguments& arguments, const std::string& name, const std::string& help);
-    std::optional<bool> value() const;
-
-private:
-    std::string text_;
-};
-
 /// The options of `queue create` and `queue set`.
 class QueueAttributes {
 public:
     void describe(Arguments& arguments);
     bool are_given() const {
-        return numbers_.are_given() || dead_letter_ || retry_ || trace_.value() ||
-               by_content_.value() || by_group_.value() || query_interval_ || max_queries_;
+        return rows_.are_given() || dead_letter_ || retry_ || query_interval_ || max_queries_;
     }
     const std::optional<std::string>& dead_letter() const { return dead_letter_; }
     /// The result points into this object.
@@ -112,25 +155,15 @@ public:
     Result<broker::AttributeChanges> changes(std::optional<std::int64_t> unless_given) const;
 
 private:
-    NumberOptions<broker::attribute_rows> numbers_;
+    TableOptions<broker::queue_table> rows_;
     std::optional<std::string> dead_letter_;
     std::optional<RetryDelay> retry_;
-    Switch trace_, by_content_, by_group_;
     std::optional<std::chrono::seconds> query_interval_;
     std::optional<std::int64_t> max_queries_;
 };
 
 /// The options of `topic create` and `topic set`.
-class TopicAttributes {
-public:
-    void describe(Arguments& arguments);
-    bool are_given() const { return max_message_size_ || trace_.value() || by_content_.value(); }
-    broker::AttributeChanges changes() const;
-
-private:
-    std::optional<Size> max_message_size_;
-    Switch trace_, by_content_;
-};
+using TopicAttributes = TableOptions<broker::topic_table>;
 
 /// The settings of a queue, topic or subscription as in a file for `cmq apply`: options with _ for
 /// -, values in YAML. Those without a value are left out, and so are secrets.
@@ -171,7 +204,7 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
                                 Error error);
 
 struct SubscribeOptions : client::SubscribeOptions {
-    NumberOptions<broker::subscription_rows> numbers;  // as typed; `checked` converts them
+    TableOptions<broker::subscription_table> rows;  // as typed; `checked` converts them
     std::optional<std::filesystem::path> secret_file;
 };
 
@@ -183,7 +216,7 @@ void describe_target(Arguments& arguments, SubscribeOptions& options);
 /// Whether an option is given that is for pushed messages only.
 bool is_pushed(const client::SubscribeOptions& options);
 
-/// Checks the options and returns the parameters of the request.
+/// Checks the options and returns the parameters of the request, which point into `options`.
 /// errors  invalid: --to is not a valid target, or does not fit the other options.
 /// `present`: where the subscription delivers now; it keeps its secret if that stays.
 Result<client::SubscribeOptions> checked(const SubscribeOptions& options,

@@ -137,7 +137,23 @@ constexpr std::string_view no_leader = "(10092)";
 constexpr std::array later{no_leader, std::string_view("(10250)"), std::string_view("(10460)")};
 constexpr std::size_t error_bytes_max = 4096;  // errors are shorter
 
-bool is_true(const Json& object, const char* name) { return truth(object, name).value_or(false); }
+bool is_true(const Json& object, std::string_view name) {
+    return truth(object, name).value_or(false);
+}
+
+/// Attributes that a broker of an older release does not have keep their defaults.
+template <class Table>
+Result<typename Table::Values> attributes_in(const Json& object, const Table& table) {
+    typename Table::Values values;
+    for (const auto& row : table.numbers)
+        if (row.since == table.oldest || has(object, row.name))
+            values.*row.value = CMQ_TRY(number(object, row.name));
+    for (const auto& row : table.texts)
+        if (broker::is_tagged(row) && has(object, row.name))
+            values.*row.value = CMQ_TRY(free_text(object, row.name));
+    for (const auto& row : table.booleans) values.*row.value = is_true(object, row.name);
+    return values;
+}
 
 /// The body, from base64 where the broker says that it is not UTF-8.
 Result<std::string> body(const Json& object) {
@@ -375,13 +391,7 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
     QueueDetails queue;
     queue.id = CMQ_TRY(text(fields, "queueId"));
     queue.name = CMQ_TRY(text(fields, "queueName"));
-    for (const auto& row : broker::attribute_rows)  // a broker of an older release has fewer
-        if (row.place < broker::first_places || has(fields, row.name))
-            queue.attributes.*row.value = CMQ_TRY(number(fields, row.name));
-    queue.attributes.fifo = is_true(fields, "fifo");
-    queue.attributes.trace = is_true(fields, "trace");
-    queue.attributes.dedup_by_content = is_true(fields, "dedupByContent");
-    queue.attributes.dedup_by_group = is_true(fields, "dedupByGroup");
+    queue.attributes = CMQ_TRY(attributes_in(fields, broker::queue_table));
     // A timeout of 0 holds only for clients of SQS.
     if (queue.attributes.visibility_timeout == 0) queue.attributes.visibility_timeout = 1;
     if (const auto* policy = member(fields, "deadLetterPolicy"))
@@ -421,10 +431,8 @@ Result<TopicDetails> decode_topic_details(std::string_view answer) {
     topic.by_routing_key = CMQ_TRY(number(fields, "filterType")) == 2;
     topic.subscriptions = CMQ_TRY(count(fields, "subscriptionCount"));
     topic.waiting = CMQ_TRY(count(fields, "msgCount"));
-    topic.max_message_bytes = CMQ_TRY(number(fields, "maxMsgSize"));
-    topic.retention = CMQ_TRY(number(fields, "msgRetentionSeconds"));
-    topic.trace = is_true(fields, "trace");
-    topic.dedup_by_content = is_true(fields, "dedupByContent");
+    topic.attributes = CMQ_TRY(attributes_in(fields, broker::topic_table));
+    topic.attributes.retention = CMQ_TRY(number(fields, "msgRetentionSeconds"));
     topic.created = CMQ_TRY(time(fields, "createTime"));
     topic.modified = CMQ_TRY(time(fields, "lastModifyTime"));
     return topic;
@@ -446,8 +454,7 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     subscription.bindings = CMQ_TRY(texts(fields, "bindingKey"));
     subscription.waiting = CMQ_TRY(count(fields, "msgCount"));
     subscription.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
-    for (const auto& row : broker::subscription_rows)
-        subscription.attributes.*row.value = CMQ_TRY(number(fields, row.name));
+    subscription.attributes = CMQ_TRY(attributes_in(fields, broker::subscription_table));
     const auto strategy = CMQ_TRY(text(fields, "notifyStrategy"));
     subscription.retry = strategy == "BACKOFF_RETRY" ? "backoff" : "decay";
     const auto format = CMQ_TRY(text(fields, "notifyContentFormat"));

@@ -2,6 +2,7 @@
 
 #include "broker/attributes.h"
 #include "client/answer.h"
+#include "client/attributes.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -11,16 +12,12 @@ using Repeat = Session::Repeat;
 
 auth::Parameters with_attributes(std::string_view queue, const broker::AttributeChanges& changes) {
     auto parameters = of_queue(queue);
-    for (const auto& row : broker::attribute_rows)
-        add_given(parameters, row.name, changes.*row.change);
+    add_numbers(parameters, broker::queue_table, changes);
     if (changes.dead_letters)
         parameters.emplace_back("deadLetterQueueName", std::string(*changes.dead_letters));
     add_given(parameters, "firstQueryInterval", changes.query_interval);
     add_given(parameters, "maxQueryCount", changes.max_queries);
-    add_choice(parameters, "fifo", changes.fifo);
-    add_choice(parameters, "trace", changes.trace);
-    add_choice(parameters, "dedupByContent", changes.dedup_by_content);
-    add_choice(parameters, "dedupByGroup", changes.dedup_by_group);
+    add_texts_and_booleans(parameters, broker::queue_table, changes);
     return parameters;
 }
 
@@ -61,10 +58,8 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
         CMQ_TRY(decode_done(unbound));
         auto others = changes;
         others.dead_letters.reset();
-        const bool has_more = others.fifo || others.trace || others.dedup_by_content ||
-                              others.dedup_by_group || others.query_interval ||
-                              others.max_queries ||
-                              broker::names_any<broker::attribute_rows>(others);
+        const bool has_more =
+            others.query_interval || others.max_queries || names_any(broker::queue_table, others);
         return has_more ? set_queue(queue, others) : Status{};
     }
     const auto answer =

@@ -113,11 +113,8 @@ struct TopicDetails {
     std::string name;
     bool by_routing_key = false;  // else by tags
     std::uint64_t subscriptions = 0;
-    std::uint64_t waiting = 0;  // messages, over all subscriptions
-    std::int64_t max_message_bytes = 0;
-    std::int64_t retention = 0;  // s
-    bool trace = false;
-    bool dedup_by_content = false;
+    std::uint64_t waiting = 0;      // messages, over all subscriptions
+    broker::Attributes attributes;  // those of broker::topic_table, and the retention
     Stamp created;
     Stamp modified;
 };

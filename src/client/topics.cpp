@@ -3,6 +3,7 @@
 #include "broker/attributes.h"
 #include "broker/limits.h"
 #include "client/answer.h"
+#include "client/attributes.h"
 #include "client/calls.h"
 #include "client/session.h"
 
@@ -33,8 +34,8 @@ auth::Parameters of_subscription(std::string_view topic, std::string_view name,
     add_list(parameters, "filterTag", options.tags);
     add_list(parameters, "bindingKey", options.bindings);
     if (!options.secret.empty()) parameters.emplace_back("secret", options.secret);
-    for (const auto& row : broker::subscription_rows)
-        add_given(parameters, row.name, options.attributes.*row.change);
+    add_numbers(parameters, broker::subscription_table, options.attributes);
+    add_texts_and_booleans(parameters, broker::subscription_table, options.attributes);
     if (!options.retry.empty())
         parameters.emplace_back("notifyStrategy", options.retry == "backoff"
                                                       ? "BACKOFF_RETRY"
@@ -51,9 +52,8 @@ auth::Parameters of_subscription(std::string_view topic, std::string_view name,
 }
 
 void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeChanges& changes) {
-    add_given(parameters, "maxMsgSize", changes.max_message_bytes);
-    add_choice(parameters, "trace", changes.trace);
-    add_choice(parameters, "dedupByContent", changes.dedup_by_content);
+    add_numbers(parameters, broker::topic_table, changes);
+    add_texts_and_booleans(parameters, broker::topic_table, changes);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "broker/attributes.h"
 #include "broker/codec.h"
 #include "protocol/action_table.h"
+#include "protocol/attributes.h"
 
 namespace cmq::protocol {
 namespace {
@@ -158,10 +159,8 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
 
 void write_settings(JsonWriter& json, broker::QueueId id, const broker::Attributes& given) {
     json.text("queueId", id_text("queue-", id));
-    for (const auto& row : broker::attribute_rows) json.number(row.name, given.*row.value);
-    json.truth("fifo", given.fifo).truth("trace", given.trace);
-    if (given.dedup_by_content) json.truth("dedupByContent", true);
-    if (given.dedup_by_group) json.truth("dedupByGroup", true);
+    for (const auto& row : broker::queue_numbers) json.number(row.name, given.*row.value);
+    write_texts_and_booleans(json, broker::queue_table, given);
     if (given.dead_letters.empty()) return;
     json.begin_object("deadLetterPolicy")
         .text("deadLetterQueueName", given.dead_letters)
@@ -275,9 +274,10 @@ void topic_attributes(JsonWriter& json, const broker::Answer& answer, const Enco
         .number("qps", 5'000)
         .number("LoggingEnabled", 0)
         .begin_list("tags")
-        .end_list()
-        .truth("trace", queue.attributes.trace);
-    if (queue.attributes.dedup_by_content) json.truth("dedupByContent", true);
+        .end_list();
+    for (const auto& row : broker::topic_numbers)
+        if (broker::is_tagged(row)) json.number(row.name, queue.attributes.*row.value);
+    write_texts_and_booleans(json, broker::topic_table, queue.attributes);
 }
 
 void topic_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
@@ -318,8 +318,9 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     list("filterTags", view.tags);
     list("bindingKey", view.bindings);
     list("bindindKey", view.bindings);  // the PHP SDK reads this spelling
-    for (const auto& row : broker::subscription_rows)
+    for (const auto& row : broker::subscription_numbers)
         json.number(row.name, view.attributes.*row.value);
+    write_texts_and_booleans(json, broker::subscription_table, view.attributes);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
     if (!view.policy.empty()) json.text("filterPolicy", view.policy);
     if (view.policy_of_body) json.truth("filterBody", true);

@@ -1,6 +1,7 @@
 // Decodes actions on queues, one function for each.
 
 #include "broker/attributes.h"
+#include "protocol/attributes.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {
@@ -9,7 +10,7 @@ namespace {
 /// The broker checks the ranges, because one of them depends on the attributes of the queue.
 Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
     broker::AttributeChanges changes;
-    for (const auto& row : broker::attribute_rows)
+    for (const auto& row : broker::queue_numbers)
         changes.*row.change = CMQ_TRY(fields.number(row.name));
     changes.dead_letters = fields.find("deadLetterQueueName");
     if (changes.dead_letters && !broker::is_queue_name(*changes.dead_letters))
@@ -18,10 +19,7 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
     constexpr broker::Range policies{0, 1, 0};
     if (const auto policy = CMQ_TRY(within(fields, "policy", policies)))
         (*policy == 0 ? changes.max_age : changes.max_receives) = 0;
-    changes.fifo = CMQ_TRY(truth(fields, "fifo"));
-    changes.trace = CMQ_TRY(truth(fields, "trace"));
-    changes.dedup_by_content = CMQ_TRY(truth(fields, "dedupByContent"));
-    changes.dedup_by_group = CMQ_TRY(truth(fields, "dedupByGroup"));
+    changes = CMQ_TRY(with_texts_and_booleans(broker::queue_table, fields, std::move(changes)));
     CMQ_TRY(truth(fields, "transaction"));  // only checked here: see create_queue
     // SDKs send 0 for what is not set.
     for (const auto& [name, change] :

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "base/userinfo.h"
 #include "broker/attributes.h"
+#include "protocol/attributes.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {
@@ -20,10 +21,9 @@ using broker::space_of;
 /// The attributes of a topic that can be changed.
 Decoded<broker::AttributeChanges> topic_attributes(const Fields& fields) {
     broker::AttributeChanges changes;
-    changes.max_message_bytes = CMQ_TRY(fields.number("maxMsgSize"));
-    changes.trace = CMQ_TRY(truth(fields, "trace"));
-    changes.dedup_by_content = CMQ_TRY(truth(fields, "dedupByContent"));
-    return changes;
+    for (const auto& row : broker::topic_numbers)
+        changes.*row.change = CMQ_TRY(fields.number(row.name));
+    return with_texts_and_booleans(broker::topic_table, fields, std::move(changes));
 }
 
 /// The list without empty texts, which some SDKs send for values that are not set.
@@ -140,9 +140,9 @@ Decoded<Endpoint> endpoint_of(const Fields& fields) {
 
 Decoded<broker::SubscriptionChanges> changes_of(const Fields& fields) {
     broker::SubscriptionChanges changes;
-    for (const auto& row : broker::subscription_rows)
+    for (const auto& row : broker::subscription_numbers)
         changes.*row.change = CMQ_TRY(within(fields, row.name, row.range));
-    return changes;
+    return with_texts_and_booleans(broker::subscription_table, fields, changes);
 }
 
 Call of_subscription(broker::Namespace space, broker::SetSubscription set) {

@@ -40,8 +40,8 @@ void write(JsonWriter& json, const broker::QueueView& queue, Unit unit) {
         .number("Qps", 5'000)
         .number("Bps", 52'428'800)
         .number("MaxDelaySeconds", broker::delay.most);
-    for (const auto& row : broker::attribute_rows)
-        if (row.place < broker::first_places)  // the others are ours, or below
+    for (const auto& row : broker::queue_numbers)
+        if (row.since == broker::oldest_format)  // the others are ours, or below
             json.number(capitalised(row.name), attributes.*row.value);
     json.number("CreateTime", time_of(queue.created, unit))
         .number("LastModifyTime", time_of(queue.modified, unit))

@@ -80,7 +80,7 @@ void set(Core& core, Subscription& subscription, const Endpoint& to) {
 tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
                                                       const SubscriptionChanges& changes,
                                                       Protocol protocol) {
-    if (auto refusal = change<subscription_rows>(attributes, changes))
+    if (auto refusal = change(subscription_table, attributes, changes))
         return tl::unexpected(std::move(*refusal));
     if (protocol == Protocol::stream && attributes.parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
@@ -258,7 +258,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     if (!attributes) return tl::unexpected(attributes.error());
     const bool changes = command.tags || command.bindings || command.to || command.retry ||
                          command.content || command.secret || command.policy ||
-                         command.policy_of_body || names_any<subscription_rows>(command.attributes);
+                         command.policy_of_body ||
+                         names_any(subscription_table, command.attributes);
     if (changes) {
         core.topics.change(subscription, std::move(filter));
         if (to) set(core, subscription, *to);

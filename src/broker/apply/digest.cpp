@@ -19,9 +19,9 @@ void summarize_identity(const Queue& queue, Encoder& out) {
 void summarize_attributes(const Queue& queue, Encoder& out) {
     auto attributes = queue.attributes;
     if (queue.limit_needs_repair) attributes.max_receives = 0;
-    encode(attributes, out);
-    encode_later(attributes, out);
-    encode_third(attributes, out);
+    for (const auto part : {oldest_format, topic_format, sqs_format})
+        encode_fixed(attributes, part, part, out);
+    encode_tagged(queue_table, attributes, version_of(attributes), out);
     out.u8(queue.in_order ? 1 : 0).zigzag(milliseconds_of(queue.modified));
 }
 

@@ -54,14 +54,14 @@ void Subscription::choose(Filter its_filter) {
 
 std::string Subscription::encoded() const {
     const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
-    const auto version = content == Content::scf ? push_format
-                         : has_policy            ? sqs_format
-                                                 : topic_format;
+    const auto version = std::max({version_in(subscription_table, attributes),
+                                   has_policy ? sqs_format : topic_format,
+                                   content == Content::scf ? push_format : topic_format});
     std::string bytes;
     Encoder out(bytes);
     out.u8(byte_of(version)).u8(static_cast<std::uint8_t>(protocol));
     out.text(address).text(secret).zigzag(lifetime);
-    for (const auto& row : by_place<subscription_rows>) out.zigzag(attributes.*row.value);
+    encode_fixed(attributes, out);
     out.zigzag(milliseconds_of(renewed)).zigzag(milliseconds_of(move_at)).varint(dropped);
     put(out, filter.tags);
     put(out, filter.bindings);
@@ -69,6 +69,7 @@ std::string Subscription::encoded() const {
     out.text(failure).zigzag(milliseconds_of(failed_at));
     backlog.encode(out);
     if (version >= sqs_format) out.text(filter.policy).u8(filter.policy_of_body);
+    encode_tagged(subscription_table, attributes, version, out);
     return bytes;
 }
 
@@ -79,7 +80,7 @@ bool Subscription::decode(std::string_view bytes) {
     address = in.text();
     secret = in.text();
     lifetime = in.zigzag();
-    for (const auto& row : by_place<subscription_rows>) attributes.*row.value = in.zigzag();
+    decode_fixed(attributes, in);
     renewed = stamp_of(in.zigzag());
     move_at = stamp_of(in.zigzag());
     dropped = in.varint();
@@ -95,7 +96,8 @@ bool Subscription::decode(std::string_view bytes) {
         filter.policy_of_body = in.u8() != 0;
         choose(filter);
     }
-    return can_read_row(version, push_format) && in.done() &&
+    decode_tagged(subscription_table, attributes, FormatVersion{version}, in);
+    return can_read_row(version, std::max(push_format, subscription_table.newest())) && in.done() &&
            policy.has_value() != filter.policy.empty();
 }
 

@@ -1,5 +1,7 @@
 #include "broker/queue/queue.h"
 
+#include <algorithm>
+
 #include "base/result.h"
 
 namespace cmq::broker {
@@ -39,13 +41,12 @@ void Queue::count_loaded(const Chunk& chunk) {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const auto version = limit_needs_repair      ? digest_format
-                         : has_third(attributes) ? sqs_format
-                         : is_new()              ? topic_format
-                         : dedup.first > 0       ? with_first_dedup
-                                                 : oldest_format;
+    const auto version = std::max(version_of(attributes), limit_needs_repair ? digest_format
+                                                          : is_new()         ? topic_format
+                                                          : dedup.first > 0  ? with_first_dedup
+                                                                             : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
-    encode(attributes, out);
+    encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
     out.varint(next).varint(next_lease).varint(dedup.next).varint(cursor);
     out.varint(floors.retention).varint(floors.rewind).zigzag(milliseconds_of(floor_born));
@@ -55,18 +56,19 @@ std::string Queue::encoded() const {
     if (version >= with_first_dedup) out.varint(dedup.first);
     if (version < topic_format) return bytes;
     out.u8(in_order ? 1 : 0);
-    encode_later(attributes, out);
+    encode_fixed(attributes, topic_format, topic_format, out);
     out.varint(regroup_from + 1).varint(swept.settled).varint(young.from + 1);
     out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
-    if (version >= sqs_format) encode_third(attributes, out);
+    if (version >= sqs_format) encode_fixed(attributes, sqs_format, sqs_format, out);
     if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
+    encode_tagged(queue_table, attributes, version, out);
     return bytes;
 }
 
 bool Queue::is_new() const {
     const bool has_ages = young.from != Group::none || young.since != Stamp{} || due.age != never;
     return in_order || swept.settled > 0 || regroup_from != Group::none || has_ages ||
-           has_later(attributes) || has_third(attributes);
+           version_of(attributes) >= topic_format;
 }
 
 bool Queue::decode(std::string_view bytes) {
@@ -74,7 +76,8 @@ bool Queue::decode(std::string_view bytes) {
     const auto version = in.u8();
     space.value = in.varint();
     name = in.text();
-    attributes = decode_attributes(in);
+    attributes = {};
+    decode_fixed(attributes, oldest_format, oldest_format, in);
     created = stamp_of(in.zigzag());
     modified = stamp_of(in.zigzag());
     ended = in.u8() != 0;
@@ -94,17 +97,18 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= with_first_dedup.value) dedup.first = in.varint();
     if (version >= topic_format.value) {
         in_order = in.u8() != 0;
-        decode_later(attributes, in);
+        decode_fixed(attributes, topic_format, topic_format, in);
         regroup_from = in.varint() - 1;
         swept.settled = in.varint();
         young.from = in.varint() - 1;
         young.since = stamp_of(in.zigzag());
         due.age = stamp_of(in.zigzag());
     }
-    if (version >= sqs_format.value) decode_third(attributes, in);
+    if (version >= sqs_format.value) decode_fixed(attributes, sqs_format, sqs_format, in);
     if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
+    decode_tagged(queue_table, attributes, FormatVersion{version}, in);
     if (attributes.fifo) groups = std::make_unique<Groups>();
-    return can_read_row(version, digest_format) && in.done();
+    return can_read_row(version, std::max(digest_format, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

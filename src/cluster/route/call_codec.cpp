@@ -73,14 +73,6 @@ auto members(is<broker::Received> auto& r) { return std::tie(r.deliveries); }
 auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed); }
 auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible); }
 auto members(is<broker::Moved> auto& r) { return std::tie(r.count, r.left_alone, r.next, r.full); }
-auto members(is<broker::Attributes> auto& r) {
-    return std::tie(r.max_messages, r.polling_wait, r.visibility_timeout, r.max_message_bytes,
-                    r.retention, r.rewind, r.retry_delay, r.max_retry_delay, r.max_receives,
-                    r.max_age, r.dead_letters, r.fifo, r.trace);
-}
-auto members(is<broker::SubscriptionAttributes> auto& r) {
-    return std::tie(r.parallel, r.max_messages, r.max_bytes);
-}
 auto members(is<broker::AttributesSet> auto& r) { return std::tie(r.id, r.attributes); }
 auto members(is<broker::TransactionPolicy> auto& r) {
     return std::tie(r.query_interval, r.max_queries);
@@ -203,8 +195,16 @@ public:
         if (version_ >= digest_answers) put(view.digest);
     }
     void put(const broker::Attributes& attributes) {
-        put_members(attributes);
-        if (version_ >= sqs_answers) broker::encode_third(attributes, out_);
+        encode_fixed(attributes, broker::oldest_format, broker::topic_format, out_);
+        if (version_ >= sqs_answers)
+            encode_fixed(attributes, broker::sqs_format, broker::sqs_format, out_);
+        if (version_ >= tagged_answers)
+            encode_tagged(broker::queue_table, attributes, broker::format_max, out_);
+    }
+    void put(const broker::SubscriptionAttributes& attributes) {
+        encode_fixed(attributes, out_);
+        if (version_ >= tagged_answers)
+            encode_tagged(broker::subscription_table, attributes, broker::format_max, out_);
     }
     void put(const broker::SubscriptionView& view) {
         put_members(view);
@@ -216,7 +216,7 @@ public:
 
 private:
     void put_members(const auto& all) {
-        std::apply([this](const auto&... each) { (put(each), ...); }, members(all));
+        std::apply([&](const auto&... each) { (put(each), ...); }, members(all));
     }
 
     Encoder out_;
@@ -295,8 +295,16 @@ public:
         if (version_ >= digest_answers) get(view.digest);
     }
     void get(broker::Attributes& attributes) {
-        get_members(attributes);
-        if (version_ >= sqs_answers) broker::decode_third(attributes, in_);
+        decode_fixed(attributes, broker::oldest_format, broker::topic_format, in_);
+        if (version_ >= sqs_answers)
+            decode_fixed(attributes, broker::sqs_format, broker::sqs_format, in_);
+        if (version_ >= tagged_answers)
+            decode_tagged(broker::queue_table, attributes, broker::format_max, in_);
+    }
+    void get(broker::SubscriptionAttributes& attributes) {
+        decode_fixed(attributes, in_);
+        if (version_ >= tagged_answers)
+            decode_tagged(broker::subscription_table, attributes, broker::format_max, in_);
     }
     void get(broker::SubscriptionView& view) {
         get_members(view);
@@ -310,7 +318,7 @@ public:
 
 private:
     void get_members(auto& all) {
-        std::apply([this](auto&... each) { (get(each), ...); }, members(all));
+        std::apply([&](auto&... each) { (get(each), ...); }, members(all));
     }
 
     Decoder in_;

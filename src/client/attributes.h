@@ -1,0 +1,26 @@
+// client/attributes.h: changes of attributes (broker/attributes.h) as parameters of the API.
+#pragma once
+
+#include "broker/attributes.h"
+#include "client/calls.h"
+
+namespace cmq::client {
+
+void add_numbers(auth::Parameters& parameters, const auto& table, const auto& changes) {
+    for (const auto& row : table.numbers) add_given(parameters, row.name, changes.*row.change);
+}
+
+void add_texts_and_booleans(auth::Parameters& parameters, const auto& table, const auto& changes) {
+    for (const auto& row : table.texts) {
+        const auto& text = changes.*row.change;
+        if (!text || !broker::is_tagged(row)) continue;
+        if (text->empty()) {
+            add_choice(parameters, row.clearing_name(), true);
+        } else {
+            parameters.emplace_back(row.name, *text);
+        }
+    }
+    for (const auto& row : table.booleans) add_choice(parameters, row.name, changes.*row.change);
+}
+
+}  // namespace cmq::client

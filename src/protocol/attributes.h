@@ -1,0 +1,42 @@
+// protocol/attributes.h: the attributes of a table (broker/attributes.h) in requests and answers of
+// the CMQ API. Each action handles its numbers itself.
+#pragma once
+
+#include "base/text.h"
+#include "broker/attributes.h"
+#include "protocol/decoding.h"
+#include "protocol/json.h"
+
+namespace cmq::protocol {
+
+/// Returns `changes` with the texts and booleans that `fields` name. The broker checks the sizes.
+template <class Table>
+Decoded<typename Table::Changes> with_texts_and_booleans(const Table& table, const Fields& fields,
+                                                         typename Table::Changes changes) {
+    for (const auto& row : table.texts) {
+        if (!broker::is_tagged(row)) continue;
+        auto& text = changes.*row.change;
+        text = fields.find(row.name);
+        if (text && !is_utf8(*text)) return refuse(Row::wrong_type, std::string(row.name));
+        const auto is_cleared = CMQ_TRY(truth(fields, row.clearing_name()));
+        if (!is_cleared.value_or(false)) continue;
+        if (text) return refuse(Row::out_of_range, row.clearing_name());
+        text = std::string_view();
+    }
+    for (const auto& row : table.booleans) changes.*row.change = CMQ_TRY(truth(fields, row.name));
+    return changes;
+}
+
+/// Leaves out secrets and empty texts.
+template <class Table>
+void write_texts_and_booleans(JsonWriter& json, const Table& table,
+                              const typename Table::Values& values) {
+    for (const auto& row : table.texts)
+        if (broker::is_tagged(row) && row.secrecy == broker::Secrecy::open &&
+            !(values.*row.value).empty())
+            json.text(row.name, values.*row.value);
+    for (const auto& row : table.booleans)
+        if (broker::is_listed(row, values)) json.truth(row.name, values.*row.value);
+}
+
+}  // namespace cmq::protocol
