@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "broker/codec.h"
 #include "engine/core/entry.h"
+#include "engine/core/positions.h"
 #include "engine/storage/track_files.h"
 
 namespace cmq::engine {
@@ -458,6 +459,24 @@ void turn_away(const Event& event, raft::NodeId leader) {
     if (const auto* look = std::get_if<LookAtQueues>(&event)) look->done({});
     if (const auto* asked = std::get_if<Asked>(&event)) asked->reply(busy);
     if (const auto* came = std::get_if<SnapshotCame>(&event)) came->reply(busy);
+}
+
+/// During an installation, consensus is at the snapshot already and the state is still the old one.
+/// The group that goes on from the snapshot is checked again.
+Status Group::check_invariants() const {
+    if (installing_) return {};
+    const auto& raft = consensus_.raft();
+    const bool is_leader = raft.role == raft::Role::leader;
+    const bool is_follower = raft.role == raft::Role::follower;
+    return engine::check_invariants(
+        {.checkpoint = context_.flushes.durable().index,
+         .applied = context_.applied.index,
+         .released = raft.commit,
+         .committed = raft.committed,
+         .durable = raft.durable,
+         .last = raft.log.last(),
+         .acked_to_clients = is_leader ? raft::secured(raft) : raft::Index{},
+         .acked_to_leader = is_follower ? raft.following.acknowledged : raft::Index{}});
 }
 
 GroupFigures Group::figures() const {

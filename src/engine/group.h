@@ -61,6 +61,8 @@ public:
     void remember_body(const raft::Entry& body) { context_.cache.add_body(body); }
 
     GroupFigures figures() const;
+    /// Call between steps. errors  as in engine/core/positions.h.
+    Status check_invariants() const;
 
 private:
     /// A state from the leader takes the place of ours, once the log's new base is on disk.

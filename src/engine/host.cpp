@@ -201,6 +201,12 @@ GroupFigures Host::figures(raft::Group group) const {
     return seat.group ? seat.group->figures() : seat.figures;
 }
 
+Status Host::check_invariants() const {
+    for (const auto& [id, seat] : seats_)
+        if (seat.group) CMQ_TRY(seat.group->check_invariants());
+    return {};
+}
+
 Status Host::run(StateWork work) { return seats_.at(work.group).writer->run(std::move(work.job)); }
 
 void Host::write_tracks() {

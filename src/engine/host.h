@@ -70,6 +70,9 @@ public:
     bool votes_alone() const;  // this node, in each group
     bool has_backlog() const;  // the next step of some group may take long
     GroupFigures figures(raft::Group group) const;
+    /// Checks each group; the simulator calls it after every step.
+    /// errors  as in engine/core/positions.h.
+    Status check_invariants() const;
     const broker::State& state(raft::Group group) const { return *seats_.at(group).store.state; }
     unsigned replaced() const { return replaced_; }  // groups, by a state from a leader
 

@@ -1,5 +1,8 @@
 #include "tests/simulation/machine.h"
 
+#include <cstdlib>
+#include <iostream>
+
 namespace cmq::simulation {
 namespace {
 
@@ -22,6 +25,20 @@ void Machine::guarded(Work work) {
     } catch (const Ended& ended) {
         if (!failure_) failure_ = ended.error;
     }
+    if (!failed()) check_invariants();
+}
+
+/// A violation aborts, like a CMQ_CHECK: as a `failure` it could pass for the effect of a disk
+/// fault. Planted bugs that break these invariants are left to the tests that expect their effects.
+void Machine::check_invariants() const {
+    const auto& group = settings_.group;
+    if (group.raft.planted != raft::Planted::none ||
+        group.planted == engine::Planted::flush_ahead_of_log)
+        return;
+    const auto checked = host_->check_invariants();
+    if (checked) return;
+    std::cerr << "node " << settings_.self.value << ": " << checked.error().message << '\n';
+    std::abort();
 }
 
 bool Machine::start() {

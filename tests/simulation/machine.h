@@ -80,6 +80,7 @@ public:
 private:
     template <class Work>
     void guarded(Work work);
+    void check_invariants() const;
     [[noreturn]] static void fail_with(const Error& error);
     static void see_to(const Status& done);
     void open();
