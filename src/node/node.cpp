@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/legacy/old_follower.h"
 #include "engine/core/bulk.h"
 #include "net/addresses.h"
 #include "net/budget.h"
@@ -248,18 +249,16 @@ Status Node::Parts::ready() const {
 }
 
 cluster::Router::Options Node::Parts::router_options() {
-    return {
-        neighbours ? &neighbours->links() : nullptr, options.rates,
-        [this](const broker::SubscriptionView& to, engine::Continuation done) {
-            pushing->test(to, std::move(done));
-        },
-        [this](cluster::RelayedRequest relayed, const cluster::Responder& reply) {
-            if (!server::JoinApi::is_for(relayed.request))
-                return api->on_relayed(std::move(relayed), reply);
-            join_api->on_request(relayed.request, [reply](net::Response response) {
-                (void)reply.send(cluster::encode(cluster::Relayed{false, std::move(response), {}}));
-            });
-        }};
+    return {neighbours ? &neighbours->links() : nullptr, options.rates,
+            [this](const broker::SubscriptionView& to, engine::Continuation done) {
+                pushing->test(to, std::move(done));
+            },
+            [this](std::string_view request, const cluster::Responder& reply) {
+                cluster::serve_relayed(
+                    request, reply,
+                    {std::bind_front(&server::HttpApi::on_relayed, api.get()),
+                     std::bind_front(&server::JoinApi::on_request, join_api.get())});
+            }};
 }
 
 /// Clients must not use up the file descriptors that the store needs.

@@ -1,5 +1,6 @@
 // New nodes of the cluster: makes join tokens, and admits the nodes that bring them.
 
+#include "cluster/legacy/old_leader.h"
 #include "node/node_parts.h"
 
 namespace cmq::node {
@@ -41,10 +42,8 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     if (!admitted) return done(tl::unexpected(admitted.error()));
     if (const auto used = engine->format(); request.knows < used)
         return done(tl::unexpected(broker::too_new(used, request.knows)));
-    if (engine->format() < broker::call_format && led_elsewhere())
-        return done(fail(Code::invalid,
-                         "the cluster is being upgraded; join once all its nodes run this release, "
-                         "or at the node that leads: cmq cluster status"));
+    const auto routable = cluster::check_join_is_routable(engine->format(), led_elsewhere());
+    if (!routable) return done(tl::unexpected(routable.error()));
     const engine::AddNode add{
         admitted->token.id, admitted->token.expires, request.peer_address, request.endpoint,
         request.zone,       request.replaces,        request.knows,        admitted->key};

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cluster/legacy/relay.h"
+#include "cluster/rpc/notices.h"
 
 namespace cmq::node {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "broker/limits.h"
+#include "cluster/rpc/notices.h"
 #include "protocol/tcp.h"
 
 namespace cmq::server {

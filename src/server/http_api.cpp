@@ -2,17 +2,11 @@
 
 #include <utility>
 
-#include "broker/limits.h"
-#include "net/frames.h"
+#include "cluster/legacy/old_follower.h"
+#include "cluster/legacy/old_leader.h"
 
 namespace cmq::server {
 namespace {
-
-// The largest answer must fit into a frame, because a node of the previous release gets it as text.
-// In JSON a control character takes six bytes, and a body that is not UTF-8 is there a second time
-// as Base64. 1 MiB is for the other fields of 100 messages.
-static_assert(broker::answer_bytes_max * (6 * 3 + 4) / 3 + (1 << 20) <=
-              net::FrameLimits{}.frame_bytes);
 
 /// Without the port.
 std::string_view host_of(std::string_view header) {
@@ -62,18 +56,6 @@ public:
                 false, is_admitted};
     }
 
-    std::string text(const cluster::Past& past, broker::FormatVersion in_force) const override {
-        return cluster::encode(*request, past, in_force);
-    }
-    void answered_in_text(cluster::Relayed relayed) override {
-        relayed.response.known = is_admitted;
-        send([response = std::move(relayed.response)] { return response; },
-             [&router = service.router, given = std::move(relayed.given)](bool done) {
-                 if (done || given.empty()) return;
-                 if (const auto leases = cluster::decode_given(given)) router.give_back(*leases);
-             });
-    }
-
 protected:
     virtual protocol::HttpRequest http_request() const {
         return {request->method, request->path,     request->query, request->header("Host"),
@@ -104,7 +86,7 @@ private:
     protocol::Requested asked_;
 };
 
-class HttpApi::Client final : public FormExchange {
+class HttpApi::Client final : public FormExchange, public cluster::Relayable {
 public:
     Client(HttpApi& api, net::Request its_request, net::Responder answer)
         : FormExchange(api, std::move(its_request), api.service_.clock.steady()),
@@ -115,6 +97,12 @@ public:
     }
     void on_client_gone(std::function<void()> gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
+
+    const net::Request& signed_request() const override { return *request; }
+    void pass_on(net::Response made, std::function<void(bool)> written) override {
+        made.known = is_admitted;
+        send([made = std::move(made)] { return made; }, std::move(written));
+    }
 
 private:
     const net::Responder answer_;
@@ -143,8 +131,6 @@ public:
         packet_.body.reset();
         FormExchange::release_request();
     }
-    /// None: a leader of the previous release would look for a signature.
-    std::string text(const cluster::Past&, broker::FormatVersion) const override { return {}; }
 
 private:
     protocol::HttpRequest http_request() const override {
@@ -155,46 +141,6 @@ private:
     const net::Responder answer_;
 };
 
-/// A node of the previous release that relays a request of its client.
-class HttpApi::OldNode final : public FormExchange {
-public:
-    OldNode(HttpApi& api, cluster::RelayedRequest relayed, const cluster::Responder& reply)
-        : FormExchange(api, std::move(relayed.request),
-                       api.service_.clock.steady() - relayed.past.waited),
-          reply_(reply),
-          may_be_done_(relayed.past.may_be_done) {}
-
-    void answered(const broker::Answer& answer) override {
-        using enum broker::Reason;
-        const auto is = [&](broker::Reason reason) {
-            return !answer.outcome && answer.outcome.error().reason == reason;
-        };
-        if (is(not_leader) || is(stopping))
-            return void(reply_.send(cluster::encode(cluster::Relayed{true, {}, {}})));
-        if (is(unknown_outcome))
-            return void(reply_.fail({Code::unknown_outcome, "the leader changed"}));
-        if (const auto leases = leases_in(answer)) given_ = cluster::encode(*leases);
-        FormExchange::answered(may_be_done_ ? cluster::told_after_failure(answer) : answer);
-    }
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
-        reply_.send_made(
-            [self = self(), this, make = std::move(make)] {
-                return cluster::encode(cluster::Relayed{false, make(), given_});
-            },
-            [written = std::move(written)](bool sent) {
-                if (written) written(sent);
-            });
-    }
-    void on_client_gone(std::function<void()> gone) override { reply_.on_gone(std::move(gone)); }
-    void cut() override { reply_.fail({Code::unknown_outcome, "the answer was lost"}); }
-    bool is_from_previous_release() const override { return true; }
-
-private:
-    const cluster::Responder reply_;
-    const bool may_be_done_;
-    std::string given_;  // with the answer, see cluster::Relayed
-};
-
 void HttpApi::on_request(net::Request request, net::Responder answer) {
     begin(std::make_shared<Client>(*this, std::move(request), std::move(answer)),
           options_.timestamp_window);
@@ -203,7 +149,9 @@ void HttpApi::on_request(net::Request request, net::Responder answer) {
 /// Does not check the timestamp, because the relaying node did. So a leader whose clock is wrong
 /// refuses only the clients that are connected to it.
 void HttpApi::on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply) {
-    begin(std::make_shared<OldNode>(*this, std::move(relayed), reply), std::chrono::seconds{0});
+    using Relayed = cluster::RelayedExchange<FormExchange>;
+    begin(std::make_shared<Relayed>(*this, std::move(relayed), reply, service_.clock.steady()),
+          std::chrono::seconds{0});
 }
 
 void HttpApi::on_packet(net::Request request, net::Responder answer) {

@@ -29,8 +29,7 @@ public:
         : options_(std::move(options)), credentials_(credentials), service_(service) {}
 
     void on_request(net::Request request, net::Responder answer);
-    /// Serves a request that a node of the previous release relays, until broker::call_format is in
-    /// force.
+    /// Serves a request that an old node relays (cluster/legacy/old_follower.h).
     void on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply);
     /// Serves an action of the HTTP API in a TCP packet, from an authenticated client.
     void on_packet(net::Request request, net::Responder answer);
@@ -39,7 +38,6 @@ private:
     class FormExchange;
     class Client;
     class TcpClient;
-    class OldNode;
 
     void begin(const std::shared_ptr<FormExchange>& exchange,
                std::chrono::seconds timestamp_window);

@@ -176,7 +176,6 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
             if (const auto present = weak.lock()) router.drop(present);
         });
     }
-    if (exchange->is_from_previous_release()) return router.ask_here(exchange);
     router.ask(exchange, exchange->session.get());
 }
 

@@ -66,9 +66,6 @@ public:
     virtual void send(std::function<net::Response()> make, std::function<void(bool)> written) = 0;
     virtual void on_client_gone(std::function<void()> gone) = 0;
     virtual void cut() = 0;  // ends the connection instead of an answer
-    /// True: it came from a node of the previous release, which asks elsewhere if this one does
-    /// not lead. Today's nodes send their calls to Router::on_call.
-    virtual bool is_from_previous_release() const { return false; }
 
     void answered(const broker::Answer& answer) override;
     void release_request() override { request.reset(); }

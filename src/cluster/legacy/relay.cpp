@@ -8,7 +8,6 @@ namespace cmq::cluster {
 namespace {
 
 constexpr std::uint8_t version = 1;
-constexpr char give_back_mark = 2;             // where a request has its version
 constexpr std::uint8_t version_with_past = 3;  // of a request
 constexpr broker::FormatVersion format_with_past{2};
 constexpr std::uint8_t secure_flag = 1;       // of a request
@@ -91,33 +90,6 @@ Result<Relayed> decode_relayed(std::string_view bytes) {
     relayed.given = in.text();
     if (found != version || !in.done()) return fail(Code::corrupt, "not a relayed answer");
     return relayed;
-}
-
-std::string encode(const engine::GiveBack& given) {
-    std::string bytes;
-    Encoder out(bytes);
-    out.varint(given.space.value).text(given.queue).varint(given.handles.size());
-    for (const auto handle : given.handles) out.varint(handle);
-    return bytes;
-}
-
-Result<engine::GiveBack> decode_given(std::string_view bytes) {
-    Decoder in(bytes);
-    engine::GiveBack given;
-    given.space.value = in.varint();
-    given.queue = in.text();
-    for (auto left = in.varint(); left > 0 && in.ok(); --left) given.handles.push_back(in.varint());
-    if (!in.done()) return fail(Code::corrupt, "not what was given");
-    return given;
-}
-
-std::string give_back_call(std::string_view given) {
-    return std::string(1, give_back_mark).append(given);
-}
-
-std::optional<std::string_view> given_back(std::string_view call) {
-    if (call.empty() || call.front() != give_back_mark) return std::nullopt;
-    return call.substr(1);
 }
 
 }  // namespace cmq::cluster

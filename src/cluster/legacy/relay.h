@@ -1,24 +1,22 @@
-// cluster/legacy/relay.h: how the previous release forwards a client's request to the leader, and
-// gets its response. Used while a cluster is upgraded, until broker::call_format is in force. All
-// releases give back messages in this format. Pure.
+// cluster/legacy/relay.h: how a node older than broker::call_format forwards a client's HTTP
+// request to the leader, and gets its response. Used while a cluster is upgraded, until that format
+// is in force: old_leader.h sends such requests, old_follower.h serves them. Pure.
 //
 //     request  u8 version | flags | remote | method | path | query | count, {name, value} | body
 //              | ms waited; this and the flag `may be done` from format 2 on
 //     answer   u8 version | flags | status | content type | body | given
-//     given    namespace | queue | count, {handle}; empty if the answer has no messages
+//     given    as in cluster/rpc/notices.h; empty if the answer has no messages
 //
 // Texts and counts as in base/bytes.h. The request is forwarded unchanged, so that its signature
 // stays valid; the leader treats it as if the client had sent it there.
 #pragma once
 
 #include <chrono>
-#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
 #include "broker/format_version.h"
-#include "engine/core/request.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {
@@ -43,17 +41,6 @@ struct Relayed {
 std::string encode(const net::Request& request, const Past& past, broker::FormatVersion in_force);
 Result<RelayedRequest> decode_request(std::string_view bytes);
 std::string encode(const Relayed& relayed);
-std::string encode(const engine::GiveBack& given);
-Result<engine::GiveBack> decode_given(std::string_view bytes);
-
-// Where a request has its version, these begin what a node tells all others.
-inline constexpr char check_back_mark = 3;   // server/check_backs.h
-inline constexpr char tcp_address_mark = 4;  // node/tcp_routes.h
-
-/// Returns the call that gives back the messages in `given`.
-std::string give_back_call(std::string_view given);
-/// Returns what `call` gives back, or nothing if it is a request.
-std::optional<std::string_view> given_back(std::string_view call);
 Result<Relayed> decode_relayed(std::string_view bytes);
 
 }  // namespace cmq::cluster

@@ -13,7 +13,6 @@
 #include <variant>
 
 #include "base/clock.h"
-#include "cluster/legacy/relay.h"
 #include "cluster/route/call.h"
 #include "cluster/route/lanes.h"
 #include "cluster/route/routing.h"
@@ -64,12 +63,9 @@ public:
     virtual void answered(const broker::Answer& answer) = 0;
     /// Called by Router::ask if nothing needs the request any more, except for Call::key.
     virtual void release_request() {}
-
-    // For a leader of the previous release, which takes requests as text (cluster/legacy/relay.h).
-    /// The call as text. Empty: it has none, and needs a leader of this release.
-    virtual std::string text(const Past&, broker::FormatVersion) const { return {}; }
-    /// Called instead of `answered` when the leader answered in text.
-    virtual void answered_in_text(Relayed) {}
+    /// Whether another node forwarded the call. That node does the routing: the router asks only
+    /// the engine here, and passes on its refusal if this node does not lead.
+    virtual bool is_forwarded() const { return false; }
 
     const Steady asked_at;  // when the client asked, at this node or another
 
@@ -89,10 +85,8 @@ private:
         std::string_view key;
     };
 
-    bool is_forwarded() const { return !routing_; }  // by another node, which does the routing
-
     std::variant<std::shared_ptr<const Call>, Receive> call_;
-    std::optional<Routing> routing_;
+    std::optional<Routing> routing_;            // none if it is forwarded
     Lanes::Place place_;                        // without a connection: it keeps no order
     [[no_unique_address]] UnderWay under_way_;  // has_ended_ fits into its padding
     std::atomic<bool> has_ended_ = false;

@@ -5,6 +5,7 @@
 
 #include "broker/codec.h"
 #include "cluster/route/call_codec.h"
+#include "cluster/rpc/notices.h"
 #include "engine/serve/held_requests.h"
 
 namespace cmq::cluster {
@@ -12,10 +13,6 @@ namespace {
 
 constexpr std::chrono::seconds patience{30};          // beyond what a receive may wait
 constexpr std::chrono::seconds crossing_patience{2};  // for an answer already on its way
-
-broker::Answer refused(broker::Reason reason) {
-    return {tl::unexpected(broker::Refusal{reason, {}}), {}};
-}
 
 std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
     if (answer.outcome) return std::nullopt;
@@ -60,6 +57,7 @@ public:
           bytes_(std::move(bytes)),
           version_(its_version) {}
 
+    bool is_forwarded() const override { return true; }
     void answered(const broker::Answer& answer) override {
         std::function<void(bool)> sent = [](bool) {};
         if (auto leases = leases_in(answer))
@@ -78,11 +76,16 @@ private:
 
 }  // namespace
 
+broker::Answer Router::refused(broker::Reason reason) {
+    return {tl::unexpected(broker::Refusal{reason, {}}), {}};
+}
+
 void Router::ask(const Shared& errand, Lanes::Connection connection) {
+    if (errand->is_forwarded()) return submit(errand, {});
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
-    if (errand->is_receive() && !forwards_text()) errand->release_request();
+    if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
     if (!connection || !options_.links) return submit(errand, {});
     if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
         return send_to(errand, engine_.leader());  // the same way as the commands around it
@@ -108,13 +111,11 @@ void Router::leave_lane(const Errand& errand, bool has_succeeded) {
     if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.connection);
 }
 
-/// Whether the leader may be of the previous release.
-bool Router::forwards_text() {
+/// Whether the leader may be older than broker::call_format, and so cannot read calls.
+bool Router::leader_may_be_old() {
     if (!has_call_format_ && engine_.format() >= broker::call_format) has_call_format_ = true;
     return !has_call_format_;
 }
-
-void Router::ask_here(const Shared& errand) { submit(errand, {}); }
 
 /// Limits are counted at the leader, where all calls meet. For a forwarded call, the leader also
 /// checks that the key may still be used: the other node has only checked the signature.
@@ -207,7 +208,6 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
 void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto now = clock_.steady();
-    const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     const auto in_force = engine_.format();
     const auto call = errand->call();
     const auto* command = std::get_if<broker::Command>(&call->what);
@@ -217,18 +217,26 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (query && std::holds_alternative<broker::Watch>(query->question) &&
         in_force < broker::watch_format)
         return end(errand, refused(broker::Reason::format_too_old));
-    const bool in_text = forwards_text();
-    auto request = in_text ? errand->text({waited, errand->routing_->may_be_done()}, in_force)
-                           : encode(*call, waited);
-    if (request.empty()) return end(errand, refused(broker::Reason::not_leader));
+    if (leader_may_be_old()) return relay(errand, leader, now);
+    const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
+    call_leader(errand, leader, encode(*call, waited), now, &Router::on_answered_there);
+}
+
+void Router::call_leader(const Shared& errand, raft::NodeId leader, std::string request, Steady now,
+                         OnAnswer on_answer) {
     const bool polls = errand->is_receive();
     if (polls) {
         const std::lock_guard lock(mutex_);
         polls_.emplace(errand, now);
     }
     const auto step = errand->under_way_.next_step();
-    const auto answered = [this, errand, in_text](Result<std::string> answer) {
-        on_answered_there(errand, std::move(answer), in_text);
+    const auto answered = [this, errand, on_answer](Result<std::string> answer) {
+        if (errand->is_receive()) {
+            const std::lock_guard lock(mutex_);
+            polls_.erase(errand);
+        }
+        if (answer) return (this->*on_answer)(errand, *std::move(answer));
+        go_on(errand, errand->routing_->failed(answer.error().code, clock_.steady()));
     };
     const auto sent = options_.links->call(leader, Stream::calls, std::move(request),
                                            errand->routing_->end(), answered);
@@ -238,16 +246,10 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
         step, [this, sent] { options_.links->abandon(sent, clock_.steady() + crossing_patience); });
 }
 
-void Router::on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text) {
-    if (errand->is_receive()) {
-        const std::lock_guard lock(mutex_);
-        polls_.erase(errand);
-    }
+void Router::on_answered_there(const Shared& errand, std::string&& bytes) {
     auto& route = *errand->routing_;
     const auto now = clock_.steady();
-    if (!answered) return go_on(errand, route.failed(answered.error().code, now));
-    if (in_text) return on_text(errand, *answered);
-    const auto answer = decode_answer(*std::move(answered));
+    const auto answer = decode_answer(std::move(bytes));
     if (!answer) return end(errand, refused(broker::Reason::unknown_outcome));
     const auto reason = reason_of(*answer);
     if (reason == broker::Reason::not_leader || reason == broker::Reason::stopping)
@@ -255,18 +257,6 @@ void Router::on_answered_there(const Shared& errand, Result<std::string> answere
     if (reason == broker::Reason::unknown_outcome)
         return go_on(errand, route.failed(Code::unknown_outcome, now));
     end(errand, *answer);
-}
-
-void Router::on_text(const Shared& errand, std::string_view answered) {
-    auto relayed = decode_relayed(answered);
-    if (!relayed) return end(errand, refused(broker::Reason::unknown_outcome));
-    if (relayed->leads_not) return go_on(errand, errand->routing_->refused_there(clock_.steady()));
-    if (errand->has_ended_.exchange(true)) {
-        if (const auto given = decode_given(relayed->given)) give_back(*given);
-        return;
-    }
-    leave_lane(*errand, true);  // or may have
-    errand->answered_in_text(*std::move(relayed));
 }
 
 void Router::end(const Shared& errand, const broker::Answer& answer) {
@@ -334,11 +324,7 @@ void Router::on_call(std::string request, const Responder& reply) {
         engine_.give_back(*std::move(given));
         return void(reply.send(std::string()));  // nobody waits for it
     }
-    if (!is_call(request)) {
-        auto relayed = decode_request(request);
-        if (!relayed) return void(reply.fail(relayed.error()));
-        return options_.on_text(*std::move(relayed), reply);
-    }
+    if (!is_call(request)) return options_.on_legacy(request, reply);
     const auto bytes = make_blob(std::move(request));
     auto read = decode_call(*bytes);
     if (!read) return void(reply.fail(read.error()));
@@ -351,7 +337,7 @@ void Router::on_call(std::string request, const Responder& reply) {
         reply.on_gone([this, weak = std::weak_ptr<Errand>(errand)] {
             if (const auto present = weak.lock()) drop(present);
         });
-    ask_here(errand);
+    ask(errand);
 }
 
 }  // namespace cmq::cluster

@@ -38,8 +38,8 @@ public:
         RateLimits rates;
         /// Pushes a test message to the endpoint of `to`, and calls `done` once.
         std::function<void(const broker::SubscriptionView& to, engine::Continuation done)> test;
-        /// Handles a request that a node of the previous release forwards.
-        std::function<void(RelayedRequest relayed, const Responder& reply)> on_text;
+        /// Handles a request that an old node relays (cluster/legacy/old_follower.h).
+        std::function<void(std::string_view request, const Responder& reply)> on_legacy;
     };
     Router(Options options, const Clock& clock, const auth::Credentials& credentials,
            engine::Engine& engine)
@@ -54,9 +54,6 @@ public:
     /// The commands of one `connection`, other than receives, take effect in the order in which
     /// they are asked (cluster/route/lanes.h).
     void ask(const Shared& errand, Lanes::Connection connection = nullptr);
-    /// Asks only this node's engine: if it does not lead, the node that forwarded the call asks
-    /// another.
-    void ask_here(const Shared& errand);
     /// The client is gone: ends a receive. `answered` still gets messages that are already on their
     /// way.
     void drop(const Shared& errand) { errand->under_way_.cancel(); }
@@ -80,6 +77,9 @@ public:
     broker::FormatVersion format() const { return engine_.format(); }  // in force
 
 private:
+    using OnAnswer = void (Router::*)(const Shared& errand, std::string&& bytes);
+
+    static broker::Answer refused(broker::Reason reason);
     void send_to(const Shared& errand, raft::NodeId node);
     void serve_lane(Lanes::Connection connection);
     void leave_lane(const Errand& errand, bool has_succeeded);
@@ -89,15 +89,21 @@ private:
                 engine::Continuation done);
     engine::Request request_of(const Call& call) const;
     std::optional<broker::Reason> refuses(const Call& call, bool is_forwarded);
-    bool forwards_text();
+    bool leader_may_be_old();
     void on_answered_here(const Shared& errand, const broker::Answer& answer);
     void go_on(const Shared& errand, const Routing::Next& next);
     void forward(const Shared& errand, raft::NodeId leader);
-    void on_answered_there(const Shared& errand, Result<std::string> answered, bool in_text);
-    void on_text(const Shared& errand, std::string_view answered);
+    /// Sends `request`. `on_answer` gets the answer; without one, the routing says how to go on.
+    void call_leader(const Shared& errand, raft::NodeId leader, std::string request, Steady now,
+                     OnAnswer on_answer);
+    void on_answered_there(const Shared& errand, std::string&& bytes);
     void end(const Shared& errand, const broker::Answer& answer);
     std::vector<Shared> take_polls(std::chrono::milliseconds age);
     void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
+
+    // Defined in cluster/legacy/old_leader.cpp: forwarding while the leader may be old.
+    void relay(const Shared& errand, raft::NodeId leader, Steady now);
+    void on_relay_answer(const Shared& errand, std::string&& bytes);
 
     const Options options_;
     const Clock& clock_;

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/rpc/notices.h"
+
 using namespace cmq;
 using namespace cmq::cluster;
 using namespace std::chrono_literals;

@@ -3,12 +3,15 @@
 
 #include <doctest/doctest.h>
 
+#include <atomic>
 #include <future>
 #include <optional>
 
 #include "broker/codec.h"
 #include "client/client.h"
+#include "cluster/legacy/old_follower.h"
 #include "cluster/route/call_codec.h"
+#include "cluster/rpc/notices.h"
 #include "engine/core/entry.h"
 #include "server/http_api.h"
 #include "tests/support/disk.h"
@@ -39,6 +42,7 @@ public:
     }
 
     Diary diary;
+    std::atomic<Router*> router = nullptr;  // if set, it answers instead of the test
     net::PeerAddress address() const { return {"127.0.0.1", links_->port()}; }
 
     /// True: it went out, so that it is not for the leader to take the message back.
@@ -56,6 +60,7 @@ public:
 
 private:
     void serve(const std::string& call, const Responder& reply) {
+        if (auto* real = router.load()) return real->on_call(call, reply);
         if (call == "hold") return void(reply.send(std::string()));
         if (const auto back = given_back(call)) {
             const auto given = decode_given(*back);
@@ -116,11 +121,14 @@ public:
         engine_->stop();
     }
 
-    void receive() {
+    client::Client& connect() {
         const auto address = "http://127.0.0.1:" + std::to_string(listener_->port());
         auto client = client::Client::open({.endpoints = address, .signer = {"AKIDTEST", "key"}});
         REQUIRE(client);
-        client_.emplace(*std::move(client));
+        return client_.emplace(*std::move(client));
+    }
+    void receive() {
+        connect();
         received_ = std::async(std::launch::async, [this] {
             return client_->receive("orders", {.count = 1, .wait = 30s}).has_value();
         });
@@ -174,6 +182,44 @@ private:
     std::future<bool> received_;
 };
 
+/// A node that leads alone, and serves the requests that are relayed to it.
+class RelayTarget {
+public:
+    RelayTarget() {
+        credentials_.add({"AKIDTEST", "key", {1}, true, true, {}});
+        auto alone = engine_options();
+        alone.founder = true;
+        alone.group.disk_reserve_bytes = 0;
+        auto opened = engine::Engine::open(std::move(alone), disk_, clock_);
+        REQUIRE(opened);
+        engine_ = *std::move(opened);
+        Router::Options options;
+        options.on_legacy = [this](std::string_view request, const Responder& reply) {
+            ++relayed;
+            serve_relayed(request, reply,
+                          {std::bind_front(&server::HttpApi::on_relayed, &*api_), {}});
+        };
+        router_.emplace(options, clock_, credentials_, *engine_);
+        service_.emplace(server::ServiceOptions{}, clock_, *router_, figures_);
+        api_.emplace(server::HttpApi::Options{}, credentials_, *service_);
+    }
+
+    Router& router() { return *router_; }
+    void stop() { engine_->stop(); }
+    std::atomic<int> relayed = 0;
+
+private:
+    const SystemClock clock_;
+    support::Disk disk_;
+    auth::Credentials credentials_;
+    metrics::Registry registry_;
+    server::ApiFigures figures_{registry_};
+    std::unique_ptr<engine::Engine> engine_;
+    std::optional<Router> router_;
+    std::optional<server::Service> service_;
+    std::optional<server::HttpApi> api_;
+};
+
 struct Cluster {
     explicit Cluster(broker::FormatVersion format)
         : follower(loops, certificates, leader, format) {}
@@ -208,5 +254,22 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("the client of a forwarded receive goes away") { go_away(broker::call_format); }
     SCENARIO("the client of a receive goes away that the previous release forwards") {
         go_away(broker::remainder_format);
+    }
+
+    SCENARIO("before calls are in force, the leader serves relayed HTTP requests") {
+        RelayTarget target;
+        Cluster here(broker::remainder_format);
+        here.leader.router = &target.router();
+        auto& client = here.follower.connect();
+        const std::string body = "first";
+        CHECK_FALSE(client.send("orders", {&body, 1}));
+        CHECK(client.create_queue("orders", {}));
+        CHECK(client.send("orders", {&body, 1}));
+        const auto received = client.receive("orders", {.count = 1, .wait = 30s});
+        target.stop();
+        REQUIRE(received);
+        REQUIRE(received->size() == 1);
+        CHECK(received->front().body == body);
+        CHECK(target.relayed >= 4);
     }
 }

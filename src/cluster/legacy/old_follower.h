@@ -1,0 +1,70 @@
+// cluster/legacy/old_follower.h: serving a follower that relays its clients' HTTP requests, because
+// broker::call_format is not in force yet (cluster/legacy/relay.h). The router gets here through
+// Router::Options::on_legacy.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/clock.h"
+#include "cluster/legacy/relay.h"
+#include "cluster/route/routing.h"
+#include "cluster/rpc/notices.h"
+#include "cluster/rpc/served.h"
+
+namespace cmq::cluster {
+
+/// The APIs that a relayed request may be for.
+struct RelayTargets {
+    std::function<void(RelayedRequest relayed, const Responder& reply)> http;
+    std::function<void(const net::Request& request, const std::function<void(net::Response)>& send)>
+        join;
+};
+
+/// Decodes a relayed request and passes it to its API. `reply` fails if it cannot be decoded.
+void serve_relayed(std::string_view bytes, const Responder& reply, const RelayTargets& targets);
+
+/// A relayed request, until it is answered. `Exchange` is the errand of the HTTP API, which
+/// authenticates the request and makes the response; this class sends that to the follower.
+template <class Exchange>
+class RelayedExchange final : public Exchange {
+public:
+    template <class Api>
+    RelayedExchange(Api& api, RelayedRequest relayed, const Responder& reply, Steady now)
+        : Exchange(api, std::move(relayed.request), now - relayed.past.waited),
+          reply_(reply),
+          may_be_done_(relayed.past.may_be_done) {}
+
+    bool is_forwarded() const override { return true; }
+    void answered(const broker::Answer& answer) override {
+        const auto is = [&](broker::Reason reason) {
+            return !answer.outcome && answer.outcome.error().reason == reason;
+        };
+        if (is(broker::Reason::not_leader) || is(broker::Reason::stopping))
+            return void(reply_.send(encode(Relayed{true, {}, {}})));
+        if (is(broker::Reason::unknown_outcome))
+            return void(reply_.fail({Code::unknown_outcome, "the leader changed"}));
+        if (const auto leases = this->leases_in(answer)) given_ = encode(*leases);
+        Exchange::answered(may_be_done_ ? told_after_failure(answer) : answer);
+    }
+    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+        reply_.send_made(
+            [alive = this->shared_from_this(), this, make = std::move(make)] {
+                return encode(Relayed{false, make(), given_});
+            },
+            [written = std::move(written)](bool sent) {
+                if (written) written(sent);
+            });
+    }
+    void on_client_gone(std::function<void()> gone) override { reply_.on_gone(std::move(gone)); }
+    void cut() override { reply_.fail({Code::unknown_outcome, "the answer was lost"}); }
+
+private:
+    const Responder reply_;
+    const bool may_be_done_;
+    std::string given_;  // see Relayed::given
+};
+
+}  // namespace cmq::cluster
