@@ -178,7 +178,7 @@ public:
     template <class... Kinds>
     void put(const std::variant<Kinds...>& choice) {
         out_.u8(static_cast<std::uint8_t>(choice.index()));
-        std::visit([this](const auto& kind) { put(kind); }, choice);
+        std::visit([&](const auto& kind) { put(kind); }, choice);
     }
     void put(const broker::Command& command) {
         std::string bytes;
