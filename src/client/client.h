@@ -55,6 +55,7 @@ public:
     /// Does not connect yet.
     /// errors  invalid: an endpoint is not one, the CA file does not exist, no secret id or key.
     static Result<Client> open(Options options);
+    explicit Client(std::unique_ptr<Session> session);
     Client(Client&&) noexcept;
     Client& operator=(Client&&) noexcept;
     ~Client();
@@ -149,8 +150,6 @@ public:
     Admin admin() { return Admin(*session_); }
 
 private:
-    explicit Client(std::unique_ptr<Session> session);
-
     std::unique_ptr<Session> session_;
 };
 

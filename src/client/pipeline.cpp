@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <tuple>
 
 #include "base/clock.h"
 #include "client/connection.h"
@@ -12,10 +11,16 @@
 #include "protocol/tcp.h"
 
 namespace cmq::client {
+namespace {
 
 using std::chrono::milliseconds;
 
-struct Pipeline::Parts {
+struct NetworkPipeline final : Pipeline {
+    NetworkPipeline(Endpoint its_endpoint, Options its_options)
+        : endpoint(std::move(its_endpoint)), options(std::move(its_options)) {}
+    void ask(const Call& call) override;
+    Result<std::string> next(const std::function<bool()>& gives_up) override;
+
     Result<net::HttpClient> connect(const Endpoint& to);
     milliseconds time_for_answer() const;
     void try_offer(Endpoint offer);
@@ -33,18 +38,17 @@ struct Pipeline::Parts {
     std::optional<net::HttpClient> http{};
 };
 
-Pipeline::Pipeline(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
-Pipeline::~Pipeline() = default;
+}  // namespace
 
 Result<std::unique_ptr<Pipeline>> Pipeline::open(Endpoint endpoint, Options options) {
-    std::unique_ptr<Parts> parts(new Parts{std::move(endpoint), std::move(options)});
+    auto parts = std::make_unique<NetworkPipeline>(std::move(endpoint), std::move(options));
     if (parts->endpoint.secure)
         parts->trust = CMQ_TRY(net::HttpClient::trust(parts->options.ca_file));
     parts->http = CMQ_TRY(parts->connect(parts->endpoint));
-    return std::unique_ptr<Pipeline>(new Pipeline(std::move(parts)));
+    return std::unique_ptr<Pipeline>(std::move(parts));
 }
 
-Result<net::HttpClient> Pipeline::Parts::connect(const Endpoint& to) {
+Result<net::HttpClient> NetworkPipeline::connect(const Endpoint& to) {
     return open_http_client(loops, to, options.signer,
                             {.ca_file = options.ca_file,
                              .trust = trust,
@@ -52,14 +56,14 @@ Result<net::HttpClient> Pipeline::Parts::connect(const Endpoint& to) {
                              .unreachable = net::HttpClient::Unreachable::fail_fast});
 }
 
-milliseconds Pipeline::Parts::time_for_answer() const {
+milliseconds NetworkPipeline::time_for_answer() const {
     if (!options.deadline) return options.answer_time;
     const auto left = std::chrono::ceil<milliseconds>(*options.deadline - clock.steady());
     return std::clamp(left, milliseconds{0}, options.answer_time);
 }
 
 /// A failure is no error: the calls go over HTTPS then.
-void Pipeline::Parts::try_offer(Endpoint offer) {
+void NetworkPipeline::try_offer(Endpoint offer) {
     constexpr milliseconds patience{500};
     if (options.findings->offer_fails) return;
     auto tcp = connect(offer);
@@ -74,29 +78,28 @@ void Pipeline::Parts::try_offer(Endpoint offer) {
     http = *std::move(tcp);
 }
 
-void Pipeline::ask(const Call& call) {
-    if (auto offer = std::exchange(parts_->options.offer, {})) parts_->try_offer(*std::move(offer));
-    const auto& [endpoint, options] = std::tie(parts_->endpoint, parts_->options);
+void NetworkPipeline::ask(const Call& call) {
+    if (auto offer = std::exchange(options.offer, {})) try_offer(*std::move(offer));
     const auto nonce = random_number();
     auto request =
         request_to(endpoint, form_for(endpoint, call.action, call.parameters, options.signer,
-                                      {parts_->clock.wall() + options.clock_behind, nonce}));
-    request.timeout = parts_->time_for_answer();
-    parts_->asked.push_back({Exchange::begin(*parts_->http, std::move(request)), nonce});
+                                      {clock.wall() + options.clock_behind, nonce}));
+    request.timeout = time_for_answer();
+    asked.push_back({Exchange::begin(*http, std::move(request)), nonce});
 }
 
-Result<std::string> Pipeline::next(const std::function<bool()>& gives_up) {
+Result<std::string> NetworkPipeline::next(const std::function<bool()>& gives_up) {
     constexpr milliseconds slice{50};
-    const auto [exchange, nonce] = std::move(parts_->asked.front());
-    parts_->asked.pop_front();
+    const auto [exchange, nonce] = std::move(asked.front());
+    asked.pop_front();
     while (!exchange->wait_until(Exchange::Time::clock::now() + slice, Exchange::is_answered))
         if (gives_up && gives_up())
             return fail(Code::unknown_outcome, "there was no time for the answer");
     if (!*exchange->answer && exchange->answer->error().code == Code::unknown_outcome)
-        parts_->options.findings->lost_answer = true;
+        options.findings->lost_answer = true;
     auto answer = CMQ_TRY(*std::move(exchange->answer));
-    auto text = CMQ_TRY(text_in(std::move(answer), parts_->endpoint));
-    CMQ_TRY(check_echo(text, nonce, parts_->endpoint));
+    auto text = CMQ_TRY(text_in(std::move(answer), endpoint));
+    CMQ_TRY(check_echo(text, nonce, endpoint));
     return text;
 }
 

@@ -44,19 +44,14 @@ public:
 
     /// Connects with the first call. errors  invalid: the CA file.
     static Result<std::unique_ptr<Pipeline>> open(Endpoint endpoint, Options options);
-    ~Pipeline();
+    virtual ~Pipeline() = default;
 
     /// Does not wait, except that the first call may try an offer for up to half a second.
-    void ask(const Call& call);
+    virtual void ask(const Call& call) = 0;
     /// Waits for the answer to the oldest call, and returns its text.
     /// gives_up  called every 50 ms; true: stop waiting (unknown_outcome).
     /// errors  unreachable, unavailable: it was not executed; unknown_outcome: it may have been.
-    Result<std::string> next(const std::function<bool()>& gives_up = {});
-
-private:
-    struct Parts;
-    explicit Pipeline(std::unique_ptr<Parts> parts);
-    const std::unique_ptr<Parts> parts_;
+    virtual Result<std::string> next(const std::function<bool()>& gives_up = {}) = 0;
 };
 
 }  // namespace cmq::client

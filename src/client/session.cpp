@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/attributes.h"
 #include "client/answer.h"
+#include "client/connection.h"
 #include "client/requests.h"
 
 namespace cmq::client {
@@ -74,9 +75,66 @@ Result<T> late(Result<T> answer, const std::optional<Time>& end) {
     return answer;
 }
 
+class NetworkSession final : public Session {
+public:
+    NetworkSession(Options options, std::vector<Connection> connections);
+
+    Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
+                             Repeat repeat) override;
+    Result<std::string> settle(std::string_view action,
+                               const auth::Parameters& parameters) override;
+    Result<std::string> receive(std::string_view action, const auth::Parameters& parameters,
+                                std::optional<milliseconds> wait) override;
+    Result<std::unique_ptr<Pipeline>> pipeline(Calls calls) const override;
+    Status ready() override;
+    Stamp broker_time() const override { return clock_.wall() + ahead_; }
+    void cancel() override { waiting_.cancel(); }
+
+private:
+    using End = std::optional<std::chrono::steady_clock::time_point>;
+    enum class Restart { awaited, told };  // whether to wait for a broker that restarts
+    struct Question {
+        std::string_view action;
+        const auth::Parameters& parameters;
+        Repeat repeat = Repeat::never;
+        End end{};
+        Restart restart = Restart::awaited;
+        End polls_until{};      // how long the broker may hold it; nothing: the queue's setting
+        bool settles = false;   // a received message: `cancel` does not end the search for a leader
+        bool receives = false;  // messages in a lost answer are hidden from the next attempt
+    };
+
+    static Result<Connection::Answer> judged(const Question& question,
+                                             Result<Connection::Answer> answer,
+                                             std::size_t endpoints);
+    Result<std::string> answer_to(const Question& question);
+    Result<std::string> poll(const Question& question);
+    Connection::Limit limit_of_poll(const Question& question) const;
+    std::chrono::milliseconds answer_time(const Question& question, std::size_t endpoints) const;
+    template <class Post>
+    Result<std::string> ask(const Question& question, Post post);
+    template <class Post>
+    Result<std::string> ask_each(const Question& question, Post post, std::optional<Error>& lost);
+    bool may_go_on(const Question& question, const Error& error) const;
+    bool may_come_back(const Question& question, const Result<std::string>& answer) const;
+    std::chrono::milliseconds connect_time(End end, std::size_t endpoints) const;
+    std::chrono::milliseconds connect_time(const Question& question, std::size_t endpoints) const;
+    bool corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint);
+    void turn_to_next() { current_ = (current_ + 1) % connections_.size(); }
+
+    Options options_;
+    std::vector<Connection> connections_;
+    std::vector<std::shared_ptr<Pipeline::Findings>> findings_;  // of each connection's endpoint
+    std::size_t current_ = 0;                                    // the connection that worked last
+    bool has_answered_ = false;
+    std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
+    SystemClock clock_;
+    Waiting waiting_;
+};
+
 }  // namespace
 
-Session::Session(Options options, std::vector<Connection> connections)
+NetworkSession::NetworkSession(Options options, std::vector<Connection> connections)
     : options_(std::move(options)),
       connections_(std::move(connections)),
       findings_(connections_.size()) {
@@ -91,13 +149,14 @@ Result<std::unique_ptr<Session>> Session::open(Options options) {
             CMQ_TRY(Connection::open(std::move(endpoint), {.ca_file = options.ca_file,
                                                            .connect_time = options.connect_time,
                                                            .signer = options.signer})));
-    return std::unique_ptr<Session>(new Session(std::move(options), std::move(connections)));
+    return std::unique_ptr<Session>(
+        std::make_unique<NetworkSession>(std::move(options), std::move(connections)));
 }
 
 /// After a timeout the outcome is unknown, unless the request changes nothing.
-Result<Connection::Answer> Session::judged(const Question& question,
-                                           Result<Connection::Answer> answer,
-                                           std::size_t endpoints) {
+Result<Connection::Answer> NetworkSession::judged(const Question& question,
+                                                  Result<Connection::Answer> answer,
+                                                  std::size_t endpoints) {
     if (answer || answer.error().code != Code::timed_out) return answer;
     if (question.repeat != Repeat::elsewhere)
         return fail(Code::unknown_outcome, answer.error().message + "; it may have been done");
@@ -106,14 +165,15 @@ Result<Connection::Answer> Session::judged(const Question& question,
     return answer;
 }
 
-bool Session::may_go_on(const Question& question, const Error& error) const {
+bool NetworkSession::may_go_on(const Question& question, const Error& error) const {
     if (did_nothing(error)) return true;
     return error.code == Code::unknown_outcome && question.repeat != Repeat::never &&
            !waiting_.was_cancelled();
 }
 
 /// Whether to try again later: no leader yet, overload, or a restart.
-bool Session::may_come_back(const Question& question, const Result<std::string>& answer) const {
+bool NetworkSession::may_come_back(const Question& question,
+                                   const Result<std::string>& answer) const {
     if (answer) return is_for_later(*answer);
     const auto code = answer.error().code;
     if (code == Code::unavailable || code == Code::throttled) return true;
@@ -123,13 +183,13 @@ bool Session::may_come_back(const Question& question, const Result<std::string>&
 }
 
 /// An equal share of the time left for each of the remaining `endpoints`.
-milliseconds Session::connect_time(End end, std::size_t endpoints) const {
+milliseconds NetworkSession::connect_time(End end, std::size_t endpoints) const {
     const auto share = within(end, milliseconds::max()) / static_cast<std::int64_t>(endpoints);
     return std::clamp(share, milliseconds{1}, options_.connect_time);
 }
 
 /// For a poll it may exceed what is left to wait: the broker is asked once in any case.
-milliseconds Session::connect_time(const Question& question, std::size_t endpoints) const {
+milliseconds NetworkSession::connect_time(const Question& question, std::size_t endpoints) const {
     constexpr milliseconds least{1'000};
     const auto usual = connect_time(question.end, endpoints);
     if (!question.polls_until) return usual;
@@ -138,7 +198,7 @@ milliseconds Session::connect_time(const Question& question, std::size_t endpoin
 
 /// Whether `answer` refuses a request because of our clock, and the next one is signed with the
 /// broker's time. Not over HTTP, where an attacker on the way could choose the time that we sign.
-bool Session::corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint) {
+bool NetworkSession::corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint) {
     constexpr std::chrono::minutes near{1};  // no broker refuses a smaller difference
     if (!answer.date || !refuses_signature(answer.body)) return false;
     const auto behind = std::chrono::round<std::chrono::seconds>(*answer.date - clock_.wall());
@@ -150,8 +210,8 @@ bool Session::corrects_clock(const Connection::Answer& answer, const Endpoint& e
 
 /// One round: the endpoint that worked last, then the others if the request may be repeated.
 template <class Post>
-Result<std::string> Session::ask_each(const Question& question, Post post,
-                                      std::optional<Error>& lost) {
+Result<std::string> NetworkSession::ask_each(const Question& question, Post post,
+                                             std::optional<Error>& lost) {
     std::optional<Result<std::string>> unanswered;
     const Connection* corrected = nullptr;  // only once: nodes behind one address may differ
     std::optional<std::size_t> hurried;     // was silent for its share of the time; gets the rest
@@ -203,7 +263,7 @@ Result<std::string> Session::ask_each(const Question& question, Post post,
 }
 
 template <class Post>
-Result<std::string> Session::ask(const Question& question, Post post) {
+Result<std::string> NetworkSession::ask(const Question& question, Post post) {
     if (options_.signer.secret_id.empty() || options_.signer.secret_key.empty())
         return fail(Code::unauthenticated,
                     "no secret id or secret key is given: --secret-id and --secret-key-file, "
@@ -236,13 +296,14 @@ Result<std::string> Session::ask(const Question& question, Post post) {
     }
 }
 
-Result<std::string> Session::call(std::string_view action, const auth::Parameters& parameters,
-                                  Repeat repeat) {
+Result<std::string> NetworkSession::call(std::string_view action,
+                                         const auth::Parameters& parameters, Repeat repeat) {
     return answer_to({action, parameters, repeat, options_.deadline});
 }
 
 /// A processed message must not be delivered again because its delete began after the deadline.
-Result<std::string> Session::settle(std::string_view action, const auth::Parameters& parameters) {
+Result<std::string> NetworkSession::settle(std::string_view action,
+                                           const auth::Parameters& parameters) {
     auto end = options_.deadline;
     if (end) end = std::max(*end, Time::clock::now() + options_.settle_time);
     Question question{action, parameters, Repeat::never, end};
@@ -250,7 +311,7 @@ Result<std::string> Session::settle(std::string_view action, const auth::Paramet
     return answer_to(question);
 }
 
-Result<std::string> Session::answer_to(const Question& question) {
+Result<std::string> NetworkSession::answer_to(const Question& question) {
     auto answer =
         ask(question, [&](Connection& connection, const std::string& form, std::size_t endpoints) {
             return connection.post(form, {answer_time(question, endpoints), {}, question.end});
@@ -258,7 +319,7 @@ Result<std::string> Session::answer_to(const Question& question) {
     return late(std::move(answer), question.end);
 }
 
-Result<std::string> Session::poll(const Question& question) {
+Result<std::string> NetworkSession::poll(const Question& question) {
     return ask(question, [&](Connection& connection, const std::string& form, std::size_t) {
         return waiting_.on(connection,
                            [&] { return connection.post(form, limit_of_poll(question)); });
@@ -267,7 +328,7 @@ Result<std::string> Session::poll(const Question& question) {
 
 /// A request that may be repeated waits less for a silent endpoint, so that the others get their
 /// turn. `endpoints` are left, this one included.
-milliseconds Session::answer_time(const Question& question, std::size_t endpoints) const {
+milliseconds NetworkSession::answer_time(const Question& question, std::size_t endpoints) const {
     constexpr milliseconds among_others{5'000};
     const auto usual = within(question.end, options_.answer_time);
     if (question.repeat == Repeat::never || connections_.size() == 1) return usual;
@@ -277,7 +338,7 @@ milliseconds Session::answer_time(const Question& question, std::size_t endpoint
 
 /// The broker ends a poll itself, after whole seconds. We hang up when the wait, or the deadline,
 /// comes first; what is on its way then still arrives.
-Connection::Limit Session::limit_of_poll(const Question& question) const {
+Connection::Limit NetworkSession::limit_of_poll(const Question& question) const {
     constexpr std::chrono::seconds longest{broker::polling_wait.most};
     const auto& [until, end] = std::tie(question.polls_until, question.end);
     const auto asked = until ? held(*until) : longest;
@@ -287,8 +348,9 @@ Connection::Limit Session::limit_of_poll(const Question& question) const {
 }
 
 /// Callers that wait for messages learn about an outage, and decide how long to wait.
-Result<std::string> Session::receive(std::string_view action, const auth::Parameters& parameters,
-                                     std::optional<milliseconds> wait) {
+Result<std::string> NetworkSession::receive(std::string_view action,
+                                            const auth::Parameters& parameters,
+                                            std::optional<milliseconds> wait) {
     Question question{action, parameters,
                       options_.repeats_receives ? Repeat::elsewhere : Repeat::never,
                       options_.deadline, Restart::told};
@@ -297,7 +359,7 @@ Result<std::string> Session::receive(std::string_view action, const auth::Parame
     return late(poll(question), options_.deadline);
 }
 
-Result<std::unique_ptr<Pipeline>> Session::pipeline(Calls calls) const {
+Result<std::unique_ptr<Pipeline>> NetworkSession::pipeline(Calls calls) const {
     const auto& connection = connections_[current_];
     Pipeline::Options options{options_.ca_file,     options_.signer,   options_.clock_behind,
                               options_.answer_time, options_.deadline, connection.offer(),
@@ -309,7 +371,7 @@ Result<std::unique_ptr<Pipeline>> Session::pipeline(Calls calls) const {
     return Pipeline::open(connection.endpoint(), std::move(options));
 }
 
-Status Session::ready() {
+Status NetworkSession::ready() {
     Status why_not = fail(Code::timed_out, "the time was up before the broker was asked");
     const auto has_pages = [](const Connection& connection) {
         return connection.endpoint().speaks == net::Speaks::http;
