@@ -1,20 +1,13 @@
 // `cmq receive` takes messages out of a queue.
-#include <poll.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <thread>
-
-#include "base/clock.h"
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
 #include "cmd/commands.h"
+#include "flow/consumer.h"
 #include "flow/delivery.h"
-#include "flow/execution.h"
 #include "flow/observing.h"
-#include "flow/receiving.h"
 
 namespace cmq::cmd {
 namespace {
@@ -22,16 +15,6 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr broker::Range programs_at_once{1, 256, 1};
-
-bool is_reader_gone() {
-    pollfd watched{STDOUT_FILENO, 0, 0};
-    return ::poll(&watched, 1, 0) > 0 && (watched.revents & POLLERR) != 0;
-}
-
-bool is_pipe(int descriptor) {
-    struct stat about {};
-    return ::fstat(descriptor, &about) == 0 && (S_ISFIFO(about.st_mode) || S_ISSOCK(about.st_mode));
-}
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
 struct Taking : Command {
@@ -84,105 +67,42 @@ struct Taking : Command {
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
             return fail(Code::invalid,
                         "--null separates bodies, and JSON needs none: leave it out");
-        const auto broker = CMQ_TRY(context.client_options());
-        std::vector<client::Client> clients;
-        for (std::uint32_t at = 0; at < parallel; ++at)
-            clients.push_back(CMQ_TRY(client::Client::open(broker)));
-        const auto cancel = [&clients] {
-            for (auto& client : clients) client.cancel();
-        };
-        const auto details = CMQ_TRY(ask_details(clients.front()));
-        const Interrupt interrupt(cancel, program ? -1 : STDOUT_FILENO);
+        auto options = CMQ_TRY(consumer_options(context));
+        auto consumer = CMQ_TRY(Consumer::open(std::move(options)));
+        const Interrupt interrupt([&consumer] { consumer.cancel(); }, program ? -1 : STDOUT_FILENO);
         Progress progress(context.err, context.progress_beside_results(), "received");
-        ExecutionAccount account;
-        std::unique_ptr<Leases> leases;
-        if (program) leases = CMQ_TRY(make_leases(broker, details));
-        std::vector<std::unique_ptr<Sink>> sinks;
-        for (auto& client : clients)
-            sinks.push_back(program
-                                ? make_execution(client, *leases, progress, account, details)
-                                : make_delivery(client, progress, printer(context, std::move(form)),
-                                                details, broker));
-        auto options = plan(details, broker.deadline);
-        options.timeout = CMQ_TRY(context.timeout());
-        options.each_round = each_round(clients.front());
-        std::vector<std::unique_ptr<Receiving>> all;
-        for (auto& client : clients)
-            all.push_back(std::make_unique<Receiving>(client, interrupt, progress, options));
-        const auto received = run_all(all, sinks, *options.quota, cancel);
-        Status finished;
-        for (const auto& sink : sinks)
-            if (auto ended = sink->finish(); !ended) finished = std::move(ended);
-        progress.clear();
-        if (interrupt.happened()) context.status = exit_code::interrupted;
-        return verdict(context, *sinks.front(), received, finished);
+        const Environment environment{system_scheduler(), interrupt, progress};
+        auto consumed = program ? consumer.execute(environment)
+                                : consumer.print(environment, *monitor_standard_output(),
+                                                 printer(context, std::move(form)));
+        if (!interrupt.happened()) return consumed;
+        context.status = exit_code::interrupted;
+        return {};
     }
 
     /// Before each request.
-    virtual std::function<void()> each_round(client::Client&) {
-        return [] {};
-    }
+    virtual void each_round(client::Client&) {}
 
 private:
     MessagePrinter printer(Context& context, Form form) const {
         return {context.out, std::move(form), has_nuls ? Separator::nul : Separator::line};
     }
 
-    /// Returns the first error. When one of them cannot go on, the others end, too. They are
-    /// cancelled repeatedly, since their next request may only be starting.
-    static Status run_all(const std::vector<std::unique_ptr<Receiving>>& all,
-                          const std::vector<std::unique_ptr<Sink>>& sinks, const Quota& quota,
-                          const std::function<void()>& cancel) {
-        constexpr int pause = 50;  // ms
-        std::vector<Status> ends(all.size());
-        std::atomic<std::size_t> running = all.size();
-        const auto run = [&](std::size_t at) {
-            ends[at] = all[at]->run(*sinks[at]);
-            --running;
-            for (; quota.is_closed() && running > 0; ::poll(nullptr, 0, pause)) cancel();
-        };
-        std::vector<std::thread> others;
-        for (std::size_t at = 1; at < all.size(); ++at) others.emplace_back(run, at);
-        run(0);
-        for (auto& other : others) other.join();
-        const auto bad = std::ranges::find_if(ends, [](const Status& end) { return !end; });
-        return bad == ends.end() ? Status{} : *bad;
-    }
-
-    /// So many that it is worth asking for the next ones before these are dealt with.
-    bool wants_many() const { return count.value_or(1) > 4 * broker::batch.most; }
-
-    /// Empty when the details are not needed, which saves a request.
-    Result<client::QueueDetails> ask_details(client::Client& client) const {
-        if (!drains && !program && !wants_many()) return client::QueueDetails{};
-        return explain(client, "receive from", queue, client.queue(queue), Advice::create);
-    }
-
-    Receiving::Options plan(const client::QueueDetails& details,
-                            std::optional<Receiving::Time> deadline) const {
-        Receiving::Options options{queue};
+    Result<Consumer::Options> consumer_options(const Context& context) {
+        Consumer::Options options{queue};
         options.until = drains ? Until::drained : follows ? Until::interrupted : Until::counted;
-        options.target = drains ? details.ready : count.value_or(1);
-        options.quota = std::make_shared<Quota>(follows ? UINT64_MAX : options.target, parallel);
+        options.count = count.value_or(1);
         options.wait = wait;
-        options.deadline = deadline;
         options.hides_for = hides_for;
-        // Until --visibility-timeout is applied to a message, the queue's own timeout counts.
-        const std::chrono::seconds own{details.attributes.visibility_timeout};
-        if (goes_ahead(details)) options.ahead = std::min(lease(details), own);
-        if (drains && keeps) options.comes_again = lease(details);
-        if (!program) options.is_reader_gone = is_reader_gone;
+        options.keeps = keeps;
+        options.coding = is_base64 ? Coding::base64 : Coding::none;
+        options.program = words;
+        if (program) options.program.insert(options.program.begin(), *program);
+        options.parallel = parallel;
+        options.broker = CMQ_TRY(context.client_options());
+        options.timeout = CMQ_TRY(context.timeout());
+        options.each_round = [this](client::Client& client) { each_round(client); };
         return options;
-    }
-
-    Status verdict(const Context& context, const Sink& sink, const Status& received,
-                   const Status& finished) const {
-        if (context.status != exit_code::done) return {};
-        if (!received && received.error().code == Code::io) return received;
-        CMQ_TRY(received);
-        CMQ_TRY(finished);
-        if (sink.taken() == 0) return fail(Code::empty, "no message in \"" + queue + '"');
-        return {};
     }
 
     Status check(const Context& context) const {
@@ -211,60 +131,6 @@ private:
         if (!found && program->find(' ') != program->npos)
             found.error().message += "; there is no shell: give its arguments after --";
         return found;
-    }
-
-    Coding coding() const { return is_base64 ? Coding::base64 : Coding::none; }
-
-    Result<std::unique_ptr<Leases>> make_leases(const client::Options& broker,
-                                                const client::QueueDetails& details) const {
-        return std::make_unique<Leases>(CMQ_TRY(client::Client::open(renewing(broker))), queue,
-                                        lease(details));
-    }
-
-    /// Returns nothing if the broker does not answer.
-    std::unique_ptr<Leases> leases_for_waiting(const client::Options& broker) const {
-        auto client = client::Client::open(renewing(broker));
-        const auto details = client ? client->queue(queue) : tl::unexpected(client.error());
-        auto leases = details ? make_leases(broker, *details) : tl::unexpected(details.error());
-        return leases ? *std::move(leases) : nullptr;
-    }
-
-    std::chrono::seconds lease(const client::QueueDetails& details) const {
-        return hides_for.value_or(std::chrono::seconds{details.attributes.visibility_timeout});
-    }
-
-    std::unique_ptr<Sink> make_execution(client::Client& client, Leases& leases, Progress& progress,
-                                         ExecutionAccount& account,
-                                         const client::QueueDetails& details) const {
-        Execution::Options options{queue, {*program}};
-        options.words.insert(options.words.end(), words.begin(), words.end());
-        options.pause_max = lease(details);
-        options.release = follows ? Execution::Release::at_failure : Execution::Release::at_end;
-        options.dead_letters = details.attributes.dead_letters;
-        // With --max-age or --follow nobody knows which failed messages became dead letters.
-        if (details.attributes.max_age == 0 && !follows)
-            options.max_receives = static_cast<std::uint64_t>(details.attributes.max_receives);
-        options.queue_retries = details.attributes.retry_delay > 0;
-        options.coding = coding();
-        return std::make_unique<Execution>(client, leases, progress, account, std::move(options));
-    }
-
-    /// In a queue that keeps the order, nothing of a group comes before the deletes are done.
-    bool goes_ahead(const client::QueueDetails& details) const {
-        return (drains || wants_many()) && !program && !details.attributes.fifo;
-    }
-
-    std::unique_ptr<Sink> make_delivery(client::Client& client, Progress& progress,
-                                        MessagePrinter printer, const client::QueueDetails& details,
-                                        const client::Options& broker) const {
-        const auto reader = is_pipe(STDOUT_FILENO) ? is_reader_gone : std::function<bool()>();
-        const auto after = keeps ? After::keep : After::remove;
-        return std::make_unique<Delivery>(
-            client, std::move(printer), progress,
-            Delivery::Options{queue, after, coding(), reader, goes_ahead(details), follows,
-                              keeps ? std::function<std::unique_ptr<Leases>()>()
-                                    : [this, broker] { return leases_for_waiting(broker); },
-                              broker.deadline});
     }
 };
 
@@ -373,9 +239,7 @@ struct Subscribe final : Taking {
         return taken;
     }
 
-    std::function<void()> each_round(client::Client& client) override {
-        return [this, &client] { live_->renew(client); };
-    }
+    void each_round(client::Client& client) override { live_->renew(client); }
 
 private:
     /// A script may subscribe each time that it runs.

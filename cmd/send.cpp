@@ -24,9 +24,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// A stream outlives the election of a leader, a restart, and a limit of requests.
-constexpr std::chrono::seconds stream_patience{60};
-
 constexpr auto body_bytes_max = static_cast<std::size_t>(broker::max_message_bytes.most);
 
 /// Also reads a named pipe: opening it does not wait for a writer, reading does.

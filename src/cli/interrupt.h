@@ -10,11 +10,22 @@
 
 namespace cmq::cmd {
 
+/// Whether the user has asked a command to stop. Any thread.
+class StopSignal {
+public:
+    virtual ~StopSignal() = default;
+    virtual bool happened() const = 0;
+    /// Whether a signal came at least a second ago: work under way has had time to finish.
+    virtual bool is_urgent() const = 0;
+    /// Waits, and returns true if a signal came. Ends early when the reader has closed the output.
+    virtual bool wait_for(std::chrono::milliseconds duration) const = 0;
+};
+
 /// After the first signal `on_signal` is called repeatedly until this object is destroyed, since
 /// the operation that it cancels may only be starting. A second signal ends the process with status
 /// 130, unless the same comes within a moment: `timeout` sends it to the process and to its group.
 /// One at a time; must be constructed before other threads start.
-class Interrupt {
+class Interrupt final : public StopSignal {
 public:
     /// `on_signal` runs on another thread.
     /// output  a descriptor; `on_signal` is also called when its reader has closed it, but then
@@ -22,17 +33,15 @@ public:
     explicit Interrupt(std::function<void()> on_signal, int output = -1);
     Interrupt(const Interrupt&) = delete;
     Interrupt& operator=(const Interrupt&) = delete;
-    ~Interrupt();
+    ~Interrupt() override;
 
-    bool happened() const { return happened_; }
-    /// Whether a signal came at least a second ago: work under way has had time to finish.
-    bool is_urgent() const;
+    bool happened() const override { return happened_; }
+    bool is_urgent() const override;
     /// A descriptor that is readable after a signal, or once the reader of the output has gone. -1:
     /// there is no Interrupt at the moment.
     static int noted();
     static bool is_noted();
-    /// Waits, and returns true if a signal came. Ends early when the reader has closed the output.
-    bool wait_for(std::chrono::milliseconds duration) const;
+    bool wait_for(std::chrono::milliseconds duration) const override;
 
 private:
     void watch();

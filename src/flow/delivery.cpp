@@ -8,8 +8,6 @@
 #include "base/text.h"
 #include "broker/limits.h"
 #include "cli/errors.h"
-#include "cli/interrupt.h"
-#include "cli/output.h"
 #include "client/answer.h"
 
 namespace cmq::cmd {
@@ -61,7 +59,7 @@ Result<bool> Delivery::print(const client::Message& message) {
 std::size_t Delivery::step() const {
     constexpr auto most = static_cast<std::uint64_t>(broker::batch.most);
     constexpr std::uint64_t trust = 8;  // messages to print before one more goes ahead
-    if (!options_.is_reader_gone || waits_for_end_) return most;
+    if (!is_pipe_ || waits_for_end_) return most;
     return static_cast<std::size_t>(std::clamp<std::uint64_t>(printed_ / trust, 1, most));
 }
 
@@ -70,7 +68,7 @@ std::uint32_t Delivery::most() const { return static_cast<std::uint32_t>(broker:
 /// Renews the leases of messages that have been waiting for the reader for `moment`.
 void Delivery::keep_hidden(std::chrono::milliseconds moment) {
     constexpr std::chrono::seconds pause{10};
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = clock_.steady();
     const auto waits = [&](Time since) { return now >= since + moment; };
     const bool has_left = !left_.empty() && !renews_left_ && waits(received_at_);
     const auto has_printed = [&] {
@@ -79,7 +77,7 @@ void Delivery::keep_hidden(std::chrono::milliseconds moment) {
     if (!options_.make_leases || !(has_left || has_printed())) return;
     if (!leases_ && now >= next_leases_) {
         leases_ = options_.make_leases();
-        next_leases_ = std::chrono::steady_clock::now() + pause;
+        next_leases_ = clock_.steady() + pause;
     }
     if (!leases_) return;
     for (; has_printed(); ++renewed_in_pipe_)
@@ -98,23 +96,23 @@ void Delivery::give_back(std::span<const client::Message> messages) {
 
 /// Of our own output. Others may have written into the same pipe before.
 std::uint64_t Delivery::taken_bytes() const {
-    const auto all = before_us_ + output_bytes();
-    return std::min(output_bytes(), all - std::min(all, unread_bytes()));
+    const auto all = before_us_ + output_.written_bytes();
+    return std::min(output_.written_bytes(), all - std::min(all, output_.unread_bytes()));
 }
 
 /// After a signal, or the deadline, a slow reader has only a moment left.
-bool Delivery::is_urged() const { return Interrupt::is_noted() || is_late(); }
+bool Delivery::is_urged() const { return output_.is_interrupted() || is_late(); }
 
 bool Delivery::is_late() const {
-    return options_.deadline && std::chrono::steady_clock::now() >= *options_.deadline;
+    return options_.deadline && clock_.steady() >= *options_.deadline;
 }
 
 Status Delivery::take(const std::vector<client::Message>& messages) {
-    received_at_ = std::chrono::steady_clock::now();
+    received_at_ = clock_.steady();
     renews_left_ = false;
     left_ = messages;
-    if (printed_ == 0) before_us_ = unread_bytes();
-    const WhileOutputWaits waiting([this] { keep_hidden(); });
+    if (printed_ == 0) before_us_ = output_.unread_bytes();
+    output_.while_write_waits([this] { keep_hidden(); });
     Status delivered;
     while (delivered && !left_.empty() && (!is_urged() || is_reader_gone())) {
         if (deletes_.is_silent() && !options_.insists) {
@@ -130,6 +128,7 @@ Status Delivery::take(const std::vector<client::Message>& messages) {
             left_ = left_.subspan(1);
         }
     }
+    output_.while_write_waits({});
     if (delivered && !left_.empty() && is_late()) delivered = fail(Code::timed_out, too_slow);
     give_back(std::exchange(left_, {}));
     return delivered;
@@ -144,13 +143,13 @@ Status Delivery::deliver_step(std::span<const client::Message> messages) {
         const auto printed = print(message);
         if (!printed) failed = tl::unexpected(printed.error());
         if (!printed || !*printed) break;
-        ends.push_back(printed_bytes());
+        ends.push_back(output_.printed_bytes());
         // A reader that ends early loses what it has taken from the pipe and not used.
-        if (options_.is_reader_gone && !printer_.flush()) break;
+        if (is_pipe_ && !printer_.flush()) break;
     }
     if (!printer_.flush()) {
         failed = fail(Code::io, unwritable(errno));
-        std::erase_if(ends, [](auto end) { return end > output_bytes(); });
+        std::erase_if(ends, [this](auto end) { return end > output_.written_bytes(); });
     }
     printed_ += ends.size();
     left_ = left_.subspan(ends.size());
@@ -205,13 +204,13 @@ void Delivery::await_reader() {
     constexpr milliseconds for_an_absent_one{3'000};
     constexpr std::chrono::microseconds pause_first{50}, pause_most{5'000};
     auto pause = pause_first;
-    auto moved = std::chrono::steady_clock::now();
+    auto moved = clock_.steady();
     for (auto taken = taken_bytes();; pause = std::min(2 * pause, pause_most)) {
         delete_taken(taken);
         if (in_pipe_.empty()) return;
         keep_hidden();
-        if (reader_goes_within(pause)) return;
-        const auto now = std::chrono::steady_clock::now();
+        if (output_.reader_goes_within(pause)) return;
+        const auto now = clock_.steady();
         if (const auto more = taken_bytes(); more > taken) {
             taken = more;
             moved = now;
@@ -237,7 +236,7 @@ void Delivery::settle() {
 
 Status Delivery::finish() {
     await_reader();
-    if (waits_for_end_ && !is_urged() && !is_reader_gone()) delete_taken(output_bytes());
+    if (waits_for_end_ && !is_urged() && !is_reader_gone()) delete_taken(output_.written_bytes());
     std::vector<client::Message> unread;  // its reader has gone, or is too slow
     for (auto& printed : std::exchange(in_pipe_, {})) unread.push_back(std::move(printed.message));
     give_back(unread);

@@ -25,9 +25,10 @@
 #include <vector>
 
 #include "cli/message_printer.h"
-#include "cli/progress.h"
 #include "client/client.h"
+#include "flow/environment.h"
 #include "flow/leases.h"
+#include "flow/output_monitor.h"
 #include "flow/receiving.h"
 
 namespace cmq::cmd {
@@ -42,8 +43,6 @@ public:
         std::string queue;
         After after = After::remove;
         Coding coding = Coding::none;
-        /// Whether the reader of a pipe has closed it; empty: the output is a file or a terminal.
-        std::function<bool()> is_reader_gone;
         bool ahead = false;    // the next are printed while these are being deleted
         bool insists = false;  // goes on when the broker does not answer to deletes
         /// For messages that wait for a slow reader; nothing: they cannot be kept.
@@ -51,13 +50,16 @@ public:
         std::optional<std::chrono::steady_clock::time_point> deadline{};  // of the command
     };
 
-    /// `client` and `progress` outlive this.
-    Delivery(client::Client& client, MessagePrinter printer, Progress& progress, Options options)
+    /// `output` watches what `printer` prints to. It and `client` outlive this.
+    Delivery(client::Client& client, const Environment& environment, OutputMonitor& output,
+             MessagePrinter printer, Options options)
         : client_(client),
+          clock_(environment.scheduler),
+          output_(output),
           printer_(std::move(printer)),
-          progress_(progress),
+          progress_(environment.progress),
           options_(std::move(options)),
-          deletes_(client, options_.queue, progress, "printed") {}
+          deletes_(client, environment, options_.queue, "printed") {}
 
     std::uint32_t most() const override;
     /// errors  io: the output is closed; what was not printed is released.
@@ -78,7 +80,7 @@ private:
     std::size_t step() const;
     Status deliver_step(std::span<const client::Message> messages);
     Result<bool> print(const client::Message& message);
-    bool is_reader_gone() const { return options_.is_reader_gone && options_.is_reader_gone(); }
+    bool is_reader_gone() const { return is_pipe_ && output_.is_reader_gone(); }
     std::uint64_t taken_bytes() const;
     bool is_urged() const;
     bool is_late() const;  // the command has no time left
@@ -89,6 +91,9 @@ private:
     void give_back(std::span<const client::Message> messages);
 
     client::Client& client_;
+    const Clock& clock_;
+    OutputMonitor& output_;
+    const bool is_pipe_ = output_.is_pipe();
     MessagePrinter printer_;
     Progress& progress_;
     Options options_;

@@ -1,19 +1,7 @@
 #include "flow/execution.h"
 
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <sys/syscall.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstdlib>
-#include <cstring>
-#include <string_view>
-#include <thread>
+#include <map>
 #include <utility>
 
 #include "base/text.h"
@@ -23,51 +11,6 @@
 
 namespace cmq::cmd {
 namespace {
-
-bool is_file(const std::string& file) {
-    return ::access(file.c_str(), F_OK) == 0 && ::access((file + "/.").c_str(), F_OK) != 0;
-}
-bool can_run(const std::string& file) { return ::access(file.c_str(), X_OK) == 0 && is_file(file); }
-
-tl::unexpected<Error> cannot(const std::string& what) {
-    return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
-}
-
-std::vector<std::string> environment_with(const std::map<std::string, std::string>& variables) {
-    std::vector<std::string> all;
-    for (char** at = environ; *at; ++at) {
-        const std::string_view variable(*at);
-        if (!variables.contains(std::string(variable.substr(0, variable.find('=')))))
-            all.emplace_back(variable);
-    }
-    for (const auto& [name, value] : variables) all.push_back(name + '=' + value);
-    return all;
-}
-
-std::vector<char*> pointers_to(std::vector<std::string>& texts) {
-    std::vector<char*> pointers;
-    for (auto& text : texts) pointers.push_back(text.data());
-    pointers.push_back(nullptr);
-    return pointers;
-}
-
-/// Returns a descriptor on which poll() reports the end of our child `id`; -1: errno says why not.
-/// glibc has no pidfd_open before 2.36, and some containers forbid it: then a thread waits.
-int watch(pid_t id) {
-    const auto ended = static_cast<int>(::syscall(SYS_pidfd_open, id, 0));
-    if (ended >= 0) return ended;
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return -1;
-    std::thread([id, end = ends[1]] {
-        siginfo_t how;
-        // Its status stays for reap().
-        while (::waitid(P_PID, static_cast<id_t>(id), &how, WEXITED | WNOWAIT) < 0 &&
-               errno == EINTR) {
-        }
-        ::close(end);
-    }).detach();
-    return ends[0];
-}
 
 using std::chrono::seconds;
 
@@ -108,137 +51,6 @@ seconds pause_after(std::uint64_t receives, seconds most) {
 
 }  // namespace
 
-Status check_program(const std::string& name) {
-    if (name.find('/') != name.npos) {
-        if (can_run(name)) return {};
-        if (is_file(name))
-            return fail(Code::invalid,
-                        in_quotes(name) + " may not be run: chmod +x " + shell_quoted(name));
-    } else if (!name.empty()) {
-        const char* path = std::getenv("PATH");
-        std::string_view folders = path ? path : "/bin:/usr/bin";
-        for (std::size_t end = 0; end != folders.npos; folders.remove_prefix(end + 1)) {
-            end = folders.find(':');
-            const auto folder = folders.substr(0, end);  // an empty one is the working directory
-            if (can_run(std::string(folder.empty() ? "." : folder) + '/' + name)) return {};
-            if (end == folders.npos) break;
-        }
-    }
-    const bool is_here = name.find('/') == name.npos && is_file(name);
-    return fail(Code::invalid, "there is no program \"" + name + "\" that can be run" +
-                                   (is_here ? ", did you mean ./" + name + '?' : ""));
-}
-
-Result<pid_t> start_program(std::vector<std::string> words,
-                            const std::map<std::string, std::string>& variables,
-                            const std::function<bool()>& prepare) {
-    auto environment = environment_with(variables);
-    const auto arguments = pointers_to(words);
-    const auto settings = pointers_to(environment);
-    std::array<int, 2> failure{};  // closed when the program starts
-    if (::pipe2(failure.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-    const auto id = ::fork();
-    if (id == 0) {
-        sigset_t none;
-        sigemptyset(&none);
-        ::sigprocmask(SIG_SETMASK, &none, nullptr);
-        for (const int number : {SIGPIPE, SIGXFSZ}) ::signal(number, SIG_DFL);
-        if (prepare()) ::execvpe(arguments[0], arguments.data(), settings.data());
-        const int reason = errno;
-        ::_exit(::write(failure[1], &reason, sizeof reason) < 0 ? 2 : 1);
-    }
-    int reason = id < 0 ? errno : 0;
-    ::close(failure[1]);
-    while (id > 0 && ::read(failure[0], &reason, sizeof reason) < 0 && errno == EINTR) continue;
-    ::close(failure[0]);
-    if (reason == 0) return id;
-    if (id > 0) ::waitpid(id, nullptr, 0);
-    if (reason == ENOENT && check_program(words[0]))
-        return fail(Code::io, "cannot run " + words[0] +
-                                  ": the program that its first line names does not exist");
-    errno = reason;
-    return cannot("run " + words[0]);
-}
-
-std::string ChildEnd::text() const {
-    switch (how) {
-        case How::exited:
-            return "exited with " + std::to_string(number);
-        case How::killed:
-            return "was killed by signal " + std::to_string(number);
-        case How::unknown:
-            break;
-    }
-    return "ended, and the system does not say how";
-}
-
-Result<Child> Child::start(const std::vector<std::string>& words,
-                           const std::map<std::string, std::string>& variables, std::string input) {
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-    const auto id = start_program(
-        words, variables, [from = ends[0]] { return ::dup2(from, STDIN_FILENO) == STDIN_FILENO; });
-    ::close(ends[0]);
-    if (!id) {
-        ::close(ends[1]);
-        return tl::unexpected(id.error());
-    }
-    Child child(*id, watch(*id), ends[1], std::move(input));
-    if (child.ended_ >= 0 && ::fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0) return child;
-    const auto why = cannot("watch " + words[0]);
-    ::kill(*id, SIGKILL);
-    child.reap();
-    return why;
-}
-
-Child::Child(Child&& other) noexcept
-    : id_(other.id_),
-      ended_(std::exchange(other.ended_, -1)),
-      feed_(std::exchange(other.feed_, -1)),
-      input_(std::move(other.input_)),
-      written_(other.written_) {}
-
-Child::~Child() {
-    close_feed();
-    if (ended_ >= 0) ::close(ended_);
-}
-
-std::optional<ChildEnd> Child::wait_until(std::chrono::steady_clock::time_point until) {
-    using std::chrono::milliseconds;
-    while (true) {
-        const auto left = std::chrono::ceil<milliseconds>(until - std::chrono::steady_clock::now());
-        std::array<pollfd, 2> watched{pollfd{ended_, POLLIN, 0}, pollfd{feed_, POLLOUT, 0}};
-        ::poll(watched.data(), watched.size(), std::max(0, static_cast<int>(left.count())));
-        if (watched[0].revents != 0) return reap();
-        if (watched[1].revents != 0) feed_some();
-        if (left.count() <= 0) return {};
-    }
-}
-
-/// A program may end without reading all of its input.
-void Child::feed_some() {
-    const auto count = ::write(feed_, input_.data() + written_, input_.size() - written_);
-    if (count > 0) written_ += static_cast<std::size_t>(count);
-    const bool is_gone = count < 0 && errno != EAGAIN && errno != EINTR;
-    if (is_gone || written_ == input_.size()) close_feed();
-}
-
-void Child::close_feed() {
-    if (feed_ >= 0) ::close(feed_);
-    feed_ = -1;
-}
-
-ChildEnd Child::reap() const {
-    int status = 0;
-    pid_t ended = -1;
-    do {
-        ended = ::waitpid(id_, &status, 0);
-    } while (ended < 0 && errno == EINTR);
-    if (ended != id_) return {};
-    if (WIFEXITED(status)) return {ChildEnd::How::exited, WEXITSTATUS(status)};
-    return {ChildEnd::How::killed, WTERMSIG(status)};
-}
-
 Status Execution::take(const std::vector<client::Message>& messages) {
     for (const auto& message : messages) {
         leases_.hold(message);
@@ -268,10 +80,9 @@ Result<ChildEnd> Execution::run(const client::Message& message) const {
     auto body = message.body;
     if (options_.coding == Coding::base64) body = CMQ_TRY(base64_decode(message.body));
     auto child = CMQ_TRY(
-        Child::start(options_.words, variables_of(options_.queue, message), std::move(body)));
+        options_.start(options_.words, variables_of(options_.queue, message), std::move(body)));
     while (true)
-        if (const auto end =
-                child.wait_until(std::chrono::steady_clock::now() + std::chrono::hours{1}))
+        if (const auto end = child->wait_until(clock_.steady() + std::chrono::hours{1}))
             return *end;
 }
 

@@ -12,72 +12,20 @@
 // hides the message for longer, as the queue's retry delay says or else with a pause of ours.
 #pragma once
 
-#include <sys/types.h>
-
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
-#include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
-#include "cli/progress.h"
+#include "flow/child.h"
+#include "flow/environment.h"
 #include "flow/leases.h"
 #include "flow/receiving.h"
 
 namespace cmq::cmd {
-
-/// Looks for it in PATH, unless the name holds a slash. errors  invalid: none that can be run.
-Status check_program(const std::string& name);
-
-/// Starts `words[0]`; each word is one argument, and there is no shell. `variables` are added to
-/// our environment. The program inherits ignored signals (nohup) except those that we ignore for
-/// our own purposes. `prepare` runs in the new process, and may only make system calls; false:
-/// errno says why nothing starts. errors  io.
-Result<pid_t> start_program(std::vector<std::string> words,
-                            const std::map<std::string, std::string>& variables,
-                            const std::function<bool()>& prepare);
-
-struct ChildEnd {
-    enum class How { exited, killed, unknown };
-    How how = How::unknown;
-    int number = 0;  // exit status, or the signal
-    bool is_good() const { return how == How::exited && number == 0; }
-    std::string text() const;  // "exited with 3", "was killed by signal 9"
-};
-
-/// A program that gets one text as its input, and shares our output and errors. The caller waits
-/// for its end. SIGCHLD must not be ignored, or the system discards the exit status.
-class Child {
-public:
-    /// As start_program.
-    static Result<Child> start(const std::vector<std::string>& words,
-                               const std::map<std::string, std::string>& variables,
-                               std::string input);
-    Child(Child&& other) noexcept;
-    Child& operator=(Child&&) = delete;
-    ~Child();
-
-    /// Writes its input meanwhile. Nothing: it still runs at `until`.
-    std::optional<ChildEnd> wait_until(std::chrono::steady_clock::time_point until);
-
-private:
-    Child(pid_t id, int ended, int feed, std::string input)
-        : id_(id), ended_(ended), feed_(feed), input_(std::move(input)) {}
-    void feed_some();
-    void close_feed();
-    ChildEnd reap() const;
-
-    pid_t id_;
-    int ended_;  // poll() reports its end there
-    int feed_;   // its input; -1: all is written, or it reads no more
-    std::string input_;
-    std::size_t written_ = 0;
-};
 
 /// Messages by outcome, of all programs that run at once.
 struct ExecutionAccount {
@@ -97,14 +45,16 @@ public:
         bool queue_retries = false;        // the queue has a retry delay
         std::chrono::seconds pause_max{};  // without one: longest pause after a failure
         Coding coding = Coding::none;
+        StartChild start = start_child;
     };
 
     /// All but the options outlive this.
-    Execution(client::Client& client, Leases& leases, Progress& progress, ExecutionAccount& account,
-              Options options)
+    Execution(client::Client& client, const Environment& environment, Leases& leases,
+              ExecutionAccount& account, Options options)
         : client_(client),
+          clock_(environment.scheduler),
           leases_(leases),
-          progress_(progress),
+          progress_(environment.progress),
           account_(account),
           options_(std::move(options)) {}
 
@@ -123,6 +73,7 @@ private:
     void give_back(const client::Message& message);
 
     client::Client& client_;
+    const Clock& clock_;
     Leases& leases_;
     Progress& progress_;
     ExecutionAccount& account_;

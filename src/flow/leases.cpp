@@ -29,10 +29,10 @@ client::Options renewing(client::Options broker) {
     return broker;
 }
 
-Leases::Leases(client::Client client, std::string queue, seconds usual)
-    : client_(std::move(client)), queue_(std::move(queue)), usual_(usual) {
+Leases::Leases(client::Client client, Scheduler& scheduler, std::string queue, seconds usual)
+    : client_(std::move(client)), scheduler_(scheduler), queue_(std::move(queue)), usual_(usual) {
     const SignalsBlocked blocked;
-    thread_ = std::thread([this] { renew(); });
+    thread_ = scheduler_.start([this] { renew(); });
 }
 
 Leases::~Leases() {
@@ -40,13 +40,13 @@ Leases::~Leases() {
         const std::lock_guard lock(mutex_);
         is_over_ = true;
     }
-    changed_.notify_one();
-    thread_.join();
+    scheduler_.notify(changed_);
+    thread_.reset();
 }
 
 /// Only a first receive tells how long its lease is. Others are renewed at once, to the usual
 /// length.
-void Leases::hold(const client::Message& message, Clock::time_point received) {
+void Leases::hold(const client::Message& message, Steady received) {
     const std::lock_guard lock(mutex_);
     if (message.receives == 1) {
         const auto length = length_of(message);
@@ -54,7 +54,7 @@ void Leases::hold(const client::Message& message, Clock::time_point received) {
     } else {
         held_[message.handle] = {usual_, received, received};
     }
-    if (held_[message.handle].due < wakes_at_) changed_.notify_one();
+    if (held_[message.handle].due < wakes_at_) scheduler_.notify(changed_);
 }
 
 bool Leases::let_go(const std::string& handle) {
@@ -63,7 +63,7 @@ bool Leases::let_go(const std::string& handle) {
     if (found == held_.end()) return false;
     const auto lease = found->second;
     held_.erase(found);
-    const auto since = Clock::now() - lease.renewed;
+    const auto since = scheduler_.steady() - lease.renewed;
     return lease.is_settled || since < 2 * renewed_after(lease.length);
 }
 
@@ -72,12 +72,9 @@ void Leases::renew() {
     while (!is_over_) {
         const auto next =
             std::ranges::min_element(held_, {}, [](const auto& one) { return one.second.due; });
-        wakes_at_ = next == held_.end() ? Clock::time_point::max() : next->second.due;
-        if (next == held_.end()) {
-            changed_.wait(lock);
-        } else if (next->second.due > Clock::now()) {
-            const auto due = next->second.due;  // the lease may be let go meanwhile
-            changed_.wait_until(lock, due);
+        wakes_at_ = next == held_.end() ? Steady::max() : next->second.due;
+        if (wakes_at_ > scheduler_.steady()) {
+            scheduler_.wait(changed_, lock, wakes_at_);
         } else {
             renew_one(lock, std::string(next->first));
         }
@@ -87,7 +84,7 @@ void Leases::renew() {
 void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle) {
     const auto length = std::max(held_.at(handle).length, usual_);
     lock.unlock();
-    const auto asked = Clock::now();
+    const auto asked = scheduler_.steady();
     const auto renewed = client_.change_visibility(queue_, handle, length);
     lock.lock();
     const auto found = held_.find(handle);
@@ -97,7 +94,7 @@ void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& ha
     if (renewed) lease = {length, asked, asked + renewed_after(length)};
     if (renewed || renewed.error().code != Code::not_found) return;
     lease.is_settled = asked - lease.renewed < lease.length;
-    lease.due = Clock::time_point::max();
+    lease.due = Steady::max();
 }
 
 }  // namespace cmq::cmd

@@ -6,11 +6,12 @@
 #include <chrono>
 #include <condition_variable>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 
 #include "client/client.h"
+#include "flow/environment.h"
 
 namespace cmq::cmd {
 
@@ -22,22 +23,22 @@ client::Options renewing(client::Options broker);
 class Leases {
 public:
     /// usual  the queue's visibility timeout, or more: the length of renewed leases.
-    Leases(client::Client client, std::string queue, std::chrono::seconds usual);
+    Leases(client::Client client, Scheduler& scheduler, std::string queue,
+           std::chrono::seconds usual);
     Leases(const Leases&) = delete;
     Leases& operator=(const Leases&) = delete;
     ~Leases();
 
-    void hold(const client::Message& message,
-              std::chrono::steady_clock::time_point received = std::chrono::steady_clock::now());
+    void hold(const client::Message& message) { hold(message, scheduler_.steady()); }
+    void hold(const client::Message& message, Steady received);
     /// Stops renewing the lease. True: it cannot have ended yet. So if the handle is no longer
     /// valid, somebody used it to delete or release the message.
     bool let_go(const std::string& handle);
 
 private:
-    using Clock = std::chrono::steady_clock;
     struct Lease {
         std::chrono::seconds length;
-        Clock::time_point renewed, due;
+        Steady renewed, due;
         bool is_settled = false;  // somebody else deleted or released the message
     };
 
@@ -45,14 +46,15 @@ private:
     void renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle);
 
     client::Client client_;  // used by the thread only
+    Scheduler& scheduler_;
     const std::string queue_;
     const std::chrono::seconds usual_;
     std::mutex mutex_;
     std::condition_variable changed_;
-    std::map<std::string, Lease> held_;                      // by handle
-    Clock::time_point wakes_at_ = Clock::time_point::min();  // when the thread wakes by itself
+    std::map<std::string, Lease> held_;  // by handle
+    Steady wakes_at_ = Steady::min();    // when the thread wakes by itself
     bool is_over_ = false;
-    std::thread thread_;
+    std::unique_ptr<Scheduler::Thread> thread_;
 };
 
 }  // namespace cmq::cmd

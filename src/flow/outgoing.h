@@ -18,6 +18,9 @@
 
 namespace cmq::cmd {
 
+/// A stream outlives the election of a leader, a restart, and a limit of requests.
+inline constexpr std::chrono::seconds stream_patience{60};
+
 struct OutgoingMessage {
     std::string body;
     client::SendOptions options;

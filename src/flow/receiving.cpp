@@ -19,12 +19,6 @@ using std::chrono::milliseconds;
 constexpr milliseconds poll_max = std::chrono::seconds{broker::polling_wait.most};
 constexpr milliseconds pause_first{100}, pause_most{3'000};
 
-Receiving::Time now() { return std::chrono::steady_clock::now(); }
-
-milliseconds left_until(Receiving::Time end) {
-    return std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - now()));
-}
-
 client::Call releasing(const std::string& queue, const std::string& handle, Returned returned) {
     auto call = client::hiding(queue, handle, std::chrono::seconds{0});
     if (returned == Returned::unseen) {
@@ -105,7 +99,7 @@ void Deletes::add(std::vector<std::string> handles, Pace pace) {
         if (auto made = client_.pipeline(client::Calls::settling)) pipeline_ = *std::move(made);
     if (!pipeline_) return send(handles);
     pipeline_->ask(client::deleting(queue_, handles));
-    under_way_.push_back({std::move(handles), now()});
+    under_way_.push_back({std::move(handles), clock_.steady()});
     if (under_way_.size() > window) settle_oldest();
 }
 
@@ -150,7 +144,8 @@ void Deletes::note_failure(std::uint64_t count, const Error& why) {
 
 void Deletes::settle_overdue() {
     constexpr std::chrono::seconds patience{1};
-    while (!under_way_.empty() && now() >= under_way_.front().at + patience) settle_oldest();
+    while (!under_way_.empty() && clock_.steady() >= under_way_.front().at + patience)
+        settle_oldest();
 }
 
 std::uint64_t Deletes::finish() {
@@ -168,7 +163,7 @@ std::uint32_t Quota::take(std::uint32_t most) {
 }
 
 void Quota::end_work() {
-    idle_since_ = now();
+    idle_since_ = clock_.steady();
     --busy_;
 }
 
@@ -226,22 +221,23 @@ Status Receiving::run_ahead(Sink& sink, std::uint32_t most) {
             const auto wanted = options_.quota->take(most);
             if (wanted == 0) break;
             polls->ask(client::receiving(options_.queue, wanted));
-            asked.push_back({wanted, now()});
+            asked.push_back({wanted, clock_.steady()});
         }
         if (asked.empty()) return taken;
         const auto [wanted, at] = asked.front();
         asked.pop_front();
         auto messages = next_of(*polls, wanted);
         asks = asks && !messages.empty();
-        const bool is_late = now() >= at + *options_.ahead / 2;  // leases may end before the delete
+        const bool is_late =
+            clock_.steady() >= at + *options_.ahead / 2;  // leases may end before the delete
         const bool is_cut = may_be_cut(messages, wanted);
         if (is_late || has_gap) {
             give_back(messages);
             options_.quota->give_back(static_cast<std::uint32_t>(messages.size()));
         } else if (takes && !messages.empty()) {
-            const auto begun = now();
+            const auto begun = clock_.steady();
             taken = hand_over(sink, messages);
-            asks = asks && now() - begun < *options_.ahead / (2 * window);
+            asks = asks && clock_.steady() - begun < *options_.ahead / (2 * window);
         } else {
             give_back(messages);
         }
@@ -332,7 +328,7 @@ void Receiving::hide(std::vector<client::Message>& messages) {
 
 Status Receiving::check_time(const Sink& sink) const {
     // A quarter is for the answer to the last request.
-    if (options_.comes_again && now() >= begun_ + *options_.comes_again * 3 / 4)
+    if (options_.comes_again && clock_.steady() >= begun_ + *options_.comes_again * 3 / 4)
         return fail(Code::partial,
                     "stopped after " + counted(sink.taken(), "message") +
                         ": with --no-ack the first ones become visible again after " +
@@ -340,7 +336,7 @@ Status Receiving::check_time(const Sink& sink) const {
                         ", and would be printed twice. Use a longer --visibility-timeout, or look "
                         "without receiving: cmq queue peek " +
                         options_.queue);
-    if (!options_.deadline || now() < *options_.deadline) return {};
+    if (!options_.deadline || clock_.steady() < *options_.deadline) return {};
     return tl::unexpected(out_of_time(sink));
 }
 
@@ -352,7 +348,7 @@ Error Receiving::out_of_time(const Sink& sink) const {
 /// Returns no error if the next round may go on, or will find that the reader has gone.
 Status Receiving::failed(const Error& error, const Sink& sink) {
     if (options_.is_reader_gone()) return {};
-    if (error.code == Code::timed_out && options_.deadline && now() >= *options_.deadline)
+    if (error.code == Code::timed_out && options_.deadline && clock_.steady() >= *options_.deadline)
         return fail(Code::timed_out, out_of_time(sink).message + ": " + error.message);
     // A rate limit is no outage: a drain goes on for as long as its messages take.
     if (is_rate_limited(error) && (options_.until != Until::counted || is_awaited(error))) {
@@ -386,9 +382,9 @@ bool Receiving::has_patience() const {
     constexpr std::chrono::seconds restart{5};
     if (options_.until == Until::interrupted) return true;
     if (options_.wait) return !is_wait_over();
-    if (options_.deadline) return now() < *options_.deadline;
+    if (options_.deadline) return clock_.steady() < *options_.deadline;
     const auto longest = options_.until == Until::drained ? restart : poll_max;
-    return now() < options_.quota->idle_since() + longest;
+    return clock_.steady() < options_.quota->idle_since() + longest;
 }
 
 void Receiving::await_broker(const Error& error) {
@@ -426,6 +422,10 @@ std::optional<milliseconds> Receiving::next_wait() const {
     if (options_.wait || options_.deadline) return longest;
     if (asks_again_) return milliseconds{0};  // the queue's own wait has passed already
     return {};
+}
+
+milliseconds Receiving::left_until(Time end) const {
+    return std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - clock_.steady()));
 }
 
 /// Options::wait does not run while any receiver is busy, or that one would be left to work alone.

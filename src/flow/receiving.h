@@ -12,9 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "cli/interrupt.h"
-#include "cli/progress.h"
 #include "client/client.h"
+#include "flow/environment.h"
 #include "flow/leases.h"
 
 namespace cmq::cmd {
@@ -47,8 +46,9 @@ class Quota {
 public:
     using Time = std::chrono::steady_clock::time_point;
 
-    explicit Quota(std::uint64_t wanted, std::uint32_t receivers = 1)
-        : left_(wanted), receivers_(receivers) {}
+    /// `clock` outlives this.
+    Quota(const Clock& clock, std::uint64_t wanted, std::uint32_t receivers = 1)
+        : clock_(clock), left_(wanted), receivers_(receivers) {}
     std::uint32_t take(std::uint32_t most);  // 0: enough have come, or are under way
     void give_back(std::uint32_t count) { left_ += count; }
     bool is_met() const { return left_ == 0; }
@@ -67,10 +67,11 @@ public:
     std::uint64_t lost() const { return lost_; }  // messages at most, in answers that did not come
 
 private:
+    const Clock& clock_;
     std::atomic<std::uint64_t> left_;
     std::atomic<std::uint32_t> receivers_;
     std::atomic<std::uint32_t> busy_ = 0;
-    std::atomic<Time> idle_since_ = Time::clock::now();
+    std::atomic<Time> idle_since_ = clock_.steady();
     std::atomic<std::uint64_t> lost_ = 0;
     std::atomic<bool> is_closed_ = false;
 };
@@ -80,9 +81,14 @@ class Deletes {
 public:
     enum class Pace { single, ahead };  // ahead: the next are dealt with meanwhile
 
-    /// done  what was done with them: "printed". `client` and `progress` outlive this.
-    Deletes(client::Client& client, std::string queue, Progress& progress, std::string done)
-        : client_(client), queue_(std::move(queue)), progress_(progress), done_(std::move(done)) {}
+    /// done  what was done with them: "printed". `client` outlives this.
+    Deletes(client::Client& client, const Environment& environment, std::string queue,
+            std::string done)
+        : client_(client),
+          clock_(environment.scheduler),
+          queue_(std::move(queue)),
+          progress_(environment.progress),
+          done_(std::move(done)) {}
 
     void add(std::vector<std::string> handles, Pace pace);  // 1 to 16
     bool is_silent() const { return is_silent_; }           // no answer to the last delete
@@ -97,6 +103,7 @@ private:
     void note_failure(std::uint64_t count, const Error& why);
 
     client::Client& client_;
+    const Clock& clock_;
     const std::string queue_;
     Progress& progress_;
     const std::string done_;
@@ -134,11 +141,11 @@ public:
         std::function<bool()> is_reader_gone = [] { return false; };
     };
 
-    Receiving(client::Client& client, const Interrupt& interrupt, Progress& progress,
-              Options options)
+    Receiving(client::Client& client, const Environment& environment, Options options)
         : client_(client),
-          interrupt_(interrupt),
-          progress_(progress),
+          clock_(environment.scheduler),
+          interrupt_(environment.interrupt),
+          progress_(environment.progress),
           options_(std::move(options)) {}
 
     /// Ends early without an error when it is interrupted, or the wait is over. Survives an outage
@@ -174,15 +181,17 @@ private:
                                             (options_.until == Until::counted && !has_limit));
     }
     std::optional<std::chrono::milliseconds> next_wait() const;
+    std::chrono::milliseconds left_until(Time end) const;
     std::chrono::milliseconds rest_of_wait() const;
     bool is_wait_over() const;
     void show(const Sink& sink);
 
     client::Client& client_;
-    const Interrupt& interrupt_;
+    const Clock& clock_;
+    const StopSignal& interrupt_;
     Progress& progress_;
     Options options_;
-    const Time begun_ = std::chrono::steady_clock::now();
+    const Time begun_ = clock_.steady();
     bool starts_ahead_ = false;  // with several requests, at first and when cut off
     bool asks_again_ = false;    // the last answer was "empty", and may be out of date
     bool is_releasing_ = true;   // false after a release without an answer

@@ -1,0 +1,44 @@
+// flow/environment.h: what consumers need beside a client: time, threads and the user's signal.
+// They reach the system only through these interfaces, so that tests can run them in virtual time
+// and choose which thread goes next (tests/unit/flow).
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+#include "base/clock.h"
+#include "cli/interrupt.h"
+#include "cli/progress.h"
+
+namespace cmq::cmd {
+
+/// A clock, and threads that wait by it. Any thread.
+class Scheduler : public Clock {
+public:
+    class Thread {
+    public:
+        virtual ~Thread() = default;  // waits for its end
+    };
+
+    virtual std::unique_ptr<Thread> start(std::function<void()> work) = 0;
+    virtual void pause(std::chrono::milliseconds time) = 0;
+    /// Waits for `notify`, at most until `end`; Steady::max(): no limit. May return early.
+    virtual void wait(std::condition_variable& changed, std::unique_lock<std::mutex>& lock,
+                      Steady end) = 0;
+    virtual void notify(std::condition_variable& changed) = 0;
+};
+
+/// The clocks and threads of the operating system.
+Scheduler& system_scheduler();
+
+/// Its parts outlive whatever it is passed to.
+struct Environment {
+    Scheduler& scheduler;
+    const StopSignal& interrupt;
+    Progress& progress;
+};
+
+}  // namespace cmq::cmd

@@ -1,0 +1,330 @@
+#include "flow/transfer.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/limits.h"
+#include "broker/trace_context.h"
+#include "cli/errors.h"
+#include "cli/print.h"
+#include "flow/observing.h"
+#include "flow/receiving.h"
+
+namespace cmq::cmd {
+namespace {
+
+/// Shorter leases may end before the first renewal of all messages that are on their way.
+constexpr std::chrono::seconds short_lease{10};
+
+/// errors  invalid: a message is larger than `queue` takes.
+Status check_sizes(const client::QueueDetails& queue, const std::string& context_option,
+                   std::span<const std::string> bodies, const client::SendOptions& options) {
+    const auto most = static_cast<std::size_t>(queue.attributes.max_message_bytes);
+    std::size_t beside = 0;
+    for (const auto& [name, value] : options.attributes)
+        if (!broker::is_trace_context(name, value)) beside += name.size() + value.size();
+    // The attributes of SQS have their own rules, which are left to the broker.
+    const auto is_note = [](const auto& one) { return one.first.starts_with(broker::note_prefix); };
+    if (std::ranges::any_of(options.attributes, is_note)) beside = 0;
+    for (const auto& body : bodies) {
+        const auto bytes = body.size() + beside;
+        if (bytes <= most) continue;
+        return fail(Code::invalid, "it has " + std::to_string(bytes) + " bytes, and \"" +
+                                       queue.name + "\" takes " + std::to_string(most) +
+                                       " at most. To change that: cmq queue set " + queue.name +
+                                       " --max-message-size " +
+                                       std::to_string((bytes + 1023) / 1024) + "KiB" +
+                                       context_option);
+    }
+    return {};
+}
+
+OutgoingMessage outgoing(const client::KnownMessage& message) {
+    OutgoingMessage made{message.body, {}, parse_digits(message.id).value_or(0)};
+    made.options.group = message.group;
+    made.options.attributes = message.attributes;
+    made.options.tags = message.tags;
+    made.options.routing_key = message.routing_key;
+    return made;
+}
+
+/// Sends received messages to another broker, and deletes them here once they are stored there.
+///
+/// After a crash they are received here again, though they may be stored there already. The next
+/// run must then send the same batches with the same deduplication ids. So the id of a batch is
+/// made of the queue, the id and the time of the first receive of each message, which only a rewind
+/// changes. A batch has only messages that were received equally often, and is deleted as a whole:
+/// what a run leaves begins with a whole batch.
+class Transfer final : public Sink {
+public:
+    Transfer(Ends& ends, Leases& leases, const Environment& environment, const Rate& rate,
+             std::ostream& err)
+        : ends_(ends),
+          leases_(leases),
+          environment_(environment),
+          rate_(rate),
+          queue_(ends.from.id + ' ' + std::to_string(milliseconds_of(ends.from.created))),
+          deletes_(ends.source, environment, ends.from.name, "moved"),
+          outbox_(ends.target, ends.as_target("move messages to", environment.interrupt),
+                  ends.pace(), err, [this](auto messages, auto) { remove(messages); }) {}
+
+    std::uint32_t most() const override { return rate_.at_once(broker::batch.most); }
+
+    Status take(const std::vector<client::Message>& messages) override {
+        std::vector<OutgoingMessage> all;
+        for (const auto& message : messages) {
+            leases_.hold(message);
+            const auto id = parse_digits(message.id).value_or(0);
+            if (const auto earlier = held_.find(id); earlier != held_.end()) {
+                // Its lease ended while it was on its way; only the new handle deletes it.
+                leases_.let_go(std::exchange(earlier->second.handle, message.handle));
+                continue;
+            }
+            if (const auto stored = stored_.find(id);
+                stored != stored_.end() && stored->second == identity_of(message)) {
+                // Its lease ended before the delete, which therefore failed.
+                leases_.let_go(message.handle);
+                delete_here({message.handle});
+                continue;
+            }
+            auto& one = all.emplace_back(outgoing(message));
+            one.part = message.receives;
+            one.origin = queue_ + ' ' + message.id + ' ' +
+                         std::to_string(milliseconds_of(message.first_received));
+            held_[one.number] = {message.handle, message.receives, identity_of(message)};
+        }
+        taken_ += all.size();
+        for (auto& one : all) CMQ_TRY(outbox_.add(std::move(one)));
+        // Nothing more of a FIFO group comes before these are deleted, and a pause for the rate may
+        // be long.
+        if (ends_.from.attributes.fifo || rate_.is_given()) CMQ_TRY(outbox_.send_waiting());
+        rate_.keep(environment_, begun_, taken_);
+        return {};
+    }
+
+    std::uint64_t taken() const override { return outbox_.sent(); }
+
+    /// Releases here what was not stored there.
+    Status finish() override {
+        if (outbox_.stopped_at() == 0 && !environment_.interrupt.happened())
+            (void)outbox_.send_waiting();
+        auto sent = outbox_.finish();
+        const auto undeleted = deletes_.finish();
+        // What may be stored there keeps the time of its first receive, so that the next run sends
+        // it under the same id. That counts as a failed receive, which must not be the last one.
+        std::vector<std::string> unseen, maybe_sent;
+        const auto most = static_cast<std::uint64_t>(ends_.from.attributes.max_receives);
+        for (const auto& [id, held] : held_) {
+            const bool may_fail = most == 0 || held.receives < most;
+            const bool is_unknown = may_fail && outbox_.unknown().contains(id);
+            (is_unknown ? maybe_sent : unseen).push_back(held.handle);
+        }
+        const auto& [source, name] = std::tie(ends_.source, ends_.from.name);
+        (void)give_back(source, name, maybe_sent, Returned::failed, &leases_);
+        (void)give_back(source, name, unseen, Returned::unseen, &leases_);
+        if (!sent) return sent;
+        if (undeleted == 0) return {};
+        return fail(Code::partial, counted(undeleted, "message") + " moved but not deleted here");
+    }
+
+private:
+    /// Tells apart messages that may share an id, such as dead letters of one publish. The time of
+    /// the first receive would not do: releasing a message unseen resets it.
+    static std::uint64_t identity_of(const client::Message& message) {
+        const auto enqueued = static_cast<std::uint64_t>(milliseconds_of(message.enqueued));
+        const std::string origin = message.origin ? message.origin->queue : "";
+        return xxh3(message.body, xxh3(origin, enqueued));
+    }
+
+    void remove(std::span<const OutgoingMessage> messages) {
+        std::vector<std::string> handles;
+        for (const auto& message : messages) {
+            const auto held = held_.extract(message.number);
+            leases_.let_go(held.mapped().handle);
+            handles.push_back(held.mapped().handle);
+            if (stored_.size() == remembered_max) stored_.erase(stored_.begin());
+            stored_[message.number] = held.mapped().identity;
+        }
+        delete_here(std::move(handles));
+    }
+
+    void delete_here(std::vector<std::string> handles) {
+        const bool is_ahead = !ends_.from.attributes.fifo;
+        deletes_.add(std::move(handles), is_ahead ? Deletes::Pace::ahead : Deletes::Pace::single);
+    }
+
+    Ends& ends_;
+    Leases& leases_;
+    Environment environment_;
+    const Rate& rate_;
+    const Steady begun_ = environment_.scheduler.steady();
+    std::uint64_t taken_ = 0;
+    const std::string queue_;  // identifies the queue among all brokers
+    struct Held {
+        std::string handle;
+        std::uint64_t receives = 0;
+        std::uint64_t identity = 0;
+    };
+    std::map<std::uint64_t, Held> held_;                   // by id; not stored there yet
+    static constexpr std::size_t remembered_max = 10'000;  // far more than are on their way
+    std::map<std::uint64_t, std::uint64_t> stored_;  // identities of the latest stored there, by id
+    Deletes deletes_;
+    Outbox outbox_;
+};
+
+/// Later messages must not overtake it: a node that is away may still have its body.
+Result<bool> stop_at_damage(const client::PeekedMessage& message, Place& place) {
+    place.sequence = message.sequence;
+    auto behind = place;
+    ++behind.sequence;
+    return fail(Code::partial,
+                "message " + message.id +
+                    " is damaged; if a node is down, start it, wait ten seconds and use --from " +
+                    place.text() + "; to skip the message: --from " + behind.text());
+}
+
+}  // namespace
+
+std::uint32_t Rate::at_once(std::uint32_t most) const {
+    return per_second ? std::clamp<std::uint32_t>(*per_second / 10, 1, most) : most;
+}
+
+void Rate::keep(const Environment& environment, Steady begun, std::uint64_t gone) const {
+    if (!per_second) return;
+    const std::chrono::duration<double> due{static_cast<double>(gone) / *per_second};
+    const auto left = due - (environment.scheduler.steady() - begun);
+    const auto pause = std::chrono::ceil<std::chrono::milliseconds>(left);
+    if (pause.count() > 0) (void)environment.interrupt.wait_for(pause);
+}
+
+Status Moving::run(client::Moved& all) const {
+    const auto begun = environment.scheduler.steady();
+    const auto at_once = rate.at_once(broker::redrive.most);
+    for (auto from = std::optional<std::uint64_t>(0); from && !environment.interrupt.happened();) {
+        const auto left = target - std::min(target, all.count + all.left_alone);
+        const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(at_once, left));
+        if (count == 0) return {};
+        const auto moved = CMQ_TRY(explain(client, "move messages from", queue,
+                                           client.move_messages(queue, to, *from, count)));
+        all.count += moved.count;
+        all.left_alone += moved.left_alone;
+        if (!moved.full.empty())
+            return fail(
+                all.count > 0 ? Code::partial : Code::exists,
+                "queue \"" + moved.full + "\" is full; make room, and go on with: " + again);
+        from = moved.next;
+        environment.progress.show(all.count, share_of(all.count, target));
+        rate.keep(environment, begun, all.count);
+    }
+    return {};
+}
+
+Outbox::Target Ends::as_target(std::string attempt, const StopSignal& interrupt) const {
+    Outbox::Target made{to.name, std::move(attempt),
+                        [this](auto bodies, const auto& options) -> Result<client::Call> {
+                            CMQ_TRY(check_sizes(to, context_option, bodies, options));
+                            return client::sending(to.name, bodies, options);
+                        }};
+    made.gives_up = [&interrupt] { return interrupt.is_urgent(); };
+    return made;
+}
+
+Transferred transfer_messages(Ends& ends, client::Client renewer, const Environment& environment,
+                              const Rate& rate, std::optional<std::chrono::milliseconds> timeout,
+                              std::ostream& err) {
+    const std::chrono::seconds lease{ends.from.attributes.visibility_timeout};
+    // An outage of the target lasts longer than some leases.
+    Leases leases(std::move(renewer), environment.scheduler, ends.queue,
+                  std::max(lease, stream_patience));
+    Transfer sink(ends, leases, environment, rate, err);
+    Receiving::Options options{ends.queue};
+    options.until = Until::drained;
+    options.target = ends.from.ready;
+    options.quota = std::make_shared<Quota>(environment.scheduler, options.target);
+    options.deadline = ends.here.deadline;
+    options.timeout = timeout;
+    if (!ends.from.attributes.fifo && !rate.is_given()) options.ahead = lease;
+    if (lease < short_lease) options.hides_for = stream_patience;
+    const auto received = Receiving(ends.source, environment, options).run(sink);
+    const auto finished = sink.finish();
+    return {sink.taken(), finished ? received : finished};
+}
+
+Result<Place> Place::parse(const std::string& text) {
+    const auto dot = std::min(text.find('.'), text.size());
+    const auto first = parse_digits(text.substr(0, dot));
+    const auto earlier = dot == text.size() ? random_number() : parse_digits(text.substr(dot + 1));
+    if (!first || !earlier)
+        return fail(Code::invalid, "--from: \"" + text +
+                                       "\" is neither a sequence number nor what an earlier "
+                                       "copy said");
+    return Place{*first, *earlier};
+}
+
+Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
+    : ends_(ends),
+      environment_(environment),
+      outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt), ends.pace(),
+              err, [this](auto messages, auto) {
+                  for (const auto& message : messages) sequences_.erase(message.number);
+              }) {}
+
+Copying::Copied Copying::run(Place place) {
+    const auto is_read = copy(place);
+    Copied copied;
+    copied.sent = outbox_.finish();
+    copied.count = outbox_.sent();
+    if (!is_read) copied.read = tl::unexpected(is_read.error());
+    const auto at = sequences_.find(outbox_.stopped_at());
+    if (at != sequences_.end()) place.sequence = at->second;
+    if (!is_read || !*is_read || at != sequences_.end()) copied.rest = place;
+    return copied;
+}
+
+/// Copies from `place` on, and advances it. False: it was interrupted.
+Result<bool> Copying::copy(Place& place) {
+    const auto& queue = ends_.queue;
+    const auto all = ends_.from.undeleted();
+    for (std::uint64_t read = 0; !environment_.interrupt.happened();) {
+        const auto page =
+            explain(ends_.source, "copy", queue,
+                    ends_.source.peek(queue, {peeked_at_once, "undeleted", place.sequence}));
+        if (!page) {
+            CMQ_TRY(outbox_.send_waiting());
+            return tl::unexpected(page.error());
+        }
+        for (const auto& message : page->messages) {
+            if (read == all) break;
+            if (message.phase == "damaged") {
+                CMQ_TRY(outbox_.send_waiting());
+                return stop_at_damage(message, place);
+            }
+            ++read;
+            place.sequence = message.sequence + 1;
+            CMQ_TRY(outbox_.add(copy_of(message, ends_.source.broker_time(), place.run)));
+        }
+        environment_.progress.show(outbox_.sent(), share_of(read, all));
+        if (read == all || !page->next) {
+            CMQ_TRY(outbox_.send_waiting());
+            return true;
+        }
+        place.sequence = *page->next;
+    }
+    CMQ_TRY(outbox_.send_waiting());
+    return false;
+}
+
+OutgoingMessage Copying::copy_of(const client::PeekedMessage& message, Stamp now,
+                                 std::uint64_t run) {
+    auto made = outgoing(message);
+    made.options.delay = delay_left(message, now).value_or(std::chrono::seconds{0});
+    made.origin =
+        std::to_string(run) + ' ' + message.id + ' ' + std::to_string(made.options.delay.count());
+    sequences_[made.number] = message.sequence;
+    return made;
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,107 @@
+// flow/transfer.h: moves or copies the messages of one queue to another.
+//
+// Within a broker a move is one command there. To another broker the messages are received, sent
+// and deleted, in this order: after a crash some may be in both queues, but none is lost.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <ostream>
+#include <string>
+
+#include "client/client.h"
+#include "flow/environment.h"
+#include "flow/leases.h"
+#include "flow/outgoing.h"
+
+namespace cmq::cmd {
+
+/// `--rate`.
+struct Rate {
+    std::optional<std::uint32_t> per_second{};  // nothing: no limit
+
+    bool is_given() const { return per_second.has_value(); }
+    std::uint32_t at_once(std::uint32_t most) const;
+    /// Waits until the rate allows that `gone` messages went since `begun`.
+    void keep(const Environment& environment, Steady begun, std::uint64_t gone) const;
+};
+
+/// Ready messages of a queue go on within the broker.
+struct Moving {
+    client::Client& client;
+    Environment environment;
+    const Rate& rate;
+    std::string queue, to;  // `to` empty: each goes back to where it came from
+    std::uint64_t target;   // messages at the start; what comes later stays
+    std::string again;      // the command that continues after an error
+
+    Status run(client::Moved& all) const;
+};
+
+/// Both ends, with the queues as they are at the start.
+struct Ends {
+    client::Options here, there;
+    client::Client source, target;
+    client::QueueDetails from, to;
+    std::string context_option;  // leads to the target: " --context prod"
+    std::string queue;           // the source, as the user named it
+
+    bool is_one_broker() const { return here.endpoints == there.endpoints; }
+    Outbox::Pace pace() const {
+        return to.attributes.fifo ? Outbox::Pace::single : Outbox::Pace::ahead;
+    }
+    /// Must not outlive the ends.
+    Outbox::Target as_target(std::string attempt, const StopSignal& interrupt) const;
+};
+
+struct Transferred {
+    std::uint64_t count = 0;  // stored at the target
+    Status ended;
+};
+/// Moves the messages that were ready at the start to another broker.
+/// renewer  renews leases at the source
+/// timeout  that ends.here.deadline came from
+Transferred transfer_messages(Ends& ends, client::Client renewer, const Environment& environment,
+                              const Rate& rate, std::optional<std::chrono::milliseconds> timeout,
+                              std::ostream& err);
+
+/// Where a copy begins: "960.17" is a sequence number, and the number of the run that it continues.
+/// It sends the same batches with the same deduplication ids as that run, so that those without an
+/// answer are not stored twice. A new run copies everything once more.
+struct Place {
+    std::uint64_t sequence = 0;
+    std::uint64_t run = random_number();
+
+    static Result<Place> parse(const std::string& text);
+    std::string text() const { return std::to_string(sequence) + '.' + std::to_string(run); }
+};
+
+/// Copies the messages that were undeleted at the start, without receiving them.
+class Copying {
+public:
+    struct Copied {
+        std::uint64_t count = 0;
+        std::optional<Place> rest;  // where to go on; nothing: all were copied
+        Status read, sent;
+    };
+
+    /// `ends` and `err` outlive this.
+    Copying(Ends& ends, const Environment& environment, std::ostream& err);
+    Copying(const Copying&) = delete;
+    Copying& operator=(const Copying&) = delete;
+
+    Copied run(Place place);
+
+private:
+    Result<bool> copy(Place& place);
+    OutgoingMessage copy_of(const client::PeekedMessage& message, Stamp now, std::uint64_t run);
+
+    Ends& ends_;
+    Environment environment_;
+    std::map<std::uint64_t, std::uint64_t> sequences_;  // by id, of what is not stored there yet
+    Outbox outbox_;
+};
+
+}  // namespace cmq::cmd
