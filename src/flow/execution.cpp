@@ -123,6 +123,7 @@ void Execution::give_back(const client::Message& message) {
         return;
     }
     leases_.let_go(message.handle);
+    leases_.await_renewal(message.handle);
     const auto pause = pause_after(message.receives, options_.pause_max);
     // If this fails, the message becomes visible anyway when its lease ends.
     (void)client_.change_visibility(options_.queue, message.handle,
