@@ -279,8 +279,10 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     // quota. This is checked after we gave it back, so at least one of us asks again.
     asks_again_ = is_empty && !is_trial && options_.quota->idle_since() != idle_since;
     if (messages || is_empty) note_answer();
-    if (messages && is_over()) give_back(*messages);
-    if (is_over()) return false;
+    if (is_over()) {
+        if (messages) give_back(*messages);
+        return false;
+    }
     if (messages) {
         CMQ_TRY(hand_over(sink, *messages));
         return true;
