@@ -1,0 +1,447 @@
+// The consumer in virtual time, with a simulated broker, reader and programs.
+#include "flow/consumer.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <sstream>
+
+#include "tests/simulation/settings.h"
+#include "tests/unit/flow/simulated_broker.h"
+
+namespace cmq::flow_test {
+namespace {
+
+using namespace std::chrono_literals;
+using cmd::Until;
+
+/// A file, or a pipe that is never full. Each message is one line.
+class SimulatedOutput final : public cmd::OutputMonitor, public std::streambuf {
+public:
+    SimulatedOutput(VirtualTime& time, const VirtualSignal& stop) : time_(time), stop_(stop) {}
+
+    /// Makes it a pipe. Its reader looks for a line every `pause`, and goes after `most` lines.
+    void pipe_to_reader(Duration pause, std::size_t most = SIZE_MAX) {
+        is_pipe_ = true;
+        time_.after(pause, [this, pause, most] {
+            read_line();
+            is_gone_ = lines.size() == most;
+            if (!is_gone_) pipe_to_reader(pause, most);
+        });
+    }
+
+    bool is_pipe() const override { return is_pipe_; }
+    bool is_reader_gone() const override { return is_gone_; }
+    bool is_interrupted() const override { return is_gone_ || stop_.is_raised(); }
+    bool reader_goes_within(std::chrono::microseconds time) override {
+        return time_.await([this] { return is_gone_; }, time_.steady() + time);
+    }
+    std::uint64_t printed_bytes() const override { return written_ + buffer_.size(); }
+    std::uint64_t written_bytes() const override { return written_; }
+    std::uint64_t unread_bytes() const override { return unread_.size(); }
+    void while_write_waits(std::function<void()>) override {}  // no write waits
+
+    Bodies lines;  // that the file or the reader has taken
+
+private:
+    int overflow(int letter) override {
+        buffer_ += traits_type::to_char_type(letter);
+        return letter;
+    }
+    int sync() override {
+        const auto bytes = std::exchange(buffer_, {});
+        if (is_gone_ && !bytes.empty()) {
+            errno = EPIPE;
+            return -1;
+        }
+        written_ += bytes.size();
+        unread_ += bytes;
+        while (!is_pipe_ && !unread_.empty()) read_line();
+        return 0;
+    }
+    void read_line() {
+        if (unread_.empty()) return;
+        lines.push_back(unread_.substr(0, unread_.find('\n')));
+        unread_.erase(0, lines.back().size() + 1);
+    }
+
+    VirtualTime& time_;
+    const VirtualSignal& stop_;
+    std::string buffer_, unread_;
+    std::uint64_t written_ = 0;
+    bool is_pipe_ = false, is_gone_ = false;
+};
+
+struct Job {
+    Duration takes{};
+    int status = 0;
+};
+
+class SimulatedChild final : public cmd::Child {
+public:
+    SimulatedChild(VirtualTime& time, Job job, std::function<void()> on_end)
+        : time_(time),
+          end_(time.steady() + job.takes),
+          status_(job.status),
+          on_end_(std::move(on_end)) {}
+
+    std::optional<cmd::ChildEnd> wait_until(Steady until) override {
+        time_.pass(std::min(until, end_) - time_.steady());
+        if (until < end_) return {};
+        on_end_();
+        return cmd::ChildEnd{cmd::ChildEnd::How::exited, status_};
+    }
+
+private:
+    VirtualTime& time_;
+    Steady end_;
+    int status_;
+    std::function<void()> on_end_;
+};
+
+struct QueueSetup {
+    std::uint32_t messages = 0;
+    bool fifo = false;
+    std::int64_t lease = 6;  // s
+    std::uint32_t groups = 3;
+};
+
+/// One run of a consumer. Whatever the test, it checks what must always hold.
+struct ConsumerRun {
+    explicit ConsumerRun(QueueSetup setup, std::uint64_t seed = 1)
+        : time(seed), broker(time, {.visibility_timeout = setup.lease, .fifo = setup.fifo}) {
+        broker.put(numbered_bodies(setup.messages, setup.groups));
+        broker.on_delete = [this](const std::string& body) {
+            if (std::ranges::count(handled(), body) == 0) note(body + " was deleted too early");
+        };
+        options.connect = [this](client::Options with) -> Result<client::Client> {
+            return broker.connect(std::move(with));
+        };
+    }
+
+    /// Runs a program for each message instead of printing it.
+    void execute(std::uint32_t parallel, std::function<Job(const std::string& body)> jobs) {
+        options.program = {"job"};
+        options.parallel = parallel;
+        job_for = std::move(jobs);
+    }
+    void execute(std::uint32_t parallel, Duration each) {
+        execute(parallel, [each](const std::string&) { return Job{each}; });
+    }
+
+    /// Returns the code of the error, if there is one.
+    std::optional<Code> run() {
+        const auto ended = consume();
+        stop.on_signal = {};
+        if (broker.view().attributes.fifo) check_order();
+        CHECK_MESSAGE(problems.empty(), problems, errors.str());
+        if (ended) return {};
+        errors << ended.error().message;
+        return ended.error().code;
+    }
+
+    const Bodies& taken() const { return options.program.empty() ? output.lines : started; }
+    const Bodies& handled() const { return options.program.empty() ? output.lines : succeeded; }
+    bool has_said(const char* text) const { return errors.str().find(text) != std::string::npos; }
+
+    VirtualTime time;
+    VirtualSignal stop{time};
+    SimulatedBroker broker;
+    SimulatedOutput output{time, stop};
+    cmd::Consumer::Options options{"q"};
+    Bodies started, succeeded;  // programs
+    std::size_t most_at_once = 0;
+    std::ostringstream errors;
+
+private:
+    Status consume() {
+        auto consumer = CMQ_TRY(cmd::Consumer::open(options));
+        stop.on_signal = [&consumer] { consumer.cancel(); };
+        cmd::Progress progress(errors, cmd::Progress::Where::nowhere, "received");
+        const cmd::Environment environment{time, stop, progress};
+        std::ostream out(&output);
+        if (options.program.empty())
+            return consumer.print(environment, output, {out, {}, cmd::Separator::line});
+        return consumer.execute(environment,
+                                [this](const auto&, const auto& variables, const auto& body) {
+                                    return start(body, variables.at("CMQ_MESSAGE_HANDLE"));
+                                });
+    }
+
+    Result<std::unique_ptr<cmd::Child>> start(const std::string& body, const std::string& handle) {
+        started.push_back(body);
+        if (broker.view().attributes.fifo && running.contains(group_of(body)))
+            note(body + " began while another job of its group ran");
+        const auto place = running.insert(group_of(body));
+        most_at_once = std::max(most_at_once, running.size());
+        if (running.size() > options.parallel) note("too many programs ran at once");
+        const auto job = job_for(body);
+        const auto on_end = [this, body, handle, place, job] {
+            running.erase(place);
+            if (!broker.is_leased(handle)) note("the lease of " + body + " ended during its job");
+            if (job.status == 0) succeeded.push_back(body);
+        };
+        return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
+    }
+
+    void check_order() {
+        auto sent = by_group(broker.stored);
+        for (const auto& [group, bodies] : by_group(handled()))
+            if (!std::equal(bodies.begin(), bodies.end(), sent[group].begin()))
+                note("group " + group + " is out of order");
+    }
+
+    /// Problems are collected, since they show on any thread.
+    void note(const std::string& problem) { problems += problem + '\n'; }
+
+    std::function<Job(const std::string& body)> job_for;
+    std::multiset<std::string> running;  // groups
+    std::string problems;
+};
+
+/// Draws options and trouble for a run, and checks what they allow to be expected of it.
+void run_at_random(std::uint64_t seed) {
+    INFO("SEED=", seed);
+    VirtualTime draw(~seed);
+    const QueueSetup setup{draw.below(draw.one_in(5) ? 150 : 20), draw.one_in(2),
+                           draw.one_in(3) ? 30 : 6, 1 + draw.below(4)};
+    ConsumerRun it(setup, seed);
+    auto& options = it.options;
+    options.until = std::array{Until::counted, Until::drained, Until::interrupted}[draw.below(3)];
+    const bool follows = options.until == Until::interrupted;
+    if (options.until == Until::counted) options.count = 1 + draw.below(setup.messages + 3);
+    if (options.until != Until::drained && draw.one_in(2)) options.wait = 2s;
+    if (draw.one_in(5)) options.hides_for = 9s;
+
+    const bool has_programs = draw.one_in(2), has_failures = has_programs && draw.one_in(3);
+    const bool loses_reader = !has_programs && !follows && draw.one_in(4);
+    const Duration longest = setup.messages > 20 || draw.one_in(2) ? 20ms : 15s;
+    if (has_programs) {
+        it.execute(1 + draw.below(4), [&](const std::string&) {
+            return Job{draw.up_to(longest), has_failures && draw.one_in(4) ? 1 : 0};
+        });
+    } else if (loses_reader || draw.one_in(2)) {
+        it.output.pipe_to_reader(5ms + draw.up_to(draw.one_in(4) ? 800ms : 10ms),
+                                 loses_reader ? 1 + draw.below(setup.messages + 1) : SIZE_MAX);
+    }
+    const bool is_stopped = follows || draw.one_in(3), has_failover = draw.one_in(3);
+    const auto some_time = [&] { return draw.up_to(draw.one_in(2) ? 300ms : 20s); };
+    if (is_stopped) it.stop.raise_after(some_time());
+    if (has_failover) it.time.after(some_time(), [&] { it.broker.fail_over(draw.up_to(1500ms)); });
+
+    const auto error = it.run();
+    INFO(it.errors.str(), it.broker.history());
+    const std::size_t wanted = options.until == Until::counted ? options.count : setup.messages;
+    if (!follows) CHECK(it.taken().size() <= wanted);
+    if (has_failover) return;  // answers may have been lost
+    CHECK(sorted(it.broker.deleted) == sorted(it.handled()));
+    // With --follow a message that failed again stays hidden for a while.
+    if (!follows || !has_failures) CHECK(it.broker.view().in_flight == 0);
+    if (is_stopped || has_failures || loses_reader) return;
+    CHECK(it.taken().size() == std::min<std::size_t>(wanted, setup.messages));
+    CHECK(error.has_value() == (setup.messages == 0));
+}
+
+}  // namespace
+
+TEST_SUITE("unit/flow") {
+    SCENARIO("--count takes that many messages, and leaves the others ready") {
+        for (const std::uint32_t count : {1U, 16U, 17U, 64U, 65U, 199U}) {
+            CAPTURE(count);
+            ConsumerRun it({200});
+            it.options.count = count;
+            CHECK(!it.run());
+            CHECK(it.output.lines == numbered_bodies(count));
+            CHECK(it.broker.deleted == it.output.lines);
+            CHECK(it.broker.view().ready == 200 - count);
+        }
+    }
+
+    SCENARIO("--drain takes what is ready at the start, and nothing that comes later") {
+        ConsumerRun it({40});
+        it.options.until = Until::drained;
+        it.output.pipe_to_reader(10ms);
+        it.time.after(200ms, [&] { it.broker.put({"late"}); });
+        CHECK(!it.run());
+        CHECK(it.output.lines == numbered_bodies(40));
+        CHECK(it.broker.view().ready == 1);
+    }
+
+    SCENARIO("--wait counts from the last message, also beyond the longest poll") {
+        ConsumerRun it({});
+        it.options.count = 3;
+        it.options.wait = 100s;
+        it.time.after(99s, [&] { it.broker.put({"first"}); });
+        it.time.after(198s, [&] { it.broker.put({"second"}); });
+        it.time.after(299s, [&] { it.broker.put({"too late"}); });
+        CHECK(!it.run());
+        CHECK(it.output.lines == Bodies{"first", "second"});
+        CHECK(it.time.elapsed() >= 298s);
+    }
+
+    SCENARIO("the end of --wait and the end of --timeout are different errors") {
+        ConsumerRun it({});
+        it.options.timeout = 5s;
+        it.options.broker.deadline = it.time.steady() + 5s;
+        const auto ends = [&](Code code, Duration after) {
+            CHECK((it.run() == code));
+            CHECK(std::chrono::floor<std::chrono::seconds>(it.time.elapsed()) == after);
+        };
+        WHEN("the wait is shorter") {
+            it.options.wait = 4s;
+            ends(Code::empty, 4s);
+        }
+        WHEN("the timeout is shorter") {
+            it.options.wait = 6s;
+            ends(Code::timed_out, 5s);
+        }
+    }
+
+    SCENARIO("--parallel runs that many programs at once") {
+        ConsumerRun it({12});
+        it.options.until = Until::drained;
+        it.execute(4, 10s);
+        CHECK(!it.run());
+        CHECK(it.most_at_once == 4);
+        CHECK(sorted(it.broker.deleted) == sorted(it.broker.stored));
+        CHECK(it.time.elapsed() < 32s);
+    }
+
+    SCENARIO("--wait does not send idle workers home while another one is busy") {
+        ConsumerRun it({1});
+        it.options.count = 2;
+        it.options.wait = 1s;
+        it.execute(2, 10s);
+        it.time.after(5s, [&] { it.broker.put({"b1"}); });
+        CHECK(!it.run());
+        CHECK(it.most_at_once == 2);
+    }
+
+    SCENARIO("FIFO groups run side by side, each in its order") {
+        ConsumerRun it({.messages = 12, .fifo = true});
+        it.options.until = Until::drained;
+        it.execute(5, 1s);
+        CHECK(!it.run());
+        CHECK(it.most_at_once == 3);
+        CHECK(by_group(it.succeeded) == by_group(it.broker.stored));
+    }
+
+    SCENARIO("parallel workers drain a single FIFO group to its end, however they interleave") {
+        simulation::for_seeds(100, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({.messages = 2, .fifo = true, .groups = 1}, seed);
+            it.options.until = Until::drained;
+            it.execute(3, 0s);
+            CHECK(!it.run());
+            CHECK(it.succeeded == it.broker.stored);
+        });
+    }
+
+    SCENARIO("a failed job holds back its FIFO group, and its message is released at the end") {
+        ConsumerRun it({.messages = 6, .fifo = true, .groups = 2});
+        it.options.until = Until::drained;
+        it.execute(1, [](const std::string& body) { return Job{10s, body == "a0" ? 3 : 0}; });
+        CHECK((it.run() == Code::partial));
+        CHECK(it.started == Bodies{"a0", "b1", "b3", "b5"});
+        CHECK(it.has_said("job exited with 3"));
+        CHECK(it.broker.view().ready == 3);
+    }
+
+    /// A message that comes again is renewed at once. If that renewal overtook the request that
+    /// sets the pause after a quick failure, the pause would last a whole lease.
+    SCENARIO("with --follow a message that keeps failing comes back ever more slowly") {
+        simulation::for_seeds(20, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({.messages = 1, .lease = 30}, seed);
+            it.options.until = Until::interrupted;
+            it.execute(1, [](const std::string&) { return Job{0s, 1}; });
+            it.stop.raise_after(14s);
+            (void)it.run();
+            CHECK(it.started.size() == 5);  // after 0, 0, 1, 3 and 7 seconds
+        });
+    }
+
+    SCENARIO("a lease is renewed for as long as its job runs, also through a failover") {
+        ConsumerRun it({1});
+        it.execute(1, 10min);
+        it.time.after(61s, [&] { it.broker.fail_over(3s); });
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == Bodies{"a0"});
+    }
+
+    SCENARIO("leases are renewed while messages wait for a slow reader") {
+        ConsumerRun it({16});
+        it.options.count = 16;
+        it.output.pipe_to_reader(900ms);
+        CHECK(!it.run());
+        CHECK(it.time.elapsed() > 12s);
+        CHECK(it.broker.deleted == numbered_bodies(16));
+    }
+
+    SCENARIO("a reader that goes after three lines removes three messages") {
+        ConsumerRun it({100});
+        it.options.until = Until::drained;
+        it.output.pipe_to_reader(10ms, 3);
+        CHECK((it.run() == Code::io));
+        CHECK(it.broker.deleted == numbered_bodies(3));
+        CHECK(it.broker.view().ready == 97);
+    }
+
+    SCENARIO("after a signal running jobs finish, and no other begins") {
+        ConsumerRun it({10});
+        it.options.until = Until::interrupted;
+        it.execute(2, 20s);
+        it.stop.raise_after(1s);
+        CHECK(!it.run());
+        CHECK(it.broker.deleted.size() == 2);
+        CHECK(it.broker.view().ready == 8);
+    }
+
+    SCENARIO("a signal leaves no message hidden, at whatever moment it comes") {
+        simulation::for_seeds(200, [](std::uint64_t seed) {
+            INFO("SEED=", seed);
+            ConsumerRun it({1}, seed);
+            it.stop.raise_after(it.time.up_to(15ms));
+            (void)it.run();
+            CHECK(it.broker.view().in_flight == 0);
+        });
+    }
+
+    SCENARIO("--follow waits for a broker that is gone") {
+        ConsumerRun it({1});
+        it.options.until = Until::interrupted;
+        it.time.after(1s, [&] { it.broker.fail_over(5min); });
+        it.time.after(2min, [&] { it.broker.put({"b1"}); });
+        it.stop.raise_after(6min);
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == Bodies{"a0", "b1"});
+        CHECK(it.errors.str() ==
+              "cmq: the broker is gone; trying again: connection closed\n"
+              "cmq: the broker is back\n");
+    }
+
+    SCENARIO("a drain outlives a failover") {
+        ConsumerRun it({.messages = 20, .lease = 30});
+        it.options.until = Until::drained;
+        it.execute(1, 1s);
+        WHEN("the answer to a delete is lost") {
+            it.broker.fail_over_after("BatchDeleteMessage", 1s);
+            CHECK(!it.run());
+            CHECK(it.broker.deleted == it.broker.stored);
+        }
+        WHEN("the answer to a receive is lost") {
+            it.time.after(5s, [&] { it.broker.fail_over_after("BatchReceiveMessage", 1s); });
+            CHECK((it.run() == Code::partial));
+            CHECK(it.has_said("answers were lost"));
+            CHECK(it.broker.deleted.size() == 19);
+            CHECK(it.broker.view().in_flight == 1);
+        }
+    }
+
+    SCENARIO("a consumer keeps its promises however its events interleave") {
+        simulation::for_seeds(200, run_at_random);
+    }
+}
+
+}  // namespace cmq::flow_test

@@ -1,0 +1,350 @@
+#include "tests/unit/flow/simulated_broker.h"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <numeric>
+#include <optional>
+#include <utility>
+
+#include "client/session.h"
+
+namespace cmq::flow_test {
+namespace {
+
+using namespace std::chrono_literals;
+using Json = nlohmann::json;
+
+/// The values of `name`, and of name.0, name.1 ...
+std::vector<std::string> values_of(const auth::Parameters& parameters, const std::string& name) {
+    std::vector<std::string> values;
+    for (const auto& [key, value] : parameters)
+        if (key == name || key.starts_with(name + '.')) values.push_back(value);
+    return values;
+}
+
+std::string value_of(const auth::Parameters& parameters, const std::string& name) {
+    const auto values = values_of(parameters, name);
+    return values.empty() ? std::string() : values.front();
+}
+
+template <class Number>
+Number number_of(const auth::Parameters& parameters, const std::string& name) {
+    return static_cast<Number>(std::stoull('0' + value_of(parameters, name)));
+}
+
+std::int64_t seconds_of(Stamp time) { return milliseconds_of(time) / 1'000; }
+
+std::string done(Json fields = Json::object()) {
+    fields["code"] = 0;
+    fields["message"] = "";
+    return fields.dump();
+}
+
+constexpr std::string_view no_message = R"j({"code":7000,"message":"(10200)"})j",
+                           bad_handle = R"j({"code":4430,"message":"(10260)"})j",
+                           too_large = R"j({"code":4400,"message":"(10230)"})j";
+
+tl::unexpected<Error> no_connection() { return fail(Code::unreachable, "connection refused"); }
+tl::unexpected<Error> no_answer() { return fail(Code::unknown_outcome, "connection closed"); }
+
+}  // namespace
+
+Bodies numbered_bodies(std::uint32_t count, std::uint32_t groups) {
+    Bodies bodies;
+    for (std::uint32_t at = 0; at < count; ++at)
+        bodies.push_back(static_cast<char>('a' + at % groups) + std::to_string(at));
+    return bodies;
+}
+
+std::map<std::string, Bodies> by_group(const Bodies& bodies) {
+    std::map<std::string, Bodies> groups;
+    std::set<std::string> seen;
+    for (const auto& body : bodies)
+        if (seen.insert(body).second) groups[group_of(body)].push_back(body);
+    return groups;
+}
+
+Bodies sorted(Bodies bodies) {
+    std::sort(bodies.begin(), bodies.end());
+    return bodies;
+}
+
+/// Calls arrive in their order, while the caller does something else.
+class SimulatedBroker::Stream final : public client::Pipeline {
+public:
+    explicit Stream(SimulatedBroker& to) : broker_(to) {}
+
+    void ask(const client::Call& call) override {
+        const auto answer = answers_.emplace_back(std::make_shared<Answer>());
+        arrives_ = std::max(arrives_, broker_.time_.steady() + broker_.latency());
+        broker_.time_.at(arrives_, [&to = broker_, call, answer] {
+            if (to.is_down()) return void(answer->emplace(no_connection()));
+            const auto failovers = to.failovers_;
+            const auto text = to.serve(call.action, call.parameters);
+            to.time_.after(to.latency(), [&to, answer, failovers, text] {
+                answer->emplace(to.failovers_ == failovers ? Result<std::string>(text)
+                                                           : Result<std::string>(no_answer()));
+            });
+        });
+    }
+
+    Result<std::string> next(const std::function<bool()>& gives_up) override {
+        const auto answer = answers_.front();
+        answers_.pop_front();
+        broker_.time_.await([&] { return answer->has_value() || (gives_up && gives_up()); });
+        return answer->value_or(no_answer());
+    }
+
+private:
+    using Answer = std::optional<Result<std::string>>;
+
+    SimulatedBroker& broker_;
+    std::deque<std::shared_ptr<Answer>> answers_;
+    Steady arrives_{};  // the latest call
+};
+
+/// Repeats requests by the rules in client/session.h.
+class SimulatedBroker::Link final : public client::Session {
+public:
+    Link(SimulatedBroker& to, client::Options options)
+        : broker_(to), time_(to.time_), options_(std::move(options)) {}
+
+    Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
+                             Repeat repeat) override {
+        const auto end = time_.steady() + options_.patience;
+        for (bool is_lost = false;; time_.pass(100ms)) {
+            auto answer = exchange([&] { return broker_.serve(action, parameters); });
+            if (answer) return answer;
+            is_lost = is_lost || answer.error().code == Code::unknown_outcome;
+            if ((is_lost && repeat == Repeat::never) || time_.steady() >= end)
+                return is_lost ? no_answer() : no_connection();
+        }
+    }
+
+    Result<std::string> settle(std::string_view action,
+                               const auth::Parameters& parameters) override {
+        return call(action, parameters, Repeat::never);
+    }
+
+    Result<std::string> receive(std::string_view action, const auth::Parameters& parameters,
+                                std::optional<std::chrono::milliseconds> wait) override {
+        const auto end = time_.steady() + wait.value_or(0ms);
+        const auto is_cut = [this, cancels = cancels_, failovers = broker_.failovers_] {
+            return cancels_ != cancels || broker_.failovers_ != failovers;
+        };
+        return exchange([&]() -> Result<std::string> {
+            while (true) {
+                auto answer = broker_.serve(action, parameters);
+                if (answer != no_message || time_.steady() >= end) return answer;
+                const auto changes = broker_.changes_;
+                const auto due = broker_.state_.state->next_due().value_or(time_.wall() + 1h);
+                time_.await([&] { return broker_.changes_ != changes || is_cut(); },
+                            std::min<Steady>(end, time_.steady() + (due - time_.wall())));
+                if (is_cut()) return no_answer();
+            }
+        });
+    }
+
+    Result<std::unique_ptr<client::Pipeline>> pipeline(client::Calls) const override {
+        return std::unique_ptr<client::Pipeline>(std::make_unique<Stream>(broker_));
+    }
+    Status ready() override { return broker_.is_down() ? Status(no_connection()) : Status(); }
+    Stamp broker_time() const override { return time_.wall(); }
+    void cancel() override { ++cancels_; }
+
+private:
+    Result<std::string> exchange(const std::function<Result<std::string>()>& serve) {
+        time_.pass(broker_.latency());
+        if (broker_.is_down()) return no_connection();
+        const auto failovers = broker_.failovers_;
+        auto answer = serve();
+        time_.pass(broker_.latency());
+        if (broker_.failovers_ != failovers) return no_answer();
+        return answer;
+    }
+
+    SimulatedBroker& broker_;
+    VirtualTime& time_;
+    const client::Options options_;
+    std::uint64_t cancels_ = 0;
+};
+
+SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes)
+    : time_(time) {
+    CMQ_CHECK(state_.create(attributes).has_value());
+}
+
+client::Client SimulatedBroker::connect(client::Options options) {
+    return client::Client(std::make_unique<Link>(*this, std::move(options)));
+}
+
+void SimulatedBroker::put(const Bodies& bodies) {
+    const bool is_fifo = view().attributes.fifo;
+    for (const auto& body : bodies)
+        serve("SendMessage", {{"msgBody", body}, {"msgGroup", is_fifo ? group_of(body) : ""}});
+}
+
+void SimulatedBroker::fail_over(Duration outage) {
+    ++failovers_;
+    down_until_ = std::max(down_until_, time_.steady() + outage);
+}
+
+void SimulatedBroker::fail_over_after(std::string action, Duration outage) {
+    planned_[std::move(action)] = outage;
+}
+
+broker::QueueView SimulatedBroker::view() {
+    catch_up();
+    return state_.view();
+}
+
+bool SimulatedBroker::is_leased(const std::string& handle) const {
+    return time_.wall() < leases_.at(std::stoull(handle)).end;
+}
+
+Duration SimulatedBroker::latency() { return time_.up_to(time_.one_in(20) ? 50ms : 3ms); }
+
+void SimulatedBroker::catch_up() {
+    state_.now = time_.wall();
+    state_.settle();
+}
+
+std::string SimulatedBroker::serve(std::string_view action, const auth::Parameters& parameters) {
+    catch_up();
+    if (const auto plan = planned_.find(action); plan != planned_.end())
+        fail_over(planned_.extract(plan).mapped());
+    auto answer = carry_out(action, parameters);
+    auto& line = history_.emplace_back(std::to_string(time_.elapsed() / 1ms) + " ms ");
+    line += action;
+    for (const auto& [name, value] : parameters)
+        line.append(" ").append(name).append("=").append(value);
+    line.append(": ").append(answer, 0, 300).append("\n");
+    if (history_.size() > 40) history_.pop_front();
+    return answer;
+}
+
+std::string SimulatedBroker::history() const {
+    return std::accumulate(history_.begin(), history_.end(), std::string());
+}
+
+std::string SimulatedBroker::carry_out(std::string_view action,
+                                       const auth::Parameters& parameters) {
+    if (action == "BatchReceiveMessage") return receive(parameters);
+    if (action == "GetQueueAttributes") return describe();
+    if (action == "PeekMessage") return peek(parameters);
+    ++changes_;
+    if (action == "BatchDeleteMessage") return remove(parameters);
+    if (action == "ChangeMessageVisibility") return change_visibility(parameters);
+    CMQ_CHECK(action.ends_with("SendMessage"));
+    return send(parameters);
+}
+
+std::string SimulatedBroker::send(const auth::Parameters& parameters) {
+    const auto bodies = values_of(parameters, "msgBody");
+    const auto dedup_id = value_of(parameters, "dedupId"), group = value_of(parameters, "msgGroup");
+    broker::Send command{"q", 0, dedup_id, {bodies.begin(), bodies.end()}};
+    command.properties.group = group;
+    const auto outcome = state_.apply(command);
+    if (!outcome) {
+        CMQ_CHECK(outcome.error().reason == broker::Reason::body_too_large);
+        return std::string(too_large);
+    }
+    const auto& sent = std::get<broker::Sent>(*outcome);
+    auto ids = Json::array();
+    for (std::size_t at = 0; at < bodies.size(); ++at) {
+        ids.push_back({{"msgId", std::to_string(sent.first.value + at)}});
+        contents_[sent.first.value + at] = {bodies[at], group};
+        if (!sent.duplicate) stored.push_back(bodies[at]);
+    }
+    return done({{"msgList", ids}});
+}
+
+std::string SimulatedBroker::receive(const auth::Parameters& parameters) {
+    auto messages = Json::array();
+    for (const auto& one : state_.take(number_of<std::uint32_t>(parameters, "numOfMsg"))) {
+        const auto& [body, group] = contents_.at(one.id.value);
+        leases_[one.handle.value] = {body, one.next_visible};
+        auto& message = messages.emplace_back();
+        message["msgId"] = std::to_string(one.id.value);
+        message["msgBody"] = body;
+        message["msgGroup"] = group;
+        message["enqueueTime"] = seconds_of(one.enqueued);
+        message["dequeueCount"] = one.receives;
+        message["receiptHandle"] = std::to_string(one.handle.value);
+        message["nextVisibleTime"] = seconds_of(one.next_visible);
+        message["firstDequeueTime"] = seconds_of(one.first_received);
+    }
+    return messages.empty() ? std::string(no_message) : done({{"msgInfoList", messages}});
+}
+
+std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
+    auto errors = Json::array();
+    for (const auto& handle : values_of(parameters, "receiptHandle")) {
+        const std::uint64_t number = std::stoull(handle);
+        if (std::get<broker::Deleted>(*state_.remove({number})).failed.empty()) {
+            on_delete(deleted.emplace_back(leases_.at(number).body));
+        } else {
+            errors.emplace_back(Json::parse(bad_handle))["receiptHandle"] = handle;
+        }
+    }
+    if (errors.empty()) return done();
+    return Json{{"code", 6010}, {"message", ""}, {"errorList", errors}}.dump();
+}
+
+std::string SimulatedBroker::change_visibility(const auth::Parameters& parameters) {
+    const auto handle = number_of<std::uint64_t>(parameters, "receiptHandle");
+    const auto timeout = number_of<std::int64_t>(parameters, "visibilityTimeout");
+    const auto outcome = value_of(parameters, "uncounted") == "true"
+                             ? state_.apply(broker::Unreceive{"q", {handle}})
+                             : state_.change(handle, timeout);
+    if (!outcome) return std::string(bad_handle);
+    const auto end = leases_.at(handle).end = state_.now + std::chrono::seconds{timeout};
+    return done({{"nextVisibleTime", seconds_of(end)}});
+}
+
+std::string SimulatedBroker::peek(const auth::Parameters& parameters) {
+    const broker::Peek question{"q", std::nullopt,
+                                number_of<std::uint64_t>(parameters, "startSequence"),
+                                number_of<std::uint32_t>(parameters, "numOfMsg"), false};
+    const auto page = std::get<broker::Peeked>(
+        *state_.state->ask(broker::Query{state_.space, question}, state_.now));
+    auto messages = Json::array();
+    for (const auto& one : page.items) {
+        auto& message = messages.emplace_back();
+        message["msgId"] = std::to_string(one.id.value);
+        message["msgBody"] = contents_.at(one.id.value).first;
+        message["msgGroup"] = contents_.at(one.id.value).second;
+        message["enqueueTime"] = seconds_of(one.enqueued);
+        message["dequeueCount"] = one.receives;
+        message["sequence"] = one.sequence.value;
+        message["phase"] = one.phase == broker::Phase::in_flight ? "inflight" : "ready";
+    }
+    Json fields{{"msgInfoList", messages}};
+    if (page.next) fields["nextSequence"] = *page.next;
+    return done(std::move(fields));
+}
+
+std::string SimulatedBroker::describe() {
+    const auto queue = state_.view();
+    const auto& attributes = queue.attributes;
+    return done({{"queueId", "queue-1"},
+                 {"queueName", queue.name},
+                 {"visibilityTimeout", attributes.visibility_timeout},
+                 {"pollingWaitSeconds", attributes.polling_wait},
+                 {"msgRetentionSeconds", attributes.retention},
+                 {"rewindSeconds", attributes.rewind},
+                 {"maxMsgSize", attributes.max_message_bytes},
+                 {"maxMsgHeapNum", attributes.max_messages},
+                 {"fifo", attributes.fifo},
+                 {"createTime", seconds_of(queue.created)},
+                 {"lastModifyTime", seconds_of(queue.modified)},
+                 {"minMsgTime", seconds_of(queue.oldest)},
+                 {"activeMsgNum", queue.ready},
+                 {"inactiveMsgNum", queue.in_flight},
+                 {"delayMsgNum", queue.delayed},
+                 {"rewindMsgNum", queue.rewindable}});
+}
+
+}  // namespace cmq::flow_test

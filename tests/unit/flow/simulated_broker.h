@@ -1,0 +1,83 @@
+// The real broker::State with one queue, "q", behind a network in virtual time: requests and
+// answers take a random time, and are lost in a failover. Tests know messages by their bodies.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/client.h"
+#include "tests/unit/broker/broker_in_memory.h"
+#include "tests/unit/flow/virtual_time.h"
+
+namespace cmq::flow_test {
+
+using Bodies = std::vector<std::string>;
+
+/// "a0", "b1", "c2", "a3" ...: the letter is the message's group, in a FIFO queue.
+Bodies numbered_bodies(std::uint32_t count, std::uint32_t groups = 3);
+inline std::string group_of(const std::string& body) { return body.substr(0, 1); }
+/// The bodies of each group in their order, without repetitions.
+std::map<std::string, Bodies> by_group(const Bodies& bodies);
+Bodies sorted(Bodies bodies);
+
+class SimulatedBroker {
+public:
+    SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes);
+
+    client::Client connect(client::Options options = {});
+    void put(const Bodies& bodies);
+    /// From now on and for `outage` nobody reaches the broker. Answers under way are lost.
+    void fail_over(Duration outage);
+    /// The same, right after the broker has carried out the next request with this action.
+    void fail_over_after(std::string action, Duration outage);
+
+    broker::QueueView view();
+    /// Whether the lease with this handle has lasted until now.
+    bool is_leased(const std::string& handle) const;
+
+    /// The latest requests and answers, for the report of a failed check.
+    std::string history() const;
+
+    Bodies stored, deleted;  // in the order in which it happened
+    std::function<void(const std::string& body)> on_delete = [](const std::string&) {};
+
+private:
+    class Link;
+    class Stream;
+    struct Lease {
+        std::string body;
+        Stamp end;
+    };
+
+    bool is_down() const { return time_.steady() < down_until_; }
+    Duration latency();
+    void catch_up();
+    /// Returns the JSON of the answer.
+    std::string serve(std::string_view action, const auth::Parameters& parameters);
+    std::string carry_out(std::string_view action, const auth::Parameters& parameters);
+    std::string send(const auth::Parameters& parameters);
+    std::string receive(const auth::Parameters& parameters);
+    std::string remove(const auth::Parameters& parameters);
+    std::string change_visibility(const auth::Parameters& parameters);
+    std::string peek(const auth::Parameters& parameters);
+    std::string describe();
+
+    VirtualTime& time_;
+    broker::test::Broker state_;
+    std::map<std::uint64_t, std::pair<std::string, std::string>>
+        contents_;                           // body and group, by id
+    std::map<std::uint64_t, Lease> leases_;  // by handle
+    std::uint64_t changes_ = 0;              // requests that may have made a message ready
+    std::uint64_t failovers_ = 0;
+    Steady down_until_{};
+    std::deque<std::string> history_;
+    std::map<std::string, Duration, std::less<>> planned_;  // outages, by the action before them
+};
+
+}  // namespace cmq::flow_test
