@@ -9,7 +9,7 @@ namespace cmq::simulation {
 namespace {
 
 /// The lead was lost meanwhile: it may have been done, or be done yet.
-bool is_unknown(const broker::Answer& answer) {
+bool has_no_outcome(const broker::Answer& answer) {
     return !answer.outcome && answer.outcome.error().reason == broker::Reason::unknown_outcome;
 }
 
@@ -39,7 +39,7 @@ void Clients::send(Machine& machine) {
     for (const auto& body : *bodies) send.bodies.push_back(body);
     promises.asked(*bodies);
     machine.put(send, [this, bodies](const broker::Answer& answer) {
-        if (is_unknown(answer)) return;
+        if (has_no_outcome(answer)) return;
         promises.answered(*bodies, answer.outcome.has_value());
         if (answer.outcome) promises.named(*bodies, std::get<broker::Sent>(*answer.outcome).first);
         counts_.sent += bodies->size();

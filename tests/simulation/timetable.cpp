@@ -5,7 +5,7 @@
 namespace cmq::simulation {
 namespace {
 
-constexpr std::chrono::seconds every{5}, hide{20};
+constexpr std::chrono::seconds every{5}, lease_time{20};
 
 }  // namespace
 
@@ -32,7 +32,7 @@ void Timetable::end() {
 
 void Timetable::open() {
     broker::CreateQueue create{name_, {}};
-    create.attributes.visibility_timeout = hide.count();
+    create.attributes.visibility_timeout = lease_time.count();
     counter_.call(
         Operation::create_queue, request_of(create),
         [this](const broker::Answer& answer) {
@@ -126,7 +126,7 @@ bool Timetable::drain() {
     if (!leases_.empty()) {
         remove();
     } else if (asking_ == 0) {
-        if (counter_.now() - last_came_ > 2 * hide) return true;
+        if (counter_.now() - last_came_ > 2 * lease_time) return true;
         receive();
     }
     return false;
