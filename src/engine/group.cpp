@@ -450,7 +450,7 @@ void Group::look_back(LookBack event) {
 
 void turn_away(const Event& event, raft::NodeId leader) {
     broker::Refusal refusal{broker::Reason::not_leader, {}, {}};
-    refusal.leader.value = leader.value;
+    refusal.leader = leader;
     const broker::Answer elsewhere{tl::unexpected(std::move(refusal)), {}};
     const auto busy = fail(Code::unavailable, "this node is installing a snapshot");
     if (const auto* submit = std::get_if<Submit>(&event); submit && submit->done)
