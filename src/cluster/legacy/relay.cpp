@@ -7,7 +7,7 @@
 namespace cmq::cluster {
 namespace {
 
-constexpr std::uint8_t version = 1;
+constexpr std::uint8_t relay_version = 1;
 constexpr std::uint8_t version_with_past = 3;  // of a request
 constexpr broker::FormatVersion format_with_past{2};
 constexpr std::uint8_t secure_flag = 1;       // of a request
@@ -26,7 +26,7 @@ std::string encode(const net::Request& request, const Past& past, broker::Format
     std::string bytes;
     bytes.reserve(request.body.size() + request.query.size() + 512);
     Encoder out(bytes);
-    out.u8(tells_past ? version_with_past : version).u8(static_cast<std::uint8_t>(flags));
+    out.u8(tells_past ? version_with_past : relay_version).u8(static_cast<std::uint8_t>(flags));
     out.text(request.remote);
     out.text(request.method).text(request.path).text(request.query);
     out.varint(request.headers.size());
@@ -57,7 +57,7 @@ Result<RelayedRequest> decode_request(std::string_view bytes) {
         relayed.past.may_be_done = (flags & may_be_done_flag) != 0;
         relayed.past.waited = std::chrono::milliseconds(std::min(in.varint(), waited_max));
     }
-    const bool known = found == version || found == version_with_past;
+    const bool known = found == relay_version || found == version_with_past;
     if (!known || !in.done()) return fail(Code::corrupt, "not a relayed request");
     return relayed;
 }
@@ -68,7 +68,7 @@ std::string encode(const Relayed& relayed) {
     const auto flags =
         (relayed.leads_not ? leads_not_flag : 0) | (relayed.response.close ? close_flag : 0);
     Encoder(bytes)
-        .u8(version)
+        .u8(relay_version)
         .u8(static_cast<std::uint8_t>(flags))
         .varint(static_cast<std::uint64_t>(relayed.response.status))
         .text(relayed.response.content_type)
@@ -88,7 +88,7 @@ Result<Relayed> decode_relayed(std::string_view bytes) {
     relayed.response.content_type = in.text();
     relayed.response.body = in.text();
     relayed.given = in.text();
-    if (found != version || !in.done()) return fail(Code::corrupt, "not a relayed answer");
+    if (found != relay_version || !in.done()) return fail(Code::corrupt, "not a relayed answer");
     return relayed;
 }
 
