@@ -5,7 +5,7 @@
 namespace cmq::simulation {
 namespace {
 
-constexpr std::size_t nodes = 3;
+constexpr std::size_t explored_nodes = 3;
 
 std::string text(const std::vector<Move>& path) {
     constexpr const char* names[] = {"deliver", "repeat",  "drop",  "sync",      "tick", "wait",
@@ -43,7 +43,7 @@ Explorer::Explorer(std::vector<Move> begin, ExplorerLimits limits, raft::Planted
 
 void Explorer::make(AnyOrder& group, Move move) const {
     group.make(move);
-    for (std::uint8_t node = 0; node < nodes && !limits_.slow_disks; ++node)
+    for (std::uint8_t node = 0; node < explored_nodes && !limits_.slow_disks; ++node)
         while (group.make({Act::sync, node, 0})) continue;
     if (limits_.keep_idle_messages) return;
     const auto& all = group.on_the_way();
@@ -52,7 +52,7 @@ void Explorer::make(AnyOrder& group, Move move) const {
 }
 
 AnyOrder Explorer::replay(const Path& path) const {
-    AnyOrder group(nodes, nodes, options_);
+    AnyOrder group(explored_nodes, explored_nodes, options_);
     for (const auto& move : begin_) make(group, move);
     for (const auto& move : path) make(group, move);
     return group;
@@ -64,7 +64,7 @@ std::vector<Move> Explorer::moves(const AnyOrder& group, const Path& path) const
         all.push_back({Act::deliver, 0, static_cast<std::uint8_t>(at)});
     const bool may_crash = count(path, Act::crash) + count(path, Act::cut_power) < limits_.crashes;
     const bool may_propose = count(path, Act::propose) < limits_.commands;
-    for (std::uint8_t at = 0; at < nodes; ++at) {
+    for (std::uint8_t at = 0; at < explored_nodes; ++at) {
         const auto& node = group.nodes()[at];
         const bool leader = node.core->role == raft::Role::leader;
         if (!node.writes.empty()) all.push_back({Act::sync, at, 0});
