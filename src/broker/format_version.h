@@ -28,6 +28,9 @@
 //         attributes, nor does the overhead of Base64 for those limits; a delay must be shorter
 //         than the retention; a schedule's body must fit its queue; RunSchedule::failure; the
 //         question ListSchedulePage
+//     12  jobs_format: attributes with tags (attribute_table.h); commands for single messages; the
+//         reason of a failure; dead letters and headers of subscriptions; priorities and fair
+//         queues; wider ranges of attributes
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -51,7 +54,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{11};
+inline constexpr FormatVersion latest_format{12};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -67,6 +70,7 @@ inline constexpr FormatVersion digest_format{11};
 inline constexpr FormatVersion watch_format{11};
 inline constexpr FormatVersion push_format{11};
 inline constexpr FormatVersion content_format{11};
+inline constexpr FormatVersion jobs_format{12};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).
