@@ -151,7 +151,12 @@ struct Expect final : Command {
             "\"paid\"', '/total != 0'), or the whole body ('== hello'). The ~ operator searches "
             "for a regular expression ('/name ~ ^A', '~ ^order'). After a pointer, a pattern in "
             "double quotes is read as a JSON string. A message that lacks the value matches no "
-            "condition, but makes --none fail if the operator is !=.");
+            "comparison, but makes --none fail if the operator is !=.");
+        arguments.about(
+            "The operators <, <=, > and >= compare two numbers or two texts ('/total > 100'); a "
+            "value of another type does not match, but makes --none fail. '/coupon exists' and "
+            "'/coupon missing' test for presence. In place of a pointer, attributes.NAME selects a "
+            "message attribute ('attributes.zone == \"eu\"').");
         arguments.optional("queue", given.queue, "queue name").offers(Offer::queue);
         arguments.option("--topic", given.topic, "watch this topic instead of a queue");
         describe_filter(arguments, given.tags, given.bindings);

@@ -326,7 +326,7 @@ protected:
             if (seen.has_more || seen.looked_at == extent.looked_at) return false;
             ++seen.looked_at;
             const auto body = is_base64 ? CMQ_TRY(base64_decode(message.body)) : message.body;
-            if (!expect::fulfils(body, wanted)) return true;
+            if (!expect::fulfils(body, wanted, message.attributes)) return true;
             seen.is_reader_gone =
                 !printer.print(record_of(message, client.broker_time()), body) || !printer.flush();
             if (seen.is_reader_gone) return false;

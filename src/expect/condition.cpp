@@ -15,6 +15,7 @@ using Json = nlohmann::json;
 
 constexpr std::size_t shown_bytes = 60;
 constexpr int depth_max = 500;
+constexpr std::string_view attribute_prefix = "attributes.";
 
 std::string shortened(const std::string& text) {
     if (text.size() <= shown_bytes) return text;
@@ -67,6 +68,11 @@ Result<std::string> unquoted(std::string_view condition, const std::string& patt
                            "\"\\\\d+\", or leave out the quotes");
 }
 
+bool is_attribute_character(char c) {
+    const bool is_alphabetic = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+    return is_alphabetic || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
+}
+
 }  // namespace
 
 Json json_of(const std::string& body) {
@@ -74,11 +80,13 @@ Json json_of(const std::string& body) {
     return Json::parse(body, nullptr, false);
 }
 
-bool fulfils(const std::string& body, std::span<const Condition> conditions) {
+bool fulfils(const std::string& body, std::span<const Condition> conditions,
+             Attributes attributes) {
     if (conditions.empty()) return true;
     const auto json = json_of(body);
-    return std::ranges::none_of(
-        conditions, [&](const auto& one) { return one.fault_in(body, json).has_value(); });
+    return std::ranges::none_of(conditions, [&](const auto& one) {
+        return one.fault_in(body, json, attributes).has_value();
+    });
 }
 
 bool is_pointer(const std::string& text) {
@@ -105,39 +113,74 @@ Result<Condition> Condition::parse(std::string_view text) {
         std::string_view sign;
         Test test;
     };
-    constexpr std::array operators{Operator{"==", Test::equals}, Operator{"!=", Test::differs},
-                                   Operator{"~", Test::matches}};
-    const auto blank = text.starts_with('/') ? text.find(' ') : 0;
+    constexpr std::array operators{
+        Operator{"==", Test::equals},      Operator{"!=", Test::differs},
+        Operator{"~", Test::matches},      Operator{"<=", Test::at_most},
+        Operator{"<", Test::below},        Operator{">=", Test::at_least},
+        Operator{">", Test::above},        Operator{"exists", Test::exists},
+        Operator{"missing", Test::missing}};
+    const bool has_subject = text.starts_with('/') || text.starts_with(attribute_prefix);
+    const auto blank = has_subject ? text.find(' ') : 0;
     const auto rest = trimmed(text.substr(std::min(blank, text.size())));
     for (const auto& [sign, test] : operators) {
-        if (!rest.starts_with(sign)) continue;
+        const bool is_presence = test == Test::exists || test == Test::missing;
+        if (is_presence ? !has_subject || rest != sign : !rest.starts_with(sign)) continue;
         Condition condition;
         condition.text_ = text;
-        condition.pointer_ = text.substr(0, blank);
         condition.test_ = test;
         condition.value_ = trimmed(rest.substr(sign.size()));
-        if (!is_pointer(condition.pointer_))
-            return not_a_condition(text, "in a JSON pointer ~ is written ~0");
-        if (test == Test::matches) {
-            if (!condition.pointer_.empty() && is_single_quoted(condition.value_))
-                return not_a_condition(text,
-                                       "a pattern has double quotes or none; to search for single "
-                                       "quotes, put double ones around it");
-            if (!condition.pointer_.empty() && is_quoted(condition.value_))
-                condition.value_ = CMQ_TRY(unquoted(text, condition.value_));
-            const auto pattern = std::make_shared<const re2::RE2>(condition.value_, RE2::Quiet);
-            if (!pattern->ok()) return not_a_condition(text, pattern->error());
-            condition.pattern_ = pattern;
-        } else if (!condition.pointer_.empty()) {
-            auto value = Json::parse(condition.value_, nullptr, false);
-            if (value.is_discarded())
-                return not_a_condition(
-                    text, "a JSON value is needed; a text has quotes: \"" + condition.value_ + '"');
-            condition.json_ = std::make_shared<const Json>(std::move(value));
-        }
+        CMQ_TRY(condition.parse_subject(text.substr(0, blank)));
+        if (is_presence) return condition;
+        CMQ_TRY(test == Test::matches ? condition.parse_pattern() : condition.parse_value());
         return condition;
     }
-    return not_a_condition(text, "write /type == \"paid\", /total != 0, /name ~ ^A or ~ ^order");
+    return not_a_condition(text,
+                           "write /type == \"paid\", /total != 0, /total > 9, /coupon exists, "
+                           "/name ~ ^A, ~ ^order or attributes.zone == \"eu\", with a blank before "
+                           "the operator");
+}
+
+Status Condition::parse_subject(std::string_view subject) {
+    if (!subject.starts_with(attribute_prefix)) {
+        pointer_ = subject;
+        if (is_pointer(pointer_)) return {};
+        return not_a_condition(text_, "in a JSON pointer ~ is written ~0");
+    }
+    attribute_ = subject.substr(attribute_prefix.size());
+    if (!attribute_.empty() && std::ranges::all_of(attribute_, is_attribute_character)) return {};
+    return not_a_condition(text_,
+                           "an attribute's name consists of letters, digits, '-', '_' and '.'");
+}
+
+Status Condition::parse_pattern() {
+    if (!is_about_body() && is_single_quoted(value_))
+        return not_a_condition(text_,
+                               "a pattern has double quotes or none; to search for single "
+                               "quotes, put double ones around it");
+    if (!is_about_body() && is_quoted(value_)) value_ = CMQ_TRY(unquoted(text_, value_));
+    pattern_ = std::make_shared<const re2::RE2>(value_, RE2::Quiet);
+    if (!pattern_->ok()) return not_a_condition(text_, pattern_->error());
+    return {};
+}
+
+Status Condition::parse_value() {
+    if (is_about_body() && !is_ordering()) return {};
+    auto value = Json::parse(value_, nullptr, false);
+    if (is_about_body() && !value.is_number())
+        return not_a_condition(text_, "<, <=, > and >= compare the whole body with a number");
+    if (value.is_discarded())
+        return not_a_condition(text_,
+                               "a JSON value is needed; a text has quotes: \"" + value_ + '"');
+    if ((is_ordering() || !attribute_.empty()) && !value.is_number() && !value.is_string())
+        return not_a_condition(text_, "a number is needed, or a text in quotes");
+    if (value.is_number()) number_ = number_of(value, value_, {});
+    json_ = std::make_shared<const Json>(std::move(value));
+    return {};
+}
+
+bool Condition::is_ordering() const {
+    return test_ == Test::below || test_ == Test::at_most || test_ == Test::above ||
+           test_ == Test::at_least;
 }
 
 bool Condition::holds(const std::string& value) const {
@@ -145,27 +188,66 @@ bool Condition::holds(const std::string& value) const {
     return (value == value_) == (test_ == Test::equals);
 }
 
-std::optional<Condition::Fault> Condition::fault_in(const std::string& body,
-                                                    const Json& json) const {
+bool Condition::accepts(std::partial_ordering order) const {
+    if (std::is_eq(order))
+        return test_ == Test::equals || test_ == Test::at_most || test_ == Test::at_least;
+    if (test_ == Test::differs) return true;
+    if (std::is_lt(order)) return test_ == Test::below || test_ == Test::at_most;
+    return test_ == Test::above || test_ == Test::at_least;
+}
+
+std::optional<Condition::Fault> Condition::fault_in(const std::string& body, const Json& json,
+                                                    Attributes attributes) const {
+    if (!attribute_.empty()) return fault_in_attribute(attributes);
     if (pointer_.empty()) {
+        if (is_ordering() && json.is_number()) return fault_in_value("the body", json, body);
+        if (is_ordering()) return Fault{"the body is not a number", 3, true};
         if (holds(body)) return {};
         return Fault{"the body is " + shortened(body)};
     }
-    const auto* value = value_at(json, pointer_);
-    if (!value) {
-        const bool is_undecided = test_ == Test::differs;
-        if (!json.is_discarded()) return Fault{"there is no " + pointer_, 2, is_undecided};
-        if (is_deeper_than(depth_max, body))
-            return Fault{"the body is nested more than " + std::to_string(depth_max) + " deep", 3,
-                         true};
-        return Fault{"the body is not JSON", 3, is_undecided};
+    if (const auto* value = value_at(json, pointer_)) return fault_in_value(pointer_, *value, body);
+    if (!json.is_discarded()) return fault_without_value(pointer_);
+    if (is_deeper_than(depth_max, body))
+        return Fault{"the body is nested more than " + std::to_string(depth_max) + " deep", 3,
+                     true};
+    return Fault{"the body is not JSON", 3, test_ == Test::differs || test_ == Test::missing};
+}
+
+std::optional<Condition::Fault> Condition::fault_in_attribute(Attributes attributes) const {
+    const auto subject = "attribute " + attribute_;
+    for (const auto& [name, text] : attributes) {
+        if (name != attribute_) continue;
+        const auto parsed = json_ && json_->is_number() ? json_of(text) : Json();
+        return fault_in_value(subject, parsed.is_number() ? parsed : Json(text), text);
     }
-    const bool is_text = test_ == Test::matches && value->is_string();
-    const bool is_good = test_ == Test::matches
-                             ? holds(is_text ? value->get<std::string>() : written(*value))
-                             : (*value == *json_) == (test_ == Test::equals);
+    return fault_without_value(subject);
+}
+
+std::optional<Condition::Fault> Condition::fault_without_value(const std::string& subject) const {
+    if (test_ == Test::missing) return {};
+    return Fault{"there is no " + subject, 2, test_ == Test::differs};
+}
+
+std::optional<Condition::Fault> Condition::fault_in_value(const std::string& subject,
+                                                          const Json& value,
+                                                          std::string_view text) const {
+    const auto found = [&] { return subject + " is " + shortened(written(value)); };
+    bool is_good = false;
+    if (test_ == Test::exists || test_ == Test::missing) {
+        is_good = test_ == Test::exists;
+    } else if (test_ == Test::matches) {
+        is_good = holds(value.is_string() ? value.get<std::string>() : written(value));
+    } else if (value.is_number() && json_->is_number()) {
+        is_good = accepts(compare(number_of(value, text, pointer_), number_));
+    } else if (value.is_string() && json_->is_string()) {
+        is_good = accepts(value.get<std::string>() <=> json_->get<std::string>());
+    } else if (is_ordering()) {
+        return Fault{found() + (json_->is_number() ? ", not a number" : ", not a text"), 1, true};
+    } else {
+        is_good = (value == *json_) == (test_ == Test::equals);
+    }
     if (is_good) return {};
-    return Fault{pointer_ + " is " + shortened(written(*value))};
+    return Fault{found()};
 }
 
 }  // namespace cmq::expect

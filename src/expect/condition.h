@@ -1,4 +1,4 @@
-// expect/condition.h: what the body of a message must say.
+// expect/condition.h: what the body or an attribute of a message must say.
 //
 //     /type == "paid"      the value at that JSON pointer (RFC 6901) equals this JSON
 //     /total != 0          there is a value, and it differs
@@ -6,22 +6,34 @@
 //     /name ~ "^A b"       the same: after a pointer, a quoted pattern is a JSON string
 //     ~ ^order             the same for the whole body, JSON or not; quotes are part of the pattern
 //     == hello             the whole body is this text; != : it is not
+//     /total >= 100        also <, <=, >: two numbers (expect/number.h), or two texts byte by byte
+//     > 100                the whole body is a number, and a larger one
+//     /coupon exists       there is a value, even null; `missing`: the body is JSON, and has none
+//     attributes.zone ...  as after a pointer; compared with a number, its text is read as one
+//
+// A pointer ends at the first blank, so its keys may contain any operator.
 #pragma once
 
+#include <compare>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/result.h"
+#include "expect/number.h"
 
 namespace re2 {
 class RE2;
 }
 
 namespace cmq::expect {
+
+/// The names and values of a message's attributes.
+using Attributes = std::span<const std::pair<std::string, std::string>>;
 
 class Condition {
 public:
@@ -31,32 +43,47 @@ public:
     struct Fault {
         std::string text;  // `/type is "open"`
         int distance = 1;  // more if there is no value, most if the body is not JSON
-        /// The condition is not disproved either: `!=` found no value, or the body is too deep to
-        /// be parsed.
+        /// The condition is not disproved either: `!=` found no value, two values have no order,
+        /// `missing` found no JSON, or the body is too deep to be parsed.
         bool is_undecided = false;
     };
-    /// Returns why the body does not meet the condition; nothing: it does. `json` is json_of(body).
-    std::optional<Fault> fault_in(const std::string& body, const nlohmann::json& json) const;
+    /// Returns why the message does not meet the condition; nothing: it does. `json` is
+    /// json_of(body).
+    std::optional<Fault> fault_in(const std::string& body, const nlohmann::json& json,
+                                  Attributes attributes = {}) const;
     const std::string& text() const { return text_; }
 
 private:
-    enum class Test { equals, differs, matches };
+    enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };
+    bool is_ordering() const;
+    bool is_about_body() const { return pointer_.empty() && attribute_.empty(); }
+    Status parse_subject(std::string_view subject);
+    Status parse_pattern();
+    Status parse_value();
     bool holds(const std::string& value) const;
+    bool accepts(std::partial_ordering order) const;
+    std::optional<Fault> fault_in_attribute(Attributes attributes) const;
+    std::optional<Fault> fault_without_value(const std::string& subject) const;
+    /// `value` is what the pointer selects in the JSON `text`; without a pointer, all of it.
+    std::optional<Fault> fault_in_value(const std::string& subject, const nlohmann::json& value,
+                                        std::string_view text) const;
 
     std::string text_;
-    std::string pointer_;  // empty: the whole body
+    std::string pointer_, attribute_;  // at most one of them; neither: the whole body
     Test test_ = Test::equals;
     std::string value_;                           // what the whole body is compared with
     std::shared_ptr<const nlohmann::json> json_;  // the value at the pointer
     std::shared_ptr<const re2::RE2> pattern_;     // of Test::matches
+    Number number_;                               // `json_`, if that is a number
 };
 
 /// A discarded value if the body is not JSON, or is nested so deeply that parsing it could exhaust
 /// the stack.
 nlohmann::json json_of(const std::string& body);
 
-/// Whether the body meets all conditions.
-bool fulfils(const std::string& body, std::span<const Condition> conditions);
+/// Whether a message with this body and these attributes meets all conditions.
+bool fulfils(const std::string& body, std::span<const Condition> conditions,
+             Attributes attributes = {});
 
 /// RFC 6901: /customer/name
 bool is_pointer(const std::string& text);

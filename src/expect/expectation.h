@@ -38,7 +38,7 @@ public:
 
     /// Takes a message; one that was taken before changes nothing. Returns whether it is one of the
     /// `count` that are expected.
-    bool take(const std::string& id, const std::string& body, Time now);
+    bool take(const std::string& id, const std::string& body, Time now, Attributes attributes = {});
     /// Whether fewer than `count` messages have matched.
     bool needs_more() const {
         return !expectation_.is_none && counted_ < expectation_.count.value_or(1);

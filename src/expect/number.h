@@ -1,0 +1,22 @@
+// expect/number.h: compares the numbers of JSON texts. Two integers compare exactly, whatever their
+// size; if either number has a fraction or an exponent, both compare as doubles.
+#pragma once
+
+#include <compare>
+#include <nlohmann/json_fwd.hpp>
+#include <string>
+#include <string_view>
+
+namespace cmq::expect {
+
+struct Number {
+    double rounded = 0;
+    std::string digits{};  // without the sign; only of an integer that `rounded` may have changed
+};
+
+/// Returns `value`, which must be the number that `pointer` selects in the JSON `text`.
+Number number_of(const nlohmann::json& value, std::string_view text, const std::string& pointer);
+
+std::partial_ordering compare(const Number& left, const Number& right);
+
+}  // namespace cmq::expect
