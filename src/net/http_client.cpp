@@ -454,7 +454,8 @@ void HttpClient::Parts::linger(std::size_t unsent, Moment until) {
 }
 
 void HttpClient::Parts::answer_with_status() {
-    Response response{link->reader->status(), {}, link->reader->body()};
+    Response response{
+        link->reader->status(), {}, link->reader->body(), link->reader->retry_after()};
     const bool is_reusable = link->reader->is_reusable() && link->unsent() == 0;
     const auto answered = std::move(written.front().answered);
     written.pop_front();

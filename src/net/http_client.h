@@ -100,6 +100,7 @@ public:
         int status = 0;
         std::string content_type;
         std::string body;
+        std::string retry_after{};  // that header; only with Needs::status_line
     };
 
     /// errors

@@ -95,6 +95,8 @@ void StatusReader::read_field(std::string_view line) {
         if (!is_chunked_) closes_ = true;
     } else if (equal_ignoring_case(name, "connection")) {
         if (lower(value).find("close") != std::string::npos) closes_ = true;
+    } else if (equal_ignoring_case(name, "retry-after")) {
+        retry_after_ = value;
     }
 }
 

@@ -1,7 +1,7 @@
 // net/status_reader.h: reads a response of which only the status line has to be well-formed.
 //
-// The header and the body are followed only to keep the start of the body, and to learn whether
-// the connection can carry another request. Memory does not grow with the response.
+// The header and the body are followed only to keep Retry-After and the start of the body, and to
+// learn whether the connection can carry another request. Memory does not grow with the response.
 #pragma once
 
 #include <cstddef>
@@ -34,6 +34,8 @@ public:
     bool is_done() const { return state_ == State::done; }
     bool is_reusable() const { return is_done() && !closes_; }
     const std::string& body() const { return body_; }
+    /// Returns the value of the header Retry-After; empty if no complete line had it.
+    const std::string& retry_after() const { return retry_after_; }
 
 private:
     enum class State { status_line, field, counted, chunk_size, chunk, trailer, until_end, done };
@@ -50,7 +52,7 @@ private:
     Connection connection_;
     State state_ = State::status_line;
     int status_ = 0;
-    std::string line_, body_;
+    std::string line_, body_, retry_after_;
     std::optional<std::uint64_t> length_;
     std::uint64_t left_ = 0;  // bytes left of the body, or of the chunk
     bool is_chunked_ = false;
