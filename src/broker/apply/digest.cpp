@@ -26,7 +26,8 @@ void summarize_attributes(const Queue& queue, Encoder& out) {
 }
 
 void summarize_counters(const Queue& queue, Encoder& out) {
-    const auto& [undeleted, leased, delayed, returned, done] = queue.tally;
+    // Earlier releases do not count `retrying`, and must get the same digest.
+    const auto& [undeleted, leased, delayed, returned, done, retrying] = queue.tally;
     out.varint(undeleted).varint(leased).varint(delayed).varint(returned).varint(done);
     out.varint(queue.next).varint(queue.next_lease).varint(queue.dedup.next);
 }

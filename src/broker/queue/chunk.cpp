@@ -22,6 +22,7 @@ Tally& Tally::operator+=(const Tally& other) {
     delayed += other.delayed;
     returned += other.returned;
     done += other.done;
+    retrying += other.retrying;
     return *this;
 }
 
@@ -31,6 +32,7 @@ Tally& Tally::operator-=(const Tally& other) {
     subtract(delayed, other.delayed);
     subtract(returned, other.returned);
     subtract(done, other.done);
+    subtract(retrying, other.retrying);
     return *this;
 }
 

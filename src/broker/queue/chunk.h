@@ -19,6 +19,7 @@ struct Tally {
     std::uint64_t delayed = 0;   // of the undeleted
     std::uint64_t returned = 0;  // of the undeleted: held, and ready again
     std::uint64_t done = 0;      // deleted and rewindable
+    std::uint64_t retrying = 0;  // of the delayed: received before, and waiting for a retry
 
     std::uint64_t ready() const { return undeleted - leased - delayed; }
     std::uint64_t held() const { return leased + delayed + returned; }
@@ -46,7 +47,7 @@ public:
     std::string encoded() const override;
     bool decode(std::string_view row);
 
-    Tally tally;  // above the floors; leased, delayed, returned: not stored but counted at load
+    Tally tally;  // above the floors; held messages are not stored but counted at load
     Stamp born;   // of the first message, or earlier
     /// The sum of Block::sizes of the messages that are not marked as gone. Since version 11.
     std::uint64_t bytes = 0;

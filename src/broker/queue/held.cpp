@@ -9,7 +9,8 @@ namespace cmq::broker {
 Tally Held::tally() const {
     return {.leased = phase == HeldPhase::leased,
             .delayed = phase == HeldPhase::delayed,
-            .returned = phase == HeldPhase::returned};
+            .returned = phase == HeldPhase::returned,
+            .retrying = is_retrying()};
 }
 
 std::string Held::encoded() const {
@@ -159,14 +160,16 @@ void HeldSet::link(Held& held) {
     ++totals_.steps;
     held.linked_ = true;
     const bool is_ready = held.phase == HeldPhase::returned;
-    by_time_.add(held.phase, {is_ready ? held.eligible : held.until, held.sequence()});
+    by_time_.add(held.phase, held.receives,
+                 {is_ready ? held.eligible : held.until, held.sequence()});
     if (held.lease != 0) by_lease_.emplace_hint(by_lease_.end(), held.lease, &held);
 }
 
 void HeldSet::unlink(Held& held) {
     if (!std::exchange(held.linked_, false)) return;
     const bool is_ready = held.phase == HeldPhase::returned;
-    by_time_.remove(held.phase, {is_ready ? held.eligible : held.until, held.sequence()});
+    by_time_.remove(held.phase, held.receives,
+                    {is_ready ? held.eligible : held.until, held.sequence()});
     if (held.lease != 0) by_lease_.erase(held.lease);
 }
 

@@ -25,6 +25,7 @@ public:
     std::uint64_t sequence() const { return key.minor; }
     /// It was sent with a delay, which is not over.
     bool is_postponed() const { return phase == HeldPhase::delayed && receives == 0; }
+    bool is_retrying() const { return phase == HeldPhase::delayed && receives > 0; }
     /// In flight, or waiting for a retry: its group gives out nothing else.
     bool is_busy() const { return phase != HeldPhase::returned && !is_postponed(); }
     /// Its share in the counts, beside `undeleted`.

@@ -21,6 +21,10 @@ std::optional<Place> first_of(const Places& places) {
     return *places.begin();
 }
 
+std::optional<Place> earlier_of(std::optional<Place> one, std::optional<Place> other) {
+    return one && other ? std::min(one, other) : std::max(one, other);
+}
+
 void replace(std::set<Place>& firsts, std::optional<Place> before, std::optional<Place> after) {
     if (before == after) return;
     if (before) firsts.erase(*before);
@@ -30,14 +34,15 @@ void replace(std::set<Place>& firsts, std::optional<Place> before, std::optional
 }  // namespace
 
 struct HeldByTime::Part {
-    Ranked leased, delayed;
+    Ranked leased, postponed, retrying;
     std::set<Place> returned;
 
-    bool empty() const { return leased.empty() && delayed.empty() && returned.empty(); }
+    bool empty() const {
+        return leased.empty() && postponed.empty() && retrying.empty() && returned.empty();
+    }
+    Ranked& delayed(std::uint32_t receives) { return receives > 0 ? retrying : postponed; }
     std::optional<Place> first_waking() const {
-        const auto lease_end = first_of(leased), delay_end = first_of(delayed);
-        return lease_end && delay_end ? std::min(lease_end, delay_end)
-                                      : std::max(lease_end, delay_end);
+        return earlier_of(first_of(leased), earlier_of(first_of(postponed), first_of(retrying)));
     }
 };
 
@@ -64,18 +69,18 @@ void HeldByTime::change(std::uint64_t sequence, const Change& change) {
     if (part.empty()) parts_.erase(at);
 }
 
-void HeldByTime::add(HeldPhase phase, Place place) {
+void HeldByTime::add(HeldPhase phase, std::uint32_t receives, Place place) {
     change(place.second, [&](Part& part) {
         if (phase == HeldPhase::leased) part.leased.insert(place);
-        if (phase == HeldPhase::delayed) part.delayed.insert(place);
+        if (phase == HeldPhase::delayed) part.delayed(receives).insert(place);
         if (phase == HeldPhase::returned) part.returned.insert(place);
     });
 }
 
-void HeldByTime::remove(HeldPhase phase, Place place) {
+void HeldByTime::remove(HeldPhase phase, std::uint32_t receives, Place place) {
     change(place.second, [&](Part& part) {
         if (phase == HeldPhase::leased) part.leased.erase(place);
-        if (phase == HeldPhase::delayed) part.delayed.erase(place);
+        if (phase == HeldPhase::delayed) part.delayed(receives).erase(place);
         if (phase == HeldPhase::returned) part.returned.erase(place);
     });
 }
@@ -85,8 +90,9 @@ Tally HeldByTime::in_part(std::uint64_t begin) const {
     if (at == parts_.end()) return {};
     const auto& part = *at->second;
     return {.leased = part.leased.size(),
-            .delayed = part.delayed.size(),
-            .returned = part.returned.size()};
+            .delayed = part.postponed.size() + part.retrying.size(),
+            .returned = part.returned.size(),
+            .retrying = part.retrying.size()};
 }
 
 Tally HeldByTime::ended(Stamp now, std::uint64_t from) const {
@@ -97,7 +103,9 @@ Tally HeldByTime::ended(Stamp now, std::uint64_t from) const {
         if (sequence < part_begin(from)) continue;
         const auto& part = *parts_.at(part_begin(sequence));
         ended.leased += part.leased.order_of_key(after);
-        ended.delayed += part.delayed.order_of_key(after);
+        const auto retries = part.retrying.order_of_key(after);
+        ended.delayed += part.postponed.order_of_key(after) + retries;
+        ended.retrying += retries;
     }
     return ended;
 }

@@ -32,8 +32,9 @@ public:
     ~HeldByTime();
 
     /// The time is when a lease or delay ends, or from when on a returned message is eligible.
-    void add(HeldPhase phase, Place place);
-    void remove(HeldPhase phase, Place place);  // must be there
+    /// A delayed message that has `receives` waits for a retry.
+    void add(HeldPhase phase, std::uint32_t receives, Place place);
+    void remove(HeldPhase phase, std::uint32_t receives, Place place);  // must be there
 
     // Without the parts that `pass` skips.
     std::optional<Place> first_waking() const;
