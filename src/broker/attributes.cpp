@@ -103,6 +103,18 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     return attributes;
 }
 
+tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
+                                                      const SubscriptionChanges& changes) {
+    if (changes.dead_letters == "") attributes.max_receives = 0;
+    if (auto refusal = change(subscription_table, attributes, changes))
+        return tl::unexpected(std::move(*refusal));
+    if (attributes.dead_letters.empty() && attributes.max_receives > 0)
+        return tl::unexpected(Refusal{Reason::dead_letters, "deadLetterQueueName is missing"});
+    if (!attributes.dead_letters.empty() && attributes.max_receives == 0)
+        return tl::unexpected(Refusal{Reason::dead_letters, "maxReceiveCount is missing"});
+    return attributes;
+}
+
 bool is_queue_name(std::string_view name) {
     const auto stem = is_fifo_name(name) ? name.substr(0, name.rfind('.')) : name;
     return !stem.empty() && name.size() <= static_cast<std::size_t>(name_bytes_max) &&

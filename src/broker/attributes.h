@@ -9,8 +9,7 @@
 //   2. Add its row here, with an unused tag and a format version that no release has had
 //      (format_version.h). Its range or size goes into limits.h. A field without a row does not
 //      compile. For a topic, name the row in the topic's table as well.
-//   3. Use it. Rules that involve other attributes go into `changed` (attributes.cpp; for
-//      subscriptions apply/apply_topics.cpp).
+//   3. Use it. Rules that involve other attributes go into `changed` (attributes.cpp).
 #pragma once
 
 #include <algorithm>
@@ -118,9 +117,26 @@ inline constexpr std::array subscription_numbers{
                        "maximum total size of waiting messages; beyond it the oldest are dropped",
                        Unit::bytes, backlog_bytes, &SubscriptionChanges::max_bytes,
                        &SubscriptionAttributes::max_bytes, topic_format, 2},
+    SubscriptionNumber{"maxReceiveCount", "--max-receives", "maximum receives",
+                       "a message that was pushed or received this many times without success "
+                       "becomes a dead letter; replaces the number of attempts of --retry",
+                       Unit::count, max_receives, &SubscriptionChanges::max_receives,
+                       &SubscriptionAttributes::max_receives, jobs_format, 3},
 };
-inline constexpr std::array<SubscriptionText, 0> subscription_texts{};
-inline constexpr std::array<SubscriptionBoolean, 0> subscription_booleans{};
+inline constexpr std::array subscription_texts{
+    SubscriptionText{"deadLetterQueueName", "--dead-letter", "dead letters go to",
+                     "dead-letter queue, or '' for none; see --max-receives",
+                     static_cast<std::size_t>(name_bytes_max), Secrecy::open,
+                     &SubscriptionChanges::dead_letters, &SubscriptionAttributes::dead_letters,
+                     jobs_format, 4},
+};
+inline constexpr std::array subscription_booleans{
+    SubscriptionBoolean{"final4xx", "--final-4xx", "4xx is final",
+                        "do not retry a push that gets a 4xx status other than 408 or 429: the "
+                        "message becomes a dead letter, or is dropped without --dead-letter",
+                        &SubscriptionChanges::final_4xx, &SubscriptionAttributes::final_4xx,
+                        jobs_format, 5},
+};
 inline constexpr SubscriptionTable subscription_table{topic_format, subscription_numbers,
                                                       subscription_texts, subscription_booleans};
 
@@ -129,6 +145,9 @@ Attributes usual_attributes();
 /// Returns `attributes` with `changes` applied. Does not check that the dead-letter queue exists.
 /// errors  out_of_range with the wire name; rewind_beyond_retention; dead_letters.
 tl::expected<Attributes, Refusal> changed(Attributes attributes, const AttributeChanges& changes);
+/// The same for a subscription.
+tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
+                                                      const SubscriptionChanges& changes);
 
 /// Of queues and topics: letters, digits, '-' and '_', then perhaps ".fifo"; at most 80 in all.
 bool is_queue_name(std::string_view name);

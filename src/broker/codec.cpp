@@ -312,6 +312,7 @@ struct Put {
         put(out, settle.untried);
         out.varint(settle.failed).zigzag(settle.retry_after).text(settle.failure);
         out.u8(settle.anew ? 1 : 0);
+        if (version >= jobs_format) out.text(settle.reason);
     }
     void operator()(const CancelMessage& cancel) const {
         tag(tag_cancel_message).text(cancel.queue).varint(cancel.id.value);
@@ -581,7 +582,7 @@ Action get_set_subscription(Decoder& in, FormatVersion version) {
     return set;
 }
 
-Action get_settle(Decoder& in) {
+Action get_settle(Decoder& in, FormatVersion version) {
     Settle settle;
     settle.queue = in.text();
     settle.delivered = get_handles(in);
@@ -590,6 +591,7 @@ Action get_settle(Decoder& in) {
     settle.retry_after = in.zigzag();
     settle.failure = in.text();
     settle.anew = in.u8() != 0;
+    if (version >= jobs_format) settle.reason = in.text();
     return settle;
 }
 
@@ -622,7 +624,7 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_set_subscription:
             return get_set_subscription(in, version);
         case tag_settle:
-            return get_settle(in);
+            return get_settle(in, version);
         case tag_cancel_message:
             return get_cancel_message(in);
         case tag_move_messages:

@@ -120,6 +120,10 @@ FormatVersion version_of(const AttributeChanges& changes);
 struct SubscriptionChanges {
     std::optional<std::int64_t> parallel{};                   // pushes at once; 1: in order
     std::optional<std::int64_t> max_messages{}, max_bytes{};  // waiting; beyond it the oldest go
+    // Since version 12.
+    std::optional<std::int64_t> max_receives{};      // attempts; then it is a dead letter
+    std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
+    std::optional<bool> final_4xx{};  // a push that gets such a status is not retried
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -434,10 +438,12 @@ struct Settle {
     std::int64_t retry_after = 0;          // ms, of the failed one; below 0: it is given up
     std::string_view failure;              // what its endpoint answered, for people
     bool anew = false;                     // a new pusher begins: undo all other receives, too
+    std::string_view reason{};  // `failure` in short, for a dead letter. Since version 12
 
     Traits traits() const {
-        return Traits(topic_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, queue, no_payload);
+        const auto format = reason.empty() ? topic_format : jobs_format;
+        return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
+                      queue, no_payload);
     }
 };
 /// Does a bounded amount of what is due: ends leases and delays, removes expired messages.
@@ -628,6 +634,7 @@ struct GetSubscription {
     std::string_view topic;
     std::string_view name;
 };
+/// Without a topic it lists those of all topics, as "topic.name", up to queue_counts_max at once.
 struct ListSubscriptions {
     std::string_view topic;
     std::string_view search;

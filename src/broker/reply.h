@@ -120,6 +120,9 @@ struct Delivery {
     Stamp first_received;
     std::uint32_t receives = 0;              // this one included
     std::shared_ptr<const Origin> origin{};  // null: it is no dead letter
+    /// Added to `id`, it gives a number that rises within the queue even if the message was moved
+    /// here. Only the leader's own answers have it.
+    std::uint64_t id_offset = 0;
 };
 
 struct Done {};
@@ -176,6 +179,9 @@ struct SubscriptionAttributes {
     std::int64_t parallel = broker::parallel.usual;
     std::int64_t max_messages = backlog_messages.usual;
     std::int64_t max_bytes = backlog_bytes.usual;
+    std::int64_t max_receives = 0;  // 0: there is no dead-letter queue
+    std::string dead_letters{};
+    bool final_4xx = false;
 };
 
 struct AttributesSet {
@@ -261,6 +267,12 @@ struct SubscriptionView {
     std::uint32_t failed = 0;  // attempts with that one
     std::string policy{};
     bool policy_of_body = false;
+    std::uint64_t delivered = 0, dead_lettered = 0;  // messages, since version 12 is in force
+};
+/// What became of the messages of a subscription; a part of SubscriptionView.
+struct SubscriptionCounts {
+    std::uint64_t waiting = 0, delivered = 0, dead_lettered = 0, dropped = 0;
+    std::string failure{};
 };
 
 /// What a pusher must know of a subscription.
@@ -274,7 +286,9 @@ struct PushTarget {
     std::int64_t parallel = 1;
     Retry retry = Retry::exponential_decay;
     Content content = Content::json;
-    bool in_flight = false;  // messages were received to be pushed, and not settled yet
+    bool in_flight = false;         // messages were received to be pushed, and not settled yet
+    bool has_dead_letters = false;  // then the broker decides which attempt is the last
+    bool final_4xx = false;
 };
 struct SubscriptionList {
     std::uint64_t total = 0;  // before paging
@@ -283,6 +297,7 @@ struct SubscriptionList {
         std::string name;
         Protocol protocol = Protocol::pull;
         std::string address;
+        std::optional<SubscriptionCounts> counts{};  // nothing: from a leader of an older release
     };
     std::vector<Item> subscriptions;
 };

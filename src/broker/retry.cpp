@@ -28,4 +28,9 @@ milliseconds stream_retry_after(unsigned attempt) {
     return milliseconds{1'000} * std::min(1U << std::min(attempt - 1, 4U), longest);
 }
 
+milliseconds longest_pause(Protocol protocol, Retry strategy) {
+    if (protocol == Protocol::stream) return std::chrono::seconds{10};
+    return std::chrono::seconds{strategy == Retry::backoff ? 20 : 512};
+}
+
 }  // namespace cmq::broker

@@ -25,4 +25,7 @@ std::optional<std::chrono::milliseconds> retry_after(Retry strategy, unsigned at
 /// The same for a queue of another cluster, which is tried until it is back: 1, 2, 4, 8, 10, 10 s.
 std::chrono::milliseconds stream_retry_after(unsigned attempt);
 
+/// Returns the longest pause between two attempts.
+std::chrono::milliseconds longest_pause(Protocol protocol, Retry strategy);
+
 }  // namespace cmq::broker

@@ -122,7 +122,8 @@ struct TopicDetails {
 struct SubscriptionName {
     std::string id;
     std::string name;
-    std::string to;  // as in SubscribeOptions
+    std::string to;                                      // as in SubscribeOptions
+    std::optional<broker::SubscriptionCounts> counts{};  // not by a broker of an older release
 };
 struct SubscriptionList {
     std::uint64_t total = 0;  // before paging

@@ -145,4 +145,14 @@ Result<std::vector<SubscriptionName>> Topics::subscriptions(std::string_view top
     });
 }
 
+Result<std::vector<SubscriptionName>> Topics::all_subscriptions(std::string_view search) {
+    return all_pages<SubscriptionName>([&](std::size_t offset) -> Result<SubscriptionList> {
+        auto parameters = page_from(offset, broker::queue_counts_max);
+        add_choice(parameters, "allTopics", true);
+        if (!search.empty()) parameters.emplace_back("searchWord", search);
+        return decode_subscriptions(
+            CMQ_TRY(session_.call("ListSubscriptionByTopic", parameters, Repeat::elsewhere)));
+    });
+}
+
 }  // namespace cmq::client

@@ -54,6 +54,9 @@ public:
     Status unsubscribe(std::string_view topic, std::string_view name);
     Result<SubscriptionDetails> subscription(std::string_view topic, std::string_view name);
     Result<std::vector<SubscriptionName>> subscriptions(std::string_view topic);
+    /// Those of all topics whose full name contains `search`; each is named "topic.name".
+    /// errors  invalid: the broker is of an older release.
+    Result<std::vector<SubscriptionName>> all_subscriptions(std::string_view search);
 
 private:
     Session& session_;

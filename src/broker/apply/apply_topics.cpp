@@ -157,6 +157,12 @@ void adapt(Queue& waiting, const Subscription& subscription) {
     waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
 }
 
+void count_delivered(Core& core, const Queue& waiting) {
+    if (core.format < jobs_format || kind_of(waiting.space) != Kind::subscription) return;
+    if (auto* subscription = core.topics.subscription(waiting.id()))
+        core.topics.count_delivered(*subscription);
+}
+
 Queue& Core::waiting_for(const Subscription& subscription) {
     return queues.at(subscription.id().value);
 }

@@ -225,6 +225,8 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command);
 
 /// Sets in which order, how many and for how long `waiting` gives out messages.
 void adapt(Queue& waiting, const Subscription& subscription);
+/// Counts a message as delivered, if `waiting` is the queue of a subscription.
+void count_delivered(Core& core, const Queue& waiting);
 bool has_room(const Queue& queue, std::size_t messages);
 /// Whether `queue` has room for one more message of `group` (as in Member). Group::none stands for
 /// any group, perhaps a new one.

@@ -55,6 +55,7 @@ void Subscription::choose(Filter its_filter) {
 std::string Subscription::encoded() const {
     const bool has_policy = !filter.policy.empty() || filter.policy_of_body;
     const auto version = std::max({version_in(subscription_table, attributes),
+                                   delivered + dead_lettered > 0 ? jobs_format : topic_format,
                                    has_policy ? sqs_format : topic_format,
                                    content == Content::scf ? push_format : topic_format});
     std::string bytes;
@@ -69,6 +70,7 @@ std::string Subscription::encoded() const {
     out.text(failure).zigzag(milliseconds_of(failed_at));
     backlog.encode(out);
     if (version >= sqs_format) out.text(filter.policy).u8(filter.policy_of_body);
+    if (version >= jobs_format) out.varint(delivered).varint(dead_lettered);
     encode_tagged(subscription_table, attributes, version, out);
     return bytes;
 }
@@ -95,6 +97,10 @@ bool Subscription::decode(std::string_view bytes) {
         filter.policy = in.text();
         filter.policy_of_body = in.u8() != 0;
         choose(filter);
+    }
+    if (version >= jobs_format.value) {
+        delivered = in.varint();
+        dead_lettered = in.varint();
     }
     decode_tagged(subscription_table, attributes, FormatVersion{version}, in);
     return can_read_row(version, std::max(push_format, subscription_table.newest())) && in.done() &&
@@ -184,6 +190,16 @@ void Topics::count_dropped(Subscription& subscription, std::uint64_t messages) {
     if (messages == 0) return;
     flush_.touch(subscription);
     subscription.dropped += messages;
+}
+
+void Topics::count_delivered(Subscription& subscription) {
+    flush_.touch(subscription);
+    ++subscription.delivered;
+}
+
+void Topics::count_dead_letter(Subscription& subscription) {
+    flush_.touch(subscription);
+    ++subscription.dead_lettered;
 }
 
 Backlog& Topics::backlog_of(Subscription& subscription) {

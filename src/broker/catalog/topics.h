@@ -50,6 +50,7 @@ public:
     std::uint64_t dropped = 0;  // messages dropped without being delivered
     std::string failure;        // what the endpoint answered last; empty: it took the message
     Stamp failed_at;            // when it first failed after its last success
+    std::uint64_t delivered = 0, dead_lettered = 0;  // messages; since version 12
 };
 
 /// What a topic has beyond the queue with the same id.
@@ -82,6 +83,8 @@ public:
     void renew(Subscription& subscription, Stamp now);
     void move_at(Subscription& subscription, Stamp time);
     void count_dropped(Subscription& subscription, std::uint64_t messages);
+    void count_delivered(Subscription& subscription);
+    void count_dead_letter(Subscription& subscription);
     Backlog& backlog_of(Subscription& subscription);  // to change it
     void note(Subscription& subscription, std::string_view failure, Stamp now);
 

@@ -98,6 +98,9 @@ auto members(is<broker::SubscriptionView> auto& r) {
                     r.lifetime, r.attributes, r.retry, r.content, r.dropped, r.failure, r.failed_at,
                     r.next_attempt, r.failed);
 }
+auto members(is<broker::SubscriptionCounts> auto& r) {
+    return std::tie(r.waiting, r.delivered, r.dead_lettered, r.dropped, r.failure);
+}
 auto members(is<broker::SubscriptionList::Item> auto& r) {
     return std::tie(r.id, r.name, r.protocol, r.address);
 }
@@ -209,6 +212,11 @@ public:
     void put(const broker::SubscriptionView& view) {
         put_members(view);
         if (version_ >= sqs_answers) out_.text(view.policy).u8(view.policy_of_body);
+        if (version_ >= tagged_answers) out_.varint(view.delivered).varint(view.dead_lettered);
+    }
+    void put(const broker::SubscriptionList::Item& item) {
+        put_members(item);
+        if (version_ >= tagged_answers) put(item.counts);
     }
     template <class T>
     requires std::is_class_v<T>
@@ -311,6 +319,13 @@ public:
         if (version_ < sqs_answers) return;
         view.policy = in_.text();
         view.policy_of_body = in_.u8() != 0;
+        if (version_ < tagged_answers) return;
+        view.delivered = in_.varint();
+        view.dead_lettered = in_.varint();
+    }
+    void get(broker::SubscriptionList::Item& item) {
+        get_members(item);
+        if (version_ >= tagged_answers) get(item.counts);
     }
     template <class T>
     requires std::is_class_v<T>
