@@ -420,11 +420,11 @@ private:
         if (const auto present = CMQ_TRY(if_there(client_.queue(to))))
             for (const auto& source : present->dead_letter_sources)
                 if (!queues_.contains(source)) sources.insert(source);
-        if (sources.size() <= broker::dead_letter_sources_max) return {};
+        if (sources.size() <= broker::cmq_dead_letter_sources_max) return {};
         return wanted_.wrong(place, in_quotes(to) + " would take the dead letters of " +
                                         counted(sources.size(), "queue") +
                                         ", and may take those of " +
-                                        std::to_string(broker::dead_letter_sources_max));
+                                        std::to_string(broker::cmq_dead_letter_sources_max));
     }
 
     Status add(const TopicWish& topic) {

@@ -151,12 +151,13 @@ Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
     return changes;
 }
 
-/// The attributes that can be set.
+/// The attributes that can be set. A number beyond the range of SQS is shown as its maximum.
 Json settings_of(const Talk& talk, std::string_view queue, const Attributes& attributes) {
     auto all = labels_of(attributes, attribute_label);
     all.emplace("SqsManagedSseEnabled", "false");
     for (const auto& number : number_attributes)
-        all[std::string(number.name)] = std::to_string(attributes.*number.value);
+        all[std::string(number.name)] =
+            std::to_string(std::min(attributes.*number.value, number.most));
     if (attributes.max_receives > 0)
         all["RedrivePolicy"] =
             to_text({{"deadLetterTargetArn", talk.arn_of("sqs", attributes.dead_letters)},

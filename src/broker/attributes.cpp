@@ -11,10 +11,10 @@ bool is_name_character(char c) {
     return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '_';
 }
 
-// Every field has a row, except the labels; in changes also sqs_ranges, and the two settings for
-// transactions, which are attributes of another queue (Core::adapt_undecided).
+// Every field has a row, except the labels; in changes also sqs_ranges, any_range, and the two
+// settings for transactions, which are attributes of another queue (Core::adapt_undecided).
 static_assert(field_count<Attributes>() == queue_table.size() + 1, "a field has no row");
-static_assert(field_count<AttributeChanges>() == queue_table.size() + 4, "a field has no row");
+static_assert(field_count<AttributeChanges>() == queue_table.size() + 5, "a field has no row");
 static_assert(field_count<SubscriptionAttributes>() == subscription_table.size(),
               "a field has no row");
 static_assert(field_count<SubscriptionChanges>() == subscription_table.size(),
@@ -32,6 +32,8 @@ static_assert(fixed_rows_in(queue_table) == 16 && fixed_rows_in(subscription_tab
 
 constexpr QueueTable stored_queue_table{oldest_format, by_tag<queue_numbers>, by_tag<queue_texts>,
                                         by_tag<queue_booleans>};
+
+constexpr QueueTable cmq_queue_table{oldest_format, cmq_queue_numbers, queue_texts, queue_booleans};
 
 /// A dead-letter queue needs max_receives or max_age, and these need a dead-letter queue.
 std::optional<Refusal> change_dead_letters(Attributes& attributes,
@@ -81,8 +83,11 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         attributes.visibility_timeout = 0;
         others.visibility_timeout.reset();
     }
-    if (auto refusal = change(queue_table, attributes, others))
+    if (auto refusal =
+            change(changes.any_range ? queue_table : cmq_queue_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
+    if (attributes.retention > finite_retention_max && attributes.retention != forever)
+        return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (!query_interval.holds(changes.query_interval.value_or(query_interval.usual)))
         return tl::unexpected(Refusal{Reason::out_of_range, "firstQueryInterval"});
     if (!max_queries.holds(changes.max_queries.value_or(max_queries.usual)))
@@ -115,6 +120,24 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
     return attributes;
 }
 
+bool exceeds_cmq_ranges(const AttributeChanges& changes) {
+    for (std::size_t at = 0; at < queue_numbers.size(); ++at) {
+        const auto& wanted = changes.*queue_numbers[at].change;
+        if (wanted && queue_numbers[at].range.takes(*wanted) &&
+            !cmq_queue_numbers[at].range.takes(*wanted))
+            return true;
+    }
+    return false;
+}
+
+Attributes within_cmq_ranges(Attributes attributes) {
+    for (const auto& row : cmq_queue_numbers) {
+        auto& value = attributes.*row.value;
+        if (value != 0) value = std::clamp(value, row.range.least, row.range.most);  // 0: none
+    }
+    return attributes;
+}
+
 bool is_queue_name(std::string_view name) {
     const auto stem = is_fifo_name(name) ? name.substr(0, name.rfind('.')) : name;
     return !stem.empty() && name.size() <= static_cast<std::size_t>(name_bytes_max) &&
@@ -140,9 +163,9 @@ FormatVersion version_of(const Attributes& attributes) {
 FormatVersion version_of(const AttributeChanges& changes) {
     const bool has_queries = changes.query_interval || changes.max_queries;
     const bool is_for_sqs = !changes.labels.empty() || changes.sqs_ranges;
-    return std::max({version_in(queue_table, changes),
-                     has_queries ? transaction_format : oldest_format,
-                     is_for_sqs ? sqs_format : oldest_format});
+    return std::max(
+        {version_in(queue_table, changes), has_queries ? transaction_format : oldest_format,
+         is_for_sqs ? sqs_format : oldest_format, changes.any_range ? jobs_format : oldest_format});
 }
 
 FormatVersion version_of(const SubscriptionChanges& changes) {

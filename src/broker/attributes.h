@@ -88,6 +88,17 @@ inline constexpr std::array queue_booleans{
 };
 inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 
+/// The same numbers with the ranges of the CMQ API.
+inline constexpr auto cmq_queue_numbers = [] {
+    auto rows = queue_numbers;
+    for (auto& row : rows) {
+        if (row.value == &Attributes::max_messages) row.range = cmq_max_messages;
+        if (row.value == &Attributes::retention) row.range = cmq_retention;
+        if (row.value == &Attributes::delay) row.range = cmq_delay;
+    }
+    return rows;
+}();
+
 /// A name that is not in `rows` does not compile.
 consteval auto row_named(const auto& rows, std::string_view name) {
     return *std::ranges::find(rows, name, [](const auto& row) { return row.name; });
@@ -148,6 +159,12 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
 /// The same for a subscription.
 tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
                                                       const SubscriptionChanges& changes);
+
+/// Whether `changes` have a number that is valid only with `any_range`.
+bool exceeds_cmq_ranges(const AttributeChanges& changes);
+/// Returns `attributes` as clients of the CMQ API see them: a number beyond its range there is
+/// replaced by the nearest limit.
+Attributes within_cmq_ranges(Attributes attributes);
 
 /// Of queues and topics: letters, digits, '-' and '_', then perhaps ".fifo"; at most 80 in all.
 bool is_queue_name(std::string_view name);

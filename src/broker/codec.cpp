@@ -134,6 +134,7 @@ void put(Encoder& out, const AttributeChanges& changes, FormatVersion version) {
     for (const auto& number : {changes.query_interval, changes.max_queries})
         if (number) out.zigzag(*number);
     if (version >= sqs_format) put_third(out, changes);
+    if (version >= jobs_format) out.u8(changes.any_range);
     encode_tagged(queue_table, changes, version, out);
 }
 
@@ -149,6 +150,7 @@ AttributeChanges get_changes(Decoder& in, bool has_later, FormatVersion version)
     if ((later & interval_given) != 0) changes.query_interval = in.zigzag();
     if ((later & queries_given) != 0) changes.max_queries = in.zigzag();
     if (version >= sqs_format) get_third(in, changes);
+    if (version >= jobs_format) changes.any_range = in.u8() != 0;
     decode_tagged(queue_table, changes, version, in);
     return changes;
 }
@@ -237,6 +239,7 @@ struct Put {
             out.u8(static_cast<std::uint8_t>(send.dedup_by))
                 .u8(send.skips_delay)
                 .u32(send.counted_bytes);
+        if (version >= jobs_format) out.zigzag(milliseconds_of(send.at));
     }
     void operator()(const Receive& receive) const {
         tag(tag_receive).text(receive.queue).varint(receive.count);
@@ -406,6 +409,7 @@ Result<Action> get_send(Decoder& in, FormatVersion version) {
         send.skips_delay = in.u8() != 0;
         send.counted_bytes = in.u32();
     }
+    if (version >= jobs_format) send.at = stamp_of(in.zigzag());
     return send;
 }
 

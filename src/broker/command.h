@@ -110,8 +110,11 @@ struct AttributeChanges {
     /// Names and new values; nothing: remove it.
     std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
     /// The ranges are those of SQS: the visibility timeout may be 0, and any number of queues may
-    /// share a dead-letter queue.
+    /// share a dead-letter queue, which since version 12 may have one itself.
     bool sqs_ranges = false;
+    /// The ranges are ours, not those of the CMQ API (limits.h), and dead-letter queues may be
+    /// shared and chained. Since version 12.
+    bool any_range = false;
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
@@ -207,12 +210,18 @@ struct Send {
     /// Unless 0, the size of each message as its client counts it, which the queue's limit is
     /// compared with. The API must have limited the real one. Since version 9.
     std::uint32_t counted_bytes = 0;
+    /// Unless 0, the wall time at which the messages are ready; it replaces all delays. Since
+    /// version 12.
+    Stamp at{};
 
     Traits traits() const {
         const bool is_for_sqs =
             dedup_by != DedupBy::id_and_content || skips_delay || counted_bytes > 0;
         const bool is_plain = stream.source.empty() && properties.empty();
-        const auto format = is_for_sqs ? sqs_format : is_plain ? oldest_format : topic_format;
+        const auto format = at != Stamp{} ? jobs_format
+                            : is_for_sqs  ? sqs_format
+                            : is_plain    ? oldest_format
+                                          : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
                       {&bodies, block});

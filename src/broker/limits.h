@@ -15,24 +15,37 @@ struct Range {
     constexpr bool takes(std::int64_t value) const { return holds(value) || value == usual; }
 };
 
-inline constexpr Range max_messages{1'000'000, 1'000'000'000, 100'000'000};
+/// As a retention: messages never expire. It is greater than every other duration in seconds.
+inline constexpr std::int64_t forever = INT32_MAX;
+inline constexpr std::int64_t year = 31'536'000;  // s
+
+inline constexpr Range max_messages{1, 1'000'000'000, 100'000'000};
 inline constexpr Range polling_wait{0, 30, 0};             // s
 inline constexpr Range visibility_timeout{1, 43'200, 30};  // s
 inline constexpr Range max_message_bytes{1'024, 1'048'576, 65'536};
-inline constexpr Range retention{60, 1'296'000, 345'600};  // s
-inline constexpr Range rewind{0, 1'296'000, 0};            // s, and at most the retention
-inline constexpr std::int64_t usual_rewind = 3'600;        // s; of queues made by `cmq` commands
-inline constexpr Range delay{0, 3'600, 0};                 // s
-inline constexpr Range retry_delay{1, 43'200, 0};          // s
-inline constexpr Range max_receives{1, 1'000, 0};  // receives before a message is a dead letter
-inline constexpr Range max_age{300, 43'200, 0};    // s before it is one; below the retention
-inline constexpr std::size_t dead_letter_sources_max = 6;  // of one queue
-inline constexpr Range query_interval{1, 3'600, 10};       // s, between questions to a producer
-inline constexpr Range max_queries{1, 1'000, 15};          // about one transaction
-inline constexpr Range redrive{1, 1'000, 100};             // messages a request
-inline constexpr Range batch{1, 16, 1};                    // messages or handles a request
+inline constexpr Range retention{60, forever, 345'600};  // s
+inline constexpr std::int64_t finite_retention_max = 10 * year;
+inline constexpr Range rewind{0, 1'296'000, 0};       // s, and at most the retention
+inline constexpr std::int64_t usual_rewind = 3'600;   // s; of queues made by `cmq` commands
+inline constexpr Range delay{0, year, 0};             // s
+inline constexpr Range retry_delay{1, 43'200, 0};     // s
+inline constexpr Range max_receives{1, 1'000, 0};     // receives before a message is a dead letter
+inline constexpr Range max_age{300, 43'200, 0};       // s before it is one; below the retention
+inline constexpr Range query_interval{1, 3'600, 10};  // s, between questions to a producer
+inline constexpr Range max_queries{1, 1'000, 15};     // about one transaction
+inline constexpr Range redrive{1, 1'000, 100};        // messages a request
+inline constexpr Range batch{1, 16, 1};               // messages or handles a request
 inline constexpr Range peek{1, 100, 10};
 inline constexpr Range track_page{1, 1'000, 100};  // events of a track
+
+// The narrower limits of the CMQ API. They hold for requests without `anyRange`, and for all
+// commands before format 12.
+inline constexpr Range cmq_max_messages{1'000'000, max_messages.most, max_messages.usual};
+inline constexpr Range cmq_retention{retention.least, 1'296'000, retention.usual};  // s
+inline constexpr Range cmq_delay{0, 3'600, 0};                                      // s
+inline constexpr std::size_t cmq_dead_letter_sources_max = 6;                       // of one queue
+
+inline constexpr std::int64_t transaction_retention = 1'296'000;  // s; of undecided messages
 
 inline constexpr Range clock_move{0, std::int64_t{366} * 86'400'000, 0};  // ms at once
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/limits.h"
 #include "protocol/form_content.h"
 
 namespace cmq::client {
@@ -44,15 +45,24 @@ void add_list(auth::Parameters& parameters, const std::string& name,
 Result<Call> sending(std::string_view queue, std::span<const std::string> bodies,
                      const SendOptions& options) {
     auto parameters = of_queue(queue);
-    if (options.delay.count() != 0)
+    if (options.at) {
+        constexpr std::int64_t earliest = 1'000'000'000'000;  // the API takes less for seconds
+        parameters.emplace_back("deliverTime",
+                                std::to_string(std::max(milliseconds_of(*options.at), earliest)));
+        // A broker of an earlier release refuses this, instead of delivering the message at once.
+        parameters.emplace_back("delaySeconds", std::to_string(broker::delay.most));
+    } else if (options.delay.count() != 0) {
         parameters.emplace_back("delaySeconds", std::to_string(options.delay.count()));
+        if (!broker::cmq_delay.holds(options.delay.count()))
+            add_choice(parameters, "anyRange", true);
+    }
     if (options.in_transaction) parameters.emplace_back("transaction", "1");
     return putting("SendMessage", std::move(parameters), bodies, options);
 }
 
 Result<Call> publishing(std::string_view topic, std::span<const std::string> bodies,
                         const SendOptions& options) {
-    if (options.delay.count() != 0)
+    if (options.delay.count() != 0 || options.at)
         return fail(Code::invalid, "what is published cannot be delayed");
     return putting("PublishMessage", of_topic(topic), bodies, options);
 }

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,13 +24,14 @@ struct Call {
 
 /// The same for all messages of one request.
 struct SendOptions {
-    std::chrono::seconds delay{0};    // 0 to 3600; not when publishing
+    std::chrono::seconds delay{0};    // up to a year; not when publishing
     std::string dedup_id{};           // at most 128 bytes; empty: none
     std::string group{};              // in a FIFO queue: messages of a group come in order
     MessageAttributes attributes{};   // up to 10
     std::vector<std::string> tags{};  // up to 5; subscriptions select by them
     std::string routing_key{};
     bool in_transaction = false;  // nobody receives it before it is committed
+    std::optional<Stamp> at{};    // when to deliver it, in place of `delay`
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };
 

@@ -18,6 +18,8 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
     add_given(parameters, "firstQueryInterval", changes.query_interval);
     add_given(parameters, "maxQueryCount", changes.max_queries);
     add_texts_and_booleans(parameters, broker::queue_table, changes);
+    if (changes.dead_letters || broker::exceeds_cmq_ranges(changes))
+        add_choice(parameters, "anyRange", true);
     return parameters;
 }
 
@@ -99,8 +101,10 @@ Result<RewindPeeked> Client::peek_rewind(std::string_view queue, const std::stri
 }
 
 Result<QueueDetails> Client::queue(std::string_view queue) {
+    auto parameters = of_queue(queue);
+    add_choice(parameters, "anyRange", true);
     const auto answer =
-        CMQ_TRY(session_->call("GetQueueAttributes", of_queue(queue), Repeat::elsewhere));
+        CMQ_TRY(session_->call("GetQueueAttributes", parameters, Repeat::elsewhere));
     return decode_queue_details(answer);
 }
 

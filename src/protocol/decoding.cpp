@@ -49,6 +49,10 @@ Decoded<bool> may_create(const Fields& fields, std::string_view name) {
     return CMQ_TRY(truth(fields, "anyName")).value_or(false) || broker::is_plain_name(name);
 }
 
+Decoded<bool> has_any_range(const Fields& fields) {
+    return CMQ_TRY(truth(fields, "anyRange")).value_or(false);
+}
+
 Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {
     return place_named(CMQ_TRY(fields.required("queueName")), space);
 }

@@ -30,6 +30,10 @@ Decoded<std::string_view> subscription_name(const Fields& fields);
 /// which is ours, allows all. errors  10360.
 Decoded<bool> may_create(const Fields& fields, std::string_view name);
 
+/// Whether the request has `anyRange`, which is ours: it replaces the limits of the contract by
+/// those of the broker (broker/limits.h). errors  10360.
+Decoded<bool> has_any_range(const Fields& fields);
+
 /// Where messages wait: in queue "orders", or for subscription "news.audit".
 /// errors  10390, 10020.
 struct Place {

@@ -242,6 +242,8 @@ WireError wire_error(const broker::Refusal& refusal) {
         refusal.field == "targetQueueName" || refusal.field == "deadLetterQueueName";
     if (is_other && (refusal.reason == queue_missing || refusal.reason == queue_name_format))
         text += ": " + refusal.field;
+    if (refusal.reason == delay_out_of_range && refusal.field == "deliverTime")
+        text += ": the time of delivery is more than 365 days away";
     if (refusal.reason == delay_out_of_range && refusal.field == "fifo")
         text += ": a queue in strict order takes no delayed messages";
     if (refusal.reason == delay_out_of_range && refusal.field == "retention")

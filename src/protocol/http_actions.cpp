@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "broker/attributes.h"
 #include "broker/trace_context.h"
 #include "protocol/action_table.h"
+#include "protocol/decoding.h"
 #include "protocol/form_content.h"
 #include "protocol/v3.h"
 
@@ -99,6 +101,39 @@ std::string encode_deleted(const Requested& asked, const broker::Deleted& delete
     JsonWriter json;
     begin_envelope(json, asked.client_request_id, error, request_id);
     write_failed(json, parameter, items, deleted.failed);
+    json.end_object();
+    return json.take();
+}
+
+/// Returns `reply` with the attributes of queues as clients of the CMQ API see them. Nothing: it
+/// has none, or the request asks for them as they are.
+std::optional<broker::Reply> narrowed(const Requested& asked, const broker::Reply& reply) {
+    const auto narrow = [](auto& queue) {
+        queue.attributes = broker::within_cmq_ranges(std::move(queue.attributes));
+    };
+    std::optional<broker::Reply> seen;
+    const auto* view = std::get_if<broker::QueueView>(&reply);
+    if (view && !broker::subscription_in(view->name)) {
+        narrow(std::get<broker::QueueView>(seen.emplace(reply)));
+    } else if (std::holds_alternative<broker::AttributesSet>(reply)) {
+        narrow(std::get<broker::AttributesSet>(seen.emplace(reply)));
+    } else if (std::holds_alternative<broker::Described>(reply)) {
+        std::ranges::for_each(std::get<broker::Described>(seen.emplace(reply)).queues, narrow);
+    }
+    if (seen && asked.parameters && has_any_range(Fields(*asked.parameters)).value_or(false))
+        return std::nullopt;
+    return seen;
+}
+
+std::string encode_reply(const Requested& asked, const broker::Answer& answer,
+                         const EncodeOptions& options) {
+    if (asked.api == Api::v3) return v3::encode(asked, answer, options);
+    const auto* deleted = std::get_if<broker::Deleted>(&*answer.outcome);
+    if (deleted && !deleted->failed.empty())
+        return encode_deleted(asked, *deleted, options.request_id);
+    JsonWriter json;
+    begin_envelope(json, asked.client_request_id, {}, options.request_id);
+    asked.action->encode(json, answer, options);
     json.end_object();
     return json.take();
 }
@@ -247,15 +282,9 @@ std::string encode(const Requested& asked, const broker::Answer& answer,
     if (!answer.outcome) return refused(wire_error(answer.outcome.error()));
     if (asks_for_route(asked) && options.tcp_addresses.empty())
         return refused(wire_error(Row::no_tcp));
-    if (asked.api == Api::v3) return v3::encode(asked, answer, options);
-    const auto* deleted = std::get_if<broker::Deleted>(&*answer.outcome);
-    if (deleted && !deleted->failed.empty())
-        return encode_deleted(asked, *deleted, options.request_id);
-    JsonWriter json;
-    begin_envelope(json, asked.client_request_id, {}, options.request_id);
-    asked.action->encode(json, answer, options);
-    json.end_object();
-    return json.take();
+    if (auto seen = narrowed(asked, *answer.outcome))
+        return encode_reply(asked, {*std::move(seen), {}}, options);
+    return encode_reply(asked, answer, options);
 }
 
 std::string encode_error(const Refused& refused, std::string_view request_id) {

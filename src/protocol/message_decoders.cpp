@@ -12,10 +12,10 @@ namespace cmq::protocol {
 namespace {
 
 /// A delay out of range has an error of its own.
-Decoded<std::int64_t> delay_of(const Fields& fields) {
+Decoded<std::int64_t> delay_of(const Fields& fields, broker::Range range) {
     constexpr int out_of_range = 10350;
-    const auto delay = within(fields, "delaySeconds", broker::delay);
-    if (delay) return delay->value_or(broker::delay.usual);
+    const auto delay = within(fields, "delaySeconds", range);
+    if (delay) return delay->value_or(range.usual);
     if (delay.error().module != out_of_range) return tl::unexpected(delay.error());
     return refuse(broker::Reason::delay_out_of_range, "delaySeconds");
 }
@@ -53,9 +53,15 @@ Decoded<void> add_topic_properties(const Fields& fields, broker::Properties& pro
 
 Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_many) {
     broker::Send send{CMQ_TRY(queue_name(fields)), 0, {}, {}};
-    send.delay = CMQ_TRY(delay_of(fields));
+    if (fields.names("deliverTime")) {  // ours; it takes the place of delaySeconds
+        send.at = std::max(CMQ_TRY(time_of(fields, "deliverTime")), stamp_of(1));
+    } else {
+        const auto range = CMQ_TRY(has_any_range(fields)) ? broker::delay : broker::cmq_delay;
+        send.delay = CMQ_TRY(delay_of(fields, range));
+    }
     if (CMQ_TRY(truth(fields, "transaction")).value_or(false)) {
         if (send.delay > 0) return refuse(Row::out_of_range, "delaySeconds");
+        if (send.at != Stamp{}) return refuse(Row::out_of_range, "deliverTime");
         const auto interval = CMQ_TRY(within(fields, "firstQueryInterval", first_query));
         send.delay = interval.value_or(0);
         space = space_of(space, broker::Kind::transaction);
@@ -165,7 +171,7 @@ Decoded<Call> cancel_message(const Fields& fields, broker::Namespace space) {
     command.id.value = static_cast<std::uint64_t>(*CMQ_TRY(fields.number("msgId")));
     if (fields.names("delaySeconds")) {  // an empty value must not delete the message
         CMQ_TRY(fields.required("delaySeconds"));
-        command.delay = CMQ_TRY(delay_of(fields));
+        command.delay = CMQ_TRY(delay_of(fields, broker::delay));
     }
     return call_of(space, broker::Action{command});
 }

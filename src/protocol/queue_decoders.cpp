@@ -12,6 +12,7 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
     broker::AttributeChanges changes;
     for (const auto& row : broker::queue_numbers)
         changes.*row.change = CMQ_TRY(fields.number(row.name));
+    changes.any_range = CMQ_TRY(has_any_range(fields));
     changes.dead_letters = fields.find("deadLetterQueueName");
     if (changes.dead_letters && !broker::is_queue_name(*changes.dead_letters))
         return refuse(broker::Reason::queue_name_format, "deadLetterQueueName");
@@ -66,6 +67,7 @@ Decoded<Call> set_queue_attributes(const Fields& fields, broker::Namespace space
 
 Decoded<Call> get_queue_attributes(const Fields& fields, broker::Namespace space) {
     const auto place = CMQ_TRY(place_of(fields, space));
+    CMQ_TRY(has_any_range(fields));  // only checked here: it is for the answer
     return call_of(place.space, broker::Question{broker::GetQueue{place.queue}});
 }
 

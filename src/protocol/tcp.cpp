@@ -65,9 +65,9 @@ Decoded<Call> send(const Message& message, broker::Namespace space) {
     broker::Send send{queue, 0, {}, bodies_in(message, how_many)};
     if (!broker::is_queue_name(send.queue))
         return refuse(broker::Reason::queue_name_format, "queueName");
-    const auto delay = within(message, 3, broker::delay, "delaySeconds");
+    const auto delay = within(message, 3, broker::cmq_delay, "delaySeconds");
     if (!delay) return refuse(broker::Reason::delay_out_of_range, "delaySeconds");
-    send.delay = delay->value_or(broker::delay.usual);
+    send.delay = delay->value_or(broker::cmq_delay.usual);
     CMQ_TRY(check_bodies(send.bodies));
     if (message.number(4).value_or(0) != 0) {
         if (send.delay > 0) return refuse(broker::Reason::delay_out_of_range, "delaySeconds");

@@ -39,7 +39,7 @@ void write(JsonWriter& json, const broker::QueueView& queue, Unit unit) {
         .text("QueueName", queue.name)
         .number("Qps", 5'000)
         .number("Bps", 52'428'800)
-        .number("MaxDelaySeconds", broker::delay.most);
+        .number("MaxDelaySeconds", broker::cmq_delay.most);
     for (const auto& row : broker::queue_numbers)
         if (row.since == broker::oldest_format)  // the others are ours, or below
             json.number(capitalised(row.name), attributes.*row.value);

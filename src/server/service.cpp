@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "broker/attributes.h"
 #include "net/http_client.h"
 
 namespace cmq::server {
@@ -65,6 +66,16 @@ decltype(cluster::Call::what) routed(What& what) {
     };
     std::visit(take, call);
     return request;
+}
+
+/// Null: the call neither creates nor changes a queue.
+broker::AttributeChanges* attribute_changes_in(decltype(protocol::Call::what)& what) {
+    auto* command = std::get_if<broker::Command>(&what);
+    if (!command) return nullptr;
+    if (auto* create = std::get_if<broker::CreateQueue>(&command->action))
+        return &create->attributes;
+    auto* set = std::get_if<broker::SetQueueAttributes>(&command->action);
+    return set ? &set->attributes : nullptr;
 }
 
 }  // namespace
@@ -168,6 +179,10 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     if (query && std::holds_alternative<broker::ListSchedulePage>(query->question) &&
         router.format() < broker::content_format)
         query->question = broker::ListSchedules{};  // the leader may not know pages
+    // During an upgrade, what the previous release can do must not need the new format.
+    if (auto* changes = attribute_changes_in(what); changes && changes->any_range)
+        changes->any_range =
+            router.format() >= broker::jobs_format || broker::exceeds_cmq_ranges(*changes);
     exchange->set_call({routed(what), call.polling_wait, request.remote, request.key});
     if (exchange->is_receive()) {
         if (!exchange->may_poll())

@@ -29,6 +29,14 @@ void clear(Core& core, Queue& queue, Stamp now) {
     queue.dedup.sends->forget_before(queue.dedup.first);
 }
 
+/// Whether dead letters that go to `target` can end up in `queue`.
+bool leads_to(Core& core, const Queue& target, const Queue& queue) {
+    const auto* next = &target;
+    for (auto left = queues_max; next && next != &queue && left > 0; --left)
+        next = core.find(next->space, next->attributes.dead_letters);
+    return next == &queue;
+}
+
 /// Checks the dead-letter queue in `attributes`. Nothing: it can take dead letters of `queue`,
 /// which is null while it is created.
 std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namespace space,
@@ -42,6 +50,13 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
     if (to == name) return refused("a queue cannot take its own dead letters");
     const auto* target = core.find(space, to);
     if (!target) return refused("there is no queue \"" + to + "\" to take them");
+    if (core.format >= jobs_format) {
+        if (queue && queue->attributes.dead_letters == to) return std::nullopt;
+        if (queue && leads_to(core, *target, *queue))
+            return refused("the dead letters of queue \"" + to +
+                           "\" lead back to this queue, and there are no cycles");
+        if (changes.any_range || changes.sqs_ranges) return std::nullopt;
+    }
     if (!target->attributes.dead_letters.empty())
         return refused("queue \"" + to +
                        "\" has a dead-letter queue itself, and there are no chains: "
@@ -49,10 +64,10 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
     if (queue && !core.dead_letter_sources.of(*queue).empty())
         return refused("this queue takes dead letters itself");
     const auto& others = core.dead_letter_sources.of(*target);
-    if (!changes.sqs_ranges && others.size() >= dead_letter_sources_max &&
+    if (!changes.sqs_ranges && others.size() >= cmq_dead_letter_sources_max &&
         !(queue && others.contains(queue->id())))
         return refused("queue \"" + to + "\" takes those of " +
-                       std::to_string(dead_letter_sources_max) + " queues already");
+                       std::to_string(cmq_dead_letter_sources_max) + " queues already");
     return std::nullopt;
 }
 

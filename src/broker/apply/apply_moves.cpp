@@ -192,8 +192,8 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    if (command.delay && !delay.holds(*command.delay))
-        return refuse(Reason::delay_out_of_range, "delaySeconds");
+    if (auto refusal = check_delay(core, command.delay.value_or(0)))
+        return tl::unexpected(std::move(*refusal));
     const auto sequence = find_message(core.store, queue, queue.floors, command.id);
     auto* held = sequence ? queue.held.find(*sequence) : nullptr;
     const bool is_ready = sequence && !held && !is_over(core.store, queue, *sequence);
@@ -245,7 +245,7 @@ void Core::adapt_undecided(const Queue& queue, const AttributeChanges& changes) 
     its.visibility_timeout =
         changes.query_interval.value_or(waiting->attributes.visibility_timeout);
     its.max_receives = changes.max_queries.value_or(waiting->attributes.max_receives);
-    its.retention = retention.most;
+    its.retention = transaction_retention;
     its.max_messages = queue.attributes.max_messages;
     its.max_message_bytes = queue.attributes.max_message_bytes;
     its.dead_letters = queue.attributes.dead_letters;

@@ -122,6 +122,24 @@ bool expires_first(const Core& core, const Queue& queue, std::int64_t wait) {
     return core.format >= content_format && wait >= queue.attributes.retention;
 }
 
+/// Returns how long the messages of `send` stay hidden.
+tl::expected<std::chrono::milliseconds, Refusal> delay_of(const Core& core, const Queue& queue,
+                                                          const Send& send, Stamp now) {
+    const bool is_open = kind_of(queue.space) == Kind::transaction;
+    const bool has_time = send.at != Stamp{};
+    const auto usual = is_open ? queue.attributes.visibility_timeout : queue.attributes.delay;
+    std::chrono::milliseconds wait =
+        seconds(send.delay != 0 || send.skips_delay ? send.delay : usual);
+    if (has_time) wait = std::max(core.store.time.at_wall(send.at), now) - now;
+    if (has_time && (is_open || wait > seconds(delay.most)))
+        return refuse(Reason::delay_out_of_range, "deliverTime");
+    if (queue.groups && (send.delay > 0 || has_time))
+        return refuse(Reason::delay_out_of_range, "fifo");
+    if (!is_open && expires_first(core, queue, std::chrono::floor<seconds>(wait).count()))
+        return refuse(Reason::delay_out_of_range, "retention");
+    return wait;
+}
+
 /// Nothing: there is room.
 std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, std::int64_t wait) {
     if (!has_room(queue, send.bodies.size())) return Refusal{Reason::queue_full, {}};
@@ -138,7 +156,8 @@ void foresee(Queue& queue, Stamp now) {
     const auto& attributes = queue.attributes;
     if (attributes.max_age > 0 && queue.due.age == never)
         queue.due.age = now + seconds(attributes.max_age);
-    if (queue.due.retention == never) queue.due.retention = now + seconds(attributes.retention);
+    if (queue.due.retention == never && attributes.retention != forever)
+        queue.due.retention = now + seconds(attributes.retention);
     if (attributes.rewind > 0 && queue.due.rewind == never)
         queue.due.rewind = now + seconds(attributes.rewind);
 }
@@ -174,22 +193,21 @@ std::string choice_of(const Properties& properties) {
     return text;
 }
 
-/// Appends messages that are ready after `wait` seconds.
-void put_later(Core& core, Queue& queue, const Arrival& arrival, std::int64_t wait) {
-    if (wait == 0) return put(core, queue, arrival);
+/// Appends messages that are ready after `wait`.
+void put_later(Core& core, Queue& queue, const Arrival& arrival, std::chrono::milliseconds wait) {
+    if (wait.count() == 0) return put(core, queue, arrival);
     const auto sequence = queue.next;
     const auto now = arrival.first.born;
     append(core.store, queue, arrival);
     for (std::uint32_t at = 0; at < arrival.count; ++at)
-        hold_until(core.store, queue, sequence + at, behind(arrival.first, at),
-                   now + seconds(wait));
+        hold_until(core.store, queue, sequence + at, behind(arrival.first, at), now + wait);
     foresee(queue, now);
     core.reschedule(queue);
 }
 
 /// Stores all bodies but the first `skipped`.
 Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& send,
-                  std::int64_t wait, std::size_t skipped) {
+                  std::chrono::milliseconds wait, std::size_t skipped) {
     const auto count = static_cast<std::uint32_t>(send.bodies.size() - skipped);
     auto first = number(core, context, send.bodies);
     first = behind(first, static_cast<std::uint32_t>(skipped));
@@ -220,7 +238,7 @@ std::uint64_t untraced_content_of(const Sending& sending) {
     for (const auto& [name, value] : attributes)
         if (!is_trace_context(name, value)) digest = xxh3(value, xxh3(name, digest));
     if constexpr (std::is_same_v<Sending, Send>)
-        digest += static_cast<std::uint64_t>(sending.delay);
+        digest += static_cast<std::uint64_t>(sending.delay + milliseconds_of(sending.at));
     return digest_of(sending.bodies, digest + sending.bodies.size());
 }
 
@@ -304,7 +322,7 @@ void deliver(Core& core, Subscription& subscription, const Arrival& message, std
         else
             core.track(waiting, message.first.id, Happening::moved, "to ", target->name);
         const bool may_wait = may_hold(core.store, target->tally.delayed, 1);
-        return put_later(core, *target, message, may_wait ? target->attributes.delay : 0);
+        return put_later(core, *target, message, seconds(may_wait ? target->attributes.delay : 0));
     }
     if (!target)
         core.track(waiting, message.first.id, Happening::waits, "there is no queue ",
@@ -365,6 +383,13 @@ void Core::remember(Queue& queue, std::string_view id, const Dedup::Earlier& ear
     queue.dedup.sends->remember(store.flush, queue.id(), queue.dedup.next++, id, earlier, now);
 }
 
+std::optional<Refusal> check_delay(const Core& core, std::int64_t wait) {
+    if (!delay.holds(wait)) return Refusal{Reason::delay_out_of_range, "delaySeconds"};
+    if (!cmq_delay.holds(wait) && core.format < jobs_format)
+        return Refusal{Reason::format_too_old, {}};
+    return std::nullopt;
+}
+
 bool takes(const Queue& queue, std::uint64_t group) {
     const auto digest = group == 0 ? digest_of_group({}) : group;
     return has_room(queue, 1) &&
@@ -391,18 +416,15 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     const auto reached = core.reach(context, send.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    const auto usual_wait = is_open ? queue.attributes.visibility_timeout : queue.attributes.delay;
-    const auto wait = send.delay != 0 || send.skips_delay ? send.delay : usual_wait;
     const auto& [source, positions] = send.stream;
     const bool is_numbered =
         positions.size() == send.bodies.size() &&
         std::ranges::adjacent_find(positions, std::greater_equal<>()) == positions.end();
     if (!source.empty() && (!is_numbered || source.size() > stream_source_bytes_max))
         return refuse(Reason::out_of_range, "streamPosition");
-    if (!delay.holds(send.delay)) return refuse(Reason::delay_out_of_range, "delaySeconds");
-    if (queue.groups && send.delay > 0) return refuse(Reason::delay_out_of_range, "fifo");
-    if (!is_open && expires_first(core, queue, wait))
-        return refuse(Reason::delay_out_of_range, "retention");
+    if (auto refusal = check_delay(core, send.delay)) return tl::unexpected(std::move(*refusal));
+    const auto hidden_for = CMQ_TRY(delay_of(core, queue, send, context.now));
+    const auto wait = std::chrono::ceil<seconds>(hidden_for).count();
     if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(core, queue, send, context.now)) return *std::move(answer);
@@ -413,7 +435,7 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     const auto silent = core.store.time.born_by(context.now, stream_memory);
     if (!source.empty() && !core.streams.make_room(queue.id(), source, silent))
         return refuse(Reason::too_many_streams, "streamId");
-    const auto sent = store_bodies(core, queue, context, send, wait, skipped);
+    const auto sent = store_bodies(core, queue, context, send, hidden_for, skipped);
     const std::string delayed = is_open     ? "in a transaction"
                                 : wait == 0 ? ""
                                             : "comes after " + std::to_string(wait) + " s";

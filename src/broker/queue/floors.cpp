@@ -23,10 +23,11 @@ void for_each_part(Store& store, Queue& queue, std::uint64_t from, std::uint64_t
 
 Stamp due_after(Store& store, Queue& queue, std::uint64_t sequence, std::int64_t lifetime) {
     const auto born = born_from(store, queue, sequence);
-    return born ? store.time.aged(*born, seconds(lifetime)) : never;
+    return born && lifetime != forever ? store.time.aged(*born, seconds(lifetime)) : never;
 }
 
 Stamp retention_cut(const Store& store, const Queue& queue, Stamp now) {
+    if (queue.attributes.retention == forever) return stamp_of(-1);  // before every message
     return store.time.born_by(now, seconds(queue.attributes.retention));
 }
 Stamp rewind_cut(const Store& store, const Queue& queue, Stamp now) {
