@@ -4,6 +4,8 @@
 #include <limits>
 #include <set>
 
+#include "base/text.h"
+#include "base/userinfo.h"
 #include "config/files.h"
 #include "config/values.h"
 #include "config/yaml.h"
@@ -267,6 +269,33 @@ const std::vector<Row>& cluster_rows() {
     return table;
 }
 
+Status assign_proxy(Draft& draft, const std::string& text) {
+    if (has_userinfo(text))
+        return fail(Code::invalid,
+                    "a user name and password belong in push.proxy_credentials_file");
+    const auto url = parse_url(text);
+    if (!url || url->secure || url->target != "/")
+        return fail(Code::invalid, "the form http://HOST:PORT is expected");
+    draft.options.push.proxy = text;
+    return {};
+}
+
+/// Returns USER:PASSWORD, or nothing if no file is named.
+Result<std::string> read_proxy_credentials(const node::PushOptions& push) {
+    const auto& file = push.proxy_credentials_file;
+    if (file.empty()) return std::string();
+    if (push.proxy.empty())
+        return fail(Code::invalid, "push.proxy_credentials_file needs push.proxy");
+    CMQ_TRY(check_private(file));
+    auto credentials = CMQ_TRY(read_secret(file));
+    constexpr std::size_t bytes_max = 1'024;
+    if (credentials.find(':') == std::string::npos || has_control_characters(credentials) ||
+        credentials.size() > bytes_max)
+        return fail(Code::invalid, file.string() + " must hold USER:PASSWORD, in at most " +
+                                       std::to_string(bytes_max) + " bytes");
+    return credentials;
+}
+
 const std::vector<Row>& push_rows() {
     using node::Options;
     static const std::vector<Row> table{
@@ -276,6 +305,9 @@ const std::vector<Row>& push_rows() {
         {{"push.ca", "path", "",
           "CA certificates (PEM) for verifying HTTPS endpoints, instead of the system's"},
          path([](Options & o) -> auto& { return o.push.ca_file; })},
+        {{"push.proxy", "URL", "", "HTTP proxy for all pushes, as http://HOST:PORT"}, assign_proxy},
+        {{"push.proxy_credentials_file", "path", "", "file with USER:PASSWORD for that proxy"},
+         path([](Options & o) -> auto& { return o.push.proxy_credentials_file; })},
     };
     return table;
 }
@@ -448,10 +480,12 @@ Result<node::Options> parse_server(std::string_view text, const fs::path& file) 
     auto draft = CMQ_TRY(parse_draft(text, file));
     const auto folder = file.parent_path();
     auto& options = draft.options;
-    for (auto* relative : {&options.data, &options.certificate, &options.key, &options.ca_file,
-                           &options.ca_key_file, &options.push.ca_file})
+    for (auto* relative :
+         {&options.data, &options.certificate, &options.key, &options.ca_file, &options.ca_key_file,
+          &options.push.ca_file, &options.push.proxy_credentials_file})
         if (!relative->empty()) *relative = (folder / *relative).lexically_normal();
     options.keys = CMQ_TRY(read_keys(folder / draft.keys_file));
+    options.push.proxy_credentials = CMQ_TRY(read_proxy_credentials(options.push));
     return std::move(draft.options);
 }
 
@@ -470,10 +504,12 @@ Result<node::Options> read_server_file(const fs::path& file) {
 }
 
 Result<ServerText> read_server_text(const fs::path& file) {
-    CMQ_TRY(read_server_file(file));
+    const auto options = CMQ_TRY(read_server_file(file));
     ServerText all;
     const auto text = CMQ_TRY(read_text(file));
     note_scalars(CMQ_TRY(parse_yaml(text, file.string(), Scalars::any_bytes)), "", all);
+    if (const auto& credentials = options.push.proxy_credentials; !credentials.empty())
+        all["push.proxy_credentials_file"] += '\n' + credentials;
     auto& keys = all["keys"];
     for (const auto& key : CMQ_TRY(read_keys(file.parent_path() / keys)))
         for (const auto& part : {key.id, key.secret_key, key.token, std::to_string(key.space.value),

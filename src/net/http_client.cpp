@@ -7,6 +7,7 @@
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/read_until.hpp>
 #include <boost/asio/ssl.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
@@ -30,6 +31,8 @@ using std::chrono::milliseconds;
 using Moment = std::chrono::steady_clock::time_point;
 
 constexpr std::size_t write_bytes_max = 256 << 10;  // of one write
+constexpr std::size_t tunnel_answer_bytes_max = 16 << 10;
+constexpr int proxy_authentication_required = 407;
 
 /// With Needs::status_line: how long the rest of a response may take once the request makes no more
 /// progress, and how often that is checked.
@@ -72,6 +75,7 @@ struct HttpLink {
     boost::asio::ip::tcp::socket socket;
     std::vector<boost::asio::ip::address> addresses;  // of the host, tried one after another
     boost::asio::steady_timer turn;                   // limits the attempt with one of them
+    std::deque<std::string> tunnels;  // host:port that a proxy is asked for, one after another
     std::optional<boost::asio::ssl::stream<boost::asio::ip::tcp::socket&>> tls;
     std::string in, out;
     std::size_t begin = 0, end = 0;  // what of `in` is not consumed
@@ -94,11 +98,33 @@ void append_packet(std::string& out, std::string_view begin, std::string_view re
     Encoder(out).raw({"\0\0", 2}).u32(static_cast<std::uint32_t>(bytes)).raw(begin).raw(rest);
 }
 
-std::string bytes_of(const HttpClient::Request& request, const Endpoint& endpoint) {
+/// Returns whether a proxy gets the requests themselves, as opposed to a tunnel for them.
+bool is_relayed(const Endpoint& endpoint, const HttpClient::Options& options) {
+    return options.proxy && endpoint.scheme == Scheme::http &&
+           !(options.refuses && is_host_name(endpoint.host));
+}
+
+std::string proxy_authorization(const Proxy& proxy) {
+    if (proxy.credentials.empty()) return {};
+    return "Proxy-Authorization: Basic " + base64_encode(proxy.credentials) + "\r\n";
+}
+
+std::string proxy_refusal(int status) {
+    if (status == 0) return "the answer to CONNECT is not HTTP";
+    return "refused with HTTP status " + std::to_string(status) +
+           (status == proxy_authentication_required ? "; check the proxy credentials" : "");
+}
+
+std::string bytes_of(const HttpClient::Request& request, const Endpoint& endpoint,
+                     const HttpClient::Options& options) {
+    const bool relayed = is_relayed(endpoint, options);
     std::string bytes;
     bytes.reserve(request.body.size() + 256);
-    bytes.append(request.method).append(" ").append(request.target).append(" HTTP/1.1\r\nHost: ");
+    bytes.append(request.method).append(" ");
+    if (relayed) bytes.append("http://").append(endpoint.host_header());
+    bytes.append(request.target).append(" HTTP/1.1\r\nHost: ");
     bytes.append(endpoint.host_header()).append("\r\n");
+    if (relayed && options.proxy) bytes.append(proxy_authorization(*options.proxy));
     for (const auto& [name, value] : request.headers)
         bytes.append(name).append(": ").append(value).append("\r\n");
     if (!request.body.empty() || request.method != "GET")
@@ -131,9 +157,14 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
     void write();
     void put(HttpPending& pending);
     void connect();
-    void resolved(const HttpLinkPointer& fresh, const Names::Addresses& found);
+    void look_up(const std::string& host, std::function<void(const Names::Addresses&)> next);
+    void resolved(const Names::Addresses& found);
+    void dial(const Names::Addresses& found);
     void try_address(const HttpLinkPointer& fresh, std::size_t number);
     void connected(const HttpLinkPointer& fresh);
+    void request_tunnel(const HttpLinkPointer& fresh, const Proxy& proxy);
+    void tunnel_answered(const HttpLinkPointer& fresh, std::string_view head);
+    void reached(const HttpLinkPointer& fresh);
     void opened();
     void ready();
     void not_connected(const std::string& why, Unreachable policy);
@@ -158,6 +189,9 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
     bool has_status() const { return link && link->reader && link->reader->status() != 0; }
     std::string url() const {
         return options.packets ? endpoint.url().replace(0, 4, "tcp") : endpoint.url();
+    }
+    std::string cannot_connect(const std::string& why) const {
+        return "cannot connect to " + url() + (options.proxy ? " through the proxy: " : ": ") + why;
     }
 
     asio::io_context& io;
@@ -268,26 +302,45 @@ void HttpClient::Parts::connect() {
         if (!cancelled && fresh == self->link && self->state == State::connecting)
             self->not_connected("timed out", self->options.unreachable);
     });
+    if (!options.proxy || options.refuses)
+        return look_up(endpoint.host, [this](const auto& found) { resolved(found); });
+    if (!is_relayed(endpoint, options)) link->tunnels.push_back(endpoint.authority());
+    look_up(options.proxy->endpoint.host, [this](const auto& found) { dial(found); });
+}
+
+/// Calls `next` only while the present attempt to connect lasts.
+void HttpClient::Parts::look_up(const std::string& host,
+                                std::function<void(const Names::Addresses&)> next) {
     boost::system::error_code name;
-    const auto address = asio::ip::make_address(endpoint.host, name);
-    if (!name) return resolved(link, {address});
-    names.look_up(endpoint.host, io,
-                  [self = shared_from_this(), fresh = link](auto failed, const auto& found) {
+    const auto address = asio::ip::make_address(host, name);
+    if (!name) return next({address});
+    names.look_up(host, io,
+                  [self = shared_from_this(), fresh = link, next = std::move(next)](
+                      auto failed, const auto& found) {
                       if (fresh != self->link) return;
                       if (failed)
                           return self->not_connected(failed.message(), self->options.unreachable);
-                      self->resolved(fresh, found);
+                      next(found);
                   });
 }
 
 /// Connects to the addresses that were checked: a second lookup of the name could return others.
-void HttpClient::Parts::resolved(const HttpLinkPointer& fresh, const Names::Addresses& found) {
+void HttpClient::Parts::resolved(const Names::Addresses& found) {
     for (const auto& address : found)
         if (options.refuses)
             if (const auto why = options.refuses(address.to_string()); !why.empty())
                 return not_connected(why, Unreachable::fail_fast);
-    fresh->addresses = found;
-    try_address(fresh, 0);
+    if (!options.proxy) return dial(found);
+    if (!is_relayed(endpoint, options))
+        for (const auto& address : found)
+            link->tunnels.push_back(
+                Endpoint{endpoint.scheme, address.to_string(), endpoint.port}.authority());
+    look_up(options.proxy->endpoint.host, [this](const auto& of_proxy) { dial(of_proxy); });
+}
+
+void HttpClient::Parts::dial(const Names::Addresses& found) {
+    link->addresses = found;
+    try_address(link, 0);
 }
 
 /// Each address gets its share of the time, in case one does not respond.
@@ -298,24 +351,62 @@ void HttpClient::Parts::try_address(const HttpLinkPointer& fresh, std::size_t nu
         boost::system::error_code ignored;
         if (!cancelled && number + 1 < count) fresh->socket.close(ignored);
     });
-    fresh->socket.async_connect({fresh->addresses[number], endpoint.port},
-                                [self = shared_from_this(), fresh, count, number](auto failed) {
-                                    fresh->turn.cancel();
-                                    if (fresh != self->link) return;
-                                    if (!failed && fresh->socket.is_open())
-                                        return self->connected(fresh);
-                                    if (number + 1 == count)
-                                        return self->not_connected(failed.message(),
-                                                                   self->options.unreachable);
-                                    boost::system::error_code ignored;
-                                    fresh->socket.close(ignored);
-                                    self->try_address(fresh, number + 1);
-                                });
+    const auto port = options.proxy ? options.proxy->endpoint.port : endpoint.port;
+    fresh->socket.async_connect({fresh->addresses[number], port}, [self = shared_from_this(), fresh,
+                                                                   count, number](auto failed) {
+        fresh->turn.cancel();
+        if (fresh != self->link) return;
+        if (!failed && fresh->socket.is_open()) return self->connected(fresh);
+        if (number + 1 == count)
+            return self->not_connected(failed.message(), self->options.unreachable);
+        boost::system::error_code ignored;
+        fresh->socket.close(ignored);
+        self->try_address(fresh, number + 1);
+    });
 }
 
 void HttpClient::Parts::connected(const HttpLinkPointer& fresh) {
     boost::system::error_code ignored;  // slower, not wrong
     fresh->socket.set_option(tcp::no_delay(true), ignored);
+    if (options.proxy && !fresh->tunnels.empty()) return request_tunnel(fresh, *options.proxy);
+    reached(fresh);
+}
+
+/// RFC 9110, 9.3.6. Nothing follows the proxy's answer, because the client speaks first.
+void HttpClient::Parts::request_tunnel(const HttpLinkPointer& fresh, const Proxy& proxy) {
+    using Failure = boost::system::error_code;
+    const auto& to = fresh->tunnels.front();
+    const auto text = std::make_shared<std::string>("CONNECT " + to + " HTTP/1.1\r\nHost: " + to +
+                                                    "\r\n" + proxy_authorization(proxy) + "\r\n");
+    const auto answered = [self = shared_from_this(), fresh, text](Failure failed, std::size_t) {
+        if (fresh != self->link) return;
+        if (failed) return self->not_connected(failed.message(), self->options.unreachable);
+        self->tunnel_answered(fresh, *text);
+    };
+    const auto sent = [fresh, text, answered](Failure failed, std::size_t) {
+        if (failed) return answered(failed, 0);
+        text->clear();
+        asio::async_read_until(fresh->socket, asio::dynamic_buffer(*text, tunnel_answer_bytes_max),
+                               "\r\n\r\n", answered);
+    };
+    asio::async_write(fresh->socket, asio::buffer(*text), sent);
+}
+
+/// If the proxy cannot reach one address of the server, it is asked for the next.
+void HttpClient::Parts::tunnel_answered(const HttpLinkPointer& fresh, std::string_view head) {
+    StatusReader reader(0, StatusReader::Connection::fresh);
+    const int status = reader.feed(head) ? reader.status() : 0;
+    if (status / 100 == 2) return reached(fresh);
+    fresh->tunnels.pop_front();
+    if (fresh->tunnels.empty() || status == proxy_authentication_required)
+        return not_connected(proxy_refusal(status), options.unreachable);
+    boost::system::error_code ignored;  // It is being replaced.
+    fresh->socket.close(ignored);
+    try_address(fresh, 0);
+}
+
+/// The socket now leads to the server.
+void HttpClient::Parts::reached(const HttpLinkPointer& fresh) {
     if (endpoint.scheme == Scheme::http) return opened();
     fresh->tls.emplace(fresh->socket, options.trust->context);
     if (is_host_name(endpoint.host))
@@ -353,7 +444,7 @@ void HttpClient::Parts::ready() {
 }
 
 void HttpClient::Parts::not_connected(const std::string& why, Unreachable policy) {
-    failure = "cannot connect to " + url() + ": " + why;
+    failure = cannot_connect(why);
     link->close();
     link.reset();
     std::deque<HttpPending> failed;
@@ -464,6 +555,8 @@ void HttpClient::Parts::answer_with_status() {
     ++link->answers;
     backoff = {};
     if (!is_reusable) dismissed();
+    if (response.status == proxy_authentication_required && is_relayed(endpoint, options))
+        return answered(fail(Code::unreachable, cannot_connect(proxy_refusal(response.status))));
     answered(std::move(response));
 }
 
@@ -604,9 +697,10 @@ Result<HttpClient> HttpClient::open(Loops& loops, Endpoint endpoint, Options opt
 
 void HttpClient::send(Request request, Answered answered) {
     const auto deadline = std::chrono::steady_clock::now() + request.timeout;
-    HttpPending pending{
-        parts_->options.packets ? std::move(request.body) : bytes_of(request, parts_->endpoint),
-        deadline, std::move(answered), std::move(request.written)};
+    HttpPending pending{parts_->options.packets
+                            ? std::move(request.body)
+                            : bytes_of(request, parts_->endpoint, parts_->options),
+                        deadline, std::move(answered), std::move(request.written)};
     asio::dispatch(parts_->io, [parts = parts_, pending = std::move(pending)]() mutable {
         parts->enqueue(std::move(pending));
     });

@@ -15,7 +15,7 @@
 // Packets have numbers: they are answered in any order, and one that is not answered in time does
 // not end the connection.
 //
-// Not for: redirects, compression, proxies.
+// Not for: redirects, compression.
 #pragma once
 
 #include <chrono>
@@ -34,6 +34,16 @@
 #include "net/loops.h"
 
 namespace cmq::net {
+
+/// An HTTP proxy. It relays plain requests, and opens a tunnel (CONNECT) for https.
+///
+/// If the client checks addresses (Options::refuses), the proxy must not resolve the server's name,
+/// as it could find another address. It is then asked for a tunnel to an address that was checked,
+/// also for plain HTTP: a relayed request cannot have an address and a different Host.
+struct Proxy {
+    Endpoint endpoint{};
+    std::string credentials{};  // USER:PASSWORD; empty: none
+};
 
 class HttpClient {
 public:
@@ -85,6 +95,7 @@ public:
         std::function<std::string(const std::string& address)> refuses{};
         /// In place of HTTP. Requests and responses have only a body then.
         std::optional<Packets> packets{};
+        std::optional<Proxy> proxy{};  // for HTTP only; `refuses` does not apply to its address
     };
 
     struct Request {

@@ -126,6 +126,7 @@ Result<HttpPool::Clients::iterator> HttpPool::take_client(Server& server, const 
     options.connect_time = wanted.request.timeout;
     options.unreachable = HttpClient::Unreachable::fail_fast;
     options.refuses = options_.refuses;
+    options.proxy = options_.proxy;
     server.busy.push_front(
         {CMQ_TRY(HttpClient::open(loops_, wanted.endpoint, std::move(options))), {}});
     return server.busy.begin();

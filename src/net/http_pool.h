@@ -42,6 +42,7 @@ public:
         std::size_t answer_bytes = 64 << 10;                       // longer responses are cut
         std::chrono::seconds patience{300};                        // to wait for a connection
         std::chrono::seconds idle_time{10};  // older idle connections are not used again
+        std::optional<Proxy> proxy{};
     };
     struct Job {
         std::uint64_t tenant = 0;

@@ -20,6 +20,9 @@ struct PushOptions {
     std::filesystem::path ca_file;  // PEM, for HTTPS endpoints; empty: the system's
     bool private_networks = false;  // endpoints may be in such networks; always with `dev`
     double time_scale = 1;          // of the pauses between attempts, for tests
+    std::string proxy{};            // http://HOST:PORT; empty: endpoints are reached directly
+    std::filesystem::path proxy_credentials_file{};
+    std::string proxy_credentials{};  // from that file: USER:PASSWORD
 };
 
 struct Options {

@@ -20,23 +20,31 @@ std::size_t push_connections_max() {
 }  // namespace
 
 Result<std::unique_ptr<Pushing>> Pushing::open(const PushOptions& options, const Clock& clock) {
-    std::shared_ptr<net::HttpClient::Trust> trust;
-    if (!options.ca_file.empty()) trust = CMQ_TRY(net::HttpClient::trust(options.ca_file));
-    return std::unique_ptr<Pushing>(new Pushing(options, clock, std::move(trust)));
+    net::HttpPool::Options pool{};
+    pool.all_max = push_connections_max();
+    if (!options.ca_file.empty()) pool.trust = CMQ_TRY(net::HttpClient::trust(options.ca_file));
+    if (!options.proxy.empty()) {
+        auto proxy = CMQ_TRY(net::Endpoint::parse(options.proxy));
+        pool.proxy = net::Proxy{std::move(proxy), options.proxy_credentials};
+    }
+    return std::unique_ptr<Pushing>(new Pushing(options, clock, std::move(pool)));
 }
 
-Pushing::Pushing(const PushOptions& options, const Clock& clock,
-                 std::shared_ptr<net::HttpClient::Trust> trust)
+Pushing::Pushing(const PushOptions& options, const Clock& clock, net::HttpPool::Options pool)
     : clock_(clock),
       private_networks_(options.private_networks),
-      pool_(loops_,
-            {std::move(trust), [this](const std::string& address) { return refuses(address); },
-             push_connections_max()}),
+      pool_(loops_, guarded(std::move(pool))),
       time_scale_(options.time_scale) {}
+
+/// Adds the check of addresses. Without it, a proxy resolves the names of endpoints.
+net::HttpPool::Options Pushing::guarded(net::HttpPool::Options pool) const {
+    if (!private_networks_)
+        pool.refuses = [this](const std::string& address) { return refuses(address); };
+    return pool;
+}
 
 /// Returns why nothing may be sent to `address`; empty: it may.
 std::string Pushing::refuses(const std::string& address) const {
-    if (private_networks_) return {};
     if (!net::is_public_address(address)) return "a private address, where nothing is sent to";
     return nodes_.contains(address) ? own_node : "";
 }

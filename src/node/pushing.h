@@ -19,7 +19,7 @@ namespace cmq::node {
 /// Outlives the engine that it serves.
 class Pushing {
 public:
-    /// errors  invalid: the CA file (names it).
+    /// errors  invalid: the CA file (names it), or the URL of the proxy.
     static Result<std::unique_ptr<Pushing>> open(const PushOptions& options, const Clock& clock);
 
     void hear(engine::PushNews news);  // any thread, also before serve()
@@ -34,8 +34,8 @@ public:
     void show(metrics::Registry& registry) const;
 
 private:
-    Pushing(const PushOptions& options, const Clock& clock,
-            std::shared_ptr<net::HttpClient::Trust> trust);
+    Pushing(const PushOptions& options, const Clock& clock, net::HttpPool::Options pool);
+    net::HttpPool::Options guarded(net::HttpPool::Options pool) const;
     void await_retired(const std::shared_ptr<std::promise<void>>& retired);
     std::string refuses(const std::string& address) const;
     void send(push::Letter letter, std::function<bool()> is_wanted,
