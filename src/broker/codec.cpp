@@ -44,6 +44,8 @@ enum Tag : std::uint8_t {
     tag_end_transactions = 31,
     tag_skip_numbers = 32,
     tag_repair_query_limits = 33,
+    tag_delete_selected = 34,
+    tag_redrive_selected = 35,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -202,6 +204,11 @@ Endpoint get_endpoint(Decoder& in) {
     return {protocol, address, in.text()};
 }
 
+void put(Encoder& out, const std::vector<Selected>& messages) {
+    out.varint(messages.size());
+    for (const auto& [sequence, id] : messages) out.varint(sequence.value).varint(id.value);
+}
+
 std::string block_of(const Properties& properties) {
     std::string block;
     if (properties.empty()) return block;
@@ -252,7 +259,15 @@ struct Put {
     }
     void operator()(const ChangeVisibility& change) const {
         tag(tag_change_visibility).text(change.queue).u64(change.handle).zigzag(change.timeout);
+        if (version >= jobs_format) out.text(change.reason).u8(change.dead_letter);
+        if (version >= jobs_format) out.u8(change.delay ? 1 : 0);
         if (change.delay) out.zigzag(*change.delay);
+    }
+    void operator()(const DeleteSelected& command) const {
+        put(tag(tag_delete_selected).text(command.queue), command.messages);
+    }
+    void operator()(const RedriveSelected& command) const {
+        put(tag(tag_redrive_selected).text(command.queue), command.messages);
     }
     void operator()(const Unreceive& command) const {
         put(tag(tag_unreceive).text(command.queue), command.handles);
@@ -444,8 +459,25 @@ Action get_change_visibility(Decoder& in, FormatVersion version) {
     change.queue = in.text();
     change.handle = in.u64();
     change.timeout = in.zigzag();
-    if (version >= topic_format) change.delay = in.zigzag();
+    bool has_delay = version >= topic_format;
+    if (version >= jobs_format) {
+        change.reason = in.text();
+        change.dead_letter = in.u8() != 0;
+        has_delay = in.u8() != 0;
+    }
+    if (has_delay) change.delay = in.zigzag();
     return change;
+}
+
+template <class WithSelected>
+Action get_selected(Decoder& in) {
+    WithSelected command;
+    command.queue = in.text();
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        const Sequence sequence{in.varint()};
+        command.messages.push_back({sequence, MessageId{in.varint()}});
+    }
+    return command;
 }
 
 Action get_add_node(Decoder& in) {
@@ -633,6 +665,10 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
             return get_cancel_message(in);
         case tag_move_messages:
             return get_move_messages(in);
+        case tag_delete_selected:
+            return get_selected<DeleteSelected>(in);
+        case tag_redrive_selected:
+            return get_selected<RedriveSelected>(in);
         case tag_add_schedule:
             return get_add_schedule(in);
         case tag_remove_schedule:

@@ -266,9 +266,14 @@ struct ChangeVisibility {
     std::uint64_t handle = 0;
     std::int64_t timeout = 0;             // s, 0 .. 43200
     std::optional<std::int64_t> delay{};  // s, with timeout 0; nothing: the queue's retry delay
+    // Since version 12. Both need timeout 0.
+    std::string_view reason{};  // why the consumer failed; a dead letter shows the last one
+    /// The message becomes a dead letter now. If there is no room for it, it is retried as usual.
+    bool dead_letter = false;
 
     Traits traits() const {
-        const auto format = delay ? topic_format : oldest_format;
+        const bool is_explained = !reason.empty() || dead_letter;
+        const auto format = is_explained ? jobs_format : delay ? topic_format : oldest_format;
         return Traits(format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
                       queue, no_payload);
     }
@@ -304,6 +309,32 @@ struct MoveMessages {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::uses_ids, queue, no_payload);
+    }
+};
+/// A message as a Peek or FindMessages showed it. It counts as gone unless both numbers match.
+struct Selected {
+    Sequence sequence{};
+    MessageId id{};
+};
+/// Ours: deletes messages in any phase, so that no rewind brings them back. The reply is Moved,
+/// which counts them. Since version 12.
+struct DeleteSelected {
+    std::string_view queue;
+    std::vector<Selected> messages{};  // at most selected_max
+
+    Traits traits() const {
+        return Traits(jobs_format, Repetition::harmful, Issuer::client, Cost::free, Effect::other,
+                      queue, no_payload);
+    }
+};
+/// Ours: moves dead letters in any phase back to where they came from. Since version 12.
+struct RedriveSelected {
+    std::string_view queue;
+    std::vector<Selected> messages{};  // at most selected_max
+
+    Traits traits() const {
+        return Traits(jobs_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::uses_ids, queue, no_payload);
     }
 };
@@ -564,7 +595,7 @@ using Action =
           Receive, DeleteMessages, ChangeVisibility, Unreceive, Tick, AddNode, SetNode, DropNode,
           RaiseFormat, SetTime, CreateTopic, Publish, Subscribe, SetSubscription, Unsubscribe,
           Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
-          EndTransactions, SkipNumbers, RepairQueryLimits>;
+          EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected>;
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);
@@ -601,6 +632,13 @@ struct Peek {
     std::uint64_t from = 0;      // a sequence
     std::uint32_t count = 1;     // in range broker::peek
     bool deleted = true;         // also those that only a rewind can bring back
+};
+/// Ours: a Peek at the undeleted messages that have one of `ids`, also those that were moved here.
+/// Several may have the same id. Nodes forward it once `jobs_format` is in force.
+struct FindMessages {
+    std::string_view queue;
+    std::vector<MessageId> ids{};  // at most selected_max
+    std::uint64_t from = 0;        // a sequence
 };
 /// How far a watcher has read (engine/serve/watches.h).
 struct WatchCursor {
@@ -659,9 +697,9 @@ struct Describe {
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most a page
 };
-using Question =
-    std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
-                 ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage>;
+using Question = std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic,
+                              GetSubscription, ListSubscriptions, Describe, ListSchedules,
+                              CountQueues, Watch, ListSchedulePage, FindMessages>;
 
 struct Query {
     Namespace space;

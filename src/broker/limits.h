@@ -77,6 +77,8 @@ inline constexpr std::size_t secret_bytes_max = 128;
 inline constexpr std::size_t stream_source_bytes_max = 200;
 inline constexpr std::size_t streams_max = 1'000;      // per queue; long silent ones do not count
 inline constexpr std::size_t failure_bytes_max = 200;  // kept of what an endpoint answered
+inline constexpr std::size_t reason_bytes_max = 128;   // why a consumer failed with a message
+inline constexpr std::size_t selected_max = 100;       // messages that one request names by id
 /// Tags of a message; tags or bindings of a subscription.
 inline constexpr std::size_t filters_max = 5;
 inline constexpr std::ptrdiff_t tag_characters_max = 16;

@@ -109,6 +109,7 @@ struct Origin {
     std::string queue;
     Stamp born;
     std::uint32_t receives = 0;
+    std::string reason{};  // of the last failure; empty: not known. Since version 12
 };
 
 struct Delivery {
@@ -145,7 +146,7 @@ struct VisibilityChanged {
     Stamp next_visible;
 };
 
-/// What MoveMessages did.
+/// What MoveMessages, RedriveSelected or DeleteSelected did.
 struct Moved {
     std::uint64_t count = 0;
     std::uint64_t left_alone = 0;         // they were no dead letters, or their old queue is gone

@@ -194,6 +194,8 @@ Result<KnownMessage> known_of(const Json& fields) {
     message.origin->queue = CMQ_TRY(text(fields, "originalQueueName"));
     message.origin->enqueued = CMQ_TRY(time(fields, "originalEnqueueTime"));
     message.origin->receives = CMQ_TRY(count(fields, "originalDequeueCount"));
+    if (has(fields, "deadLetterReason"))
+        message.origin->reason = CMQ_TRY(free_text(fields, "deadLetterReason"));
     return message;
 }
 
@@ -523,6 +525,10 @@ Result<RewindPeeked> decode_rewind_peeked(std::string_view answer) {
 
 Result<Moved> decode_moved(std::string_view answer) {
     return of_change(moved_in(CMQ_TRY(fields_of_change(answer))));
+}
+
+Result<std::uint64_t> decode_deleted_count(std::string_view answer) {
+    return of_change(count(CMQ_TRY(fields_of_change(answer)), "deletedMsgNum"));
 }
 
 Result<std::vector<Schedule>> decode_schedules(std::string_view answer) {

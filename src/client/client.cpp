@@ -35,6 +35,18 @@ Status settle_release(Session& session, const auth::Parameters& parameters) {
     return is_repeated && !done && done.error().code == Code::not_found ? Status{} : done;
 }
 
+auth::Parameters with_selected(std::string_view queue, std::span<const Selected> messages) {
+    std::vector<std::string> ids, sequences;
+    for (const auto& [sequence, id] : messages) {
+        ids.push_back(id);
+        sequences.push_back(std::to_string(sequence));
+    }
+    auto parameters = of_queue(queue);
+    add_list(parameters, "msgId", ids);
+    add_list(parameters, "sequence", sequences);
+    return parameters;
+}
+
 }  // namespace
 
 Client::Client(std::unique_ptr<Session> session) : session_(std::move(session)) {}
@@ -166,11 +178,18 @@ Result<Stamp> Client::change_visibility(std::string_view queue, std::string_view
 }
 
 Status Client::release(std::string_view queue, std::string_view handle,
-                       std::optional<std::chrono::seconds> delay) {
+                       std::optional<std::chrono::seconds> delay, const Failure& failure) {
     auto parameters = of_queue(queue);
     parameters.emplace_back("receiptHandle", handle);
     parameters.emplace_back("visibilityTimeout", "0");
     if (delay) parameters.emplace_back("delaySeconds", std::to_string(delay->count()));
+    // An older broker ignores these two; a cluster that is being upgraded refuses them.
+    auto explained = parameters;
+    if (!failure.reason.empty()) explained.emplace_back("reason", failure.reason);
+    if (failure.dead_letter) explained.emplace_back("deadLetter", "true");
+    auto released = settle_release(*session_, explained);
+    const bool is_too_new = !released && released.error().message.ends_with("(11032)");
+    if (!is_too_new || explained.size() == parameters.size()) return released;
     return settle_release(*session_, parameters);
 }
 
@@ -200,6 +219,28 @@ Result<Moved> Client::move_messages(std::string_view queue, std::string_view to,
     parameters.emplace_back("startSequence", std::to_string(from));
     parameters.emplace_back("numOfMsg", std::to_string(count));
     const auto answer = CMQ_TRY(session_->call("MoveMessages", parameters));
+    return decode_moved(answer);
+}
+
+Result<Peeked> Client::find_messages(std::string_view queue, std::span<const std::string> ids,
+                                     std::uint64_t from) {
+    auto parameters = of_queue(queue);
+    add_list(parameters, "msgId", ids);
+    parameters.emplace_back("startSequence", std::to_string(from));
+    const auto answer = CMQ_TRY(session_->call("FindMessages", parameters, Repeat::elsewhere));
+    return decode_peeked(answer);
+}
+
+Result<std::uint64_t> Client::delete_selected(std::string_view queue,
+                                              std::span<const Selected> messages) {
+    const auto answer =
+        CMQ_TRY(session_->call("DeleteMessagesById", with_selected(queue, messages)));
+    return decode_deleted_count(answer);
+}
+
+Result<Moved> Client::redrive_selected(std::string_view queue, std::span<const Selected> messages) {
+    const auto answer =
+        CMQ_TRY(session_->call("RedriveMessagesById", with_selected(queue, messages)));
     return decode_moved(answer);
 }
 

@@ -50,6 +50,18 @@ struct WatchOptions {
     bool since_creation = false;  // every message that the queue ever had, or an error
 };
 
+/// What a consumer says about a message that it gives back.
+struct Failure {
+    std::string reason{};      // UTF-8, at most broker::reason_bytes_max: "exit status 3"
+    bool dead_letter = false;  // no retry: it goes to the dead-letter queue now
+};
+
+/// A message as `peek` or `find_messages` showed it.
+struct Selected {
+    std::uint64_t sequence = 0;
+    std::string id{};
+};
+
 class Client {
 public:
     /// Does not connect yet.
@@ -102,9 +114,10 @@ public:
     Result<Stamp> change_visibility(std::string_view queue, std::string_view handle,
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
-    /// delay.
+    /// delay. A broker that does not have format 12 in force releases it without `failure`.
+    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue.
     Status release(std::string_view queue, std::string_view handle,
-                   std::optional<std::chrono::seconds> delay);
+                   std::optional<std::chrono::seconds> delay, const Failure& failure = {});
     /// Undoes the receive of a message that nobody has seen: it is visible at once, and the receive
     /// is not counted.
     Status unreceive(std::string_view queue, std::string_view handle);
@@ -124,6 +137,15 @@ public:
     /// queue `to`. If `to` is empty, each dead letter goes back to the queue that it came from.
     Result<Moved> move_messages(std::string_view queue, std::string_view to, std::uint64_t from,
                                 std::uint32_t count);
+    /// A page of the undeleted messages with one of 1 to 100 `ids`, from sequence `from` on. It may
+    /// be empty although a later one is not.
+    Result<Peeked> find_messages(std::string_view queue, std::span<const std::string> ids,
+                                 std::uint64_t from);
+    /// Deletes 1 to 100 messages in any state, for good. Returns how many were still there.
+    Result<std::uint64_t> delete_selected(std::string_view queue,
+                                          std::span<const Selected> messages);
+    /// Moves 1 to 100 dead letters in any state back to where they came from.
+    Result<Moved> redrive_selected(std::string_view queue, std::span<const Selected> messages);
     /// The latest events of a message, or of a queue or topic since `from`.
     Result<std::vector<TrackEvent>> track(const std::string& id, std::string_view queue, Stamp from,
                                           std::uint32_t limit);

@@ -22,6 +22,7 @@ struct Origin {
     std::string queue;
     Stamp enqueued;
     std::uint64_t receives = 0;
+    std::string reason{};  // of the last failure; empty: not known
 };
 
 /// The common part of received and peeked messages.

@@ -52,7 +52,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
     describe_cluster, create_join_token, remove_node, transfer_lead, drain_node, unbind_dead_letter,
     cancel_message, move_messages, confirm_transaction, list_transactions, query_message_trace,
     create_schedule, delete_schedule, list_schedule, move_clock, inject_fault, watch_messages,
-    unwatch_messages;
+    find_messages, delete_by_id, redrive_by_id, unwatch_messages;
 }  // namespace decoders
 
 namespace encoders {
@@ -60,7 +60,7 @@ using Encoder = void(JsonWriter&, const broker::Answer&, const EncodeOptions&);
 Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message_ids, message,
     topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
     subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
-    join_token, moved, track, schedules, watched;
+    join_token, moved, deleted_count, track, schedules, watched;
 }  // namespace encoders
 
 namespace actions {
@@ -102,6 +102,9 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
     {"CancelMessage", in::cancel_message, out::next_visible_time},
     {"MoveMessages", in::move_messages, out::moved},
+    {"FindMessages", in::find_messages, out::peeked},
+    {"DeleteMessagesById", in::delete_by_id, out::deleted_count},
+    {"RedriveMessagesById", in::redrive_by_id, out::moved},
     {"ConfirmTransaction", in::confirm_transaction, out::nothing},
     {"ListTransactions", in::list_transactions, out::peeked},
     {"CreateSchedule", in::create_schedule, out::nothing},

@@ -114,6 +114,7 @@ void write_origin(JsonWriter& json, const std::shared_ptr<const broker::Origin>&
     json.text("originalQueueName", origin->queue)
         .number("originalEnqueueTime", seconds_of(origin->born))
         .number("originalDequeueCount", origin->receives);
+    if (!origin->reason.empty()) json.text("deadLetterReason", origin->reason);
 }
 
 void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const broker::Body& body) {
@@ -394,6 +395,10 @@ void moved(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&)
     json.count("movedMsgNum", moved.count).count("skippedMsgNum", moved.left_alone);
     if (moved.next) json.count("nextSequence", *moved.next);
     if (!moved.full.empty()) json.text("fullQueueName", moved.full);
+}
+
+void deleted_count(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    json.count("deletedMsgNum", reply<broker::Moved>(answer).count);
 }
 
 void schedules(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -93,6 +93,32 @@ Decoded<std::optional<broker::Phase>> phase_of(const Fields& fields) {
     return refuse(Row::out_of_range, "phase");
 }
 
+/// A list of 1 to selected_max numbers.
+Decoded<std::vector<std::uint64_t>> number_list(const Fields& fields, std::string_view name) {
+    const auto texts = CMQ_TRY(fields.list(name));
+    if (texts.empty()) return refuse(Row::missing, name);
+    if (texts.size() > broker::selected_max) return refuse(Row::out_of_range, name);
+    std::vector<std::uint64_t> numbers;
+    for (const auto text : texts) {
+        const auto number = parse_digits(text);
+        if (!number) return refuse(Row::wrong_type, name);
+        numbers.push_back(*number);
+    }
+    return numbers;
+}
+
+template <class WithSelected>
+Decoded<Call> with_selected(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    const auto ids = CMQ_TRY(number_list(fields, "msgId"));
+    const auto sequences = CMQ_TRY(number_list(fields, "sequence"));
+    if (sequences.size() != ids.size()) return refuse(Row::out_of_range, "sequence");
+    WithSelected command{place.queue, {}};
+    for (std::size_t at = 0; at < ids.size(); ++at)
+        command.messages.push_back({{sequences[at]}, {ids[at]}});
+    return call_of(place.space, broker::Action{std::move(command)});
+}
+
 }  // namespace
 
 std::string_view name_of(broker::Phase phase) {
@@ -161,8 +187,12 @@ Decoded<Call> change_message_visibility(const Fields& fields, broker::Namespace 
     const auto delay = CMQ_TRY(within(fields, "delaySeconds", timeouts));
     if (CMQ_TRY(truth(fields, "uncounted")).value_or(false))
         return call_of(place.space, broker::Action{broker::Unreceive{place.queue, {handle}}});
-    return call_of(place.space,
-                   broker::Action{broker::ChangeVisibility{place.queue, handle, timeout, delay}});
+    broker::ChangeVisibility change{place.queue, handle, timeout, delay};
+    change.reason = fields.find("reason").value_or("");
+    if (change.reason.size() > broker::reason_bytes_max) return refuse(Row::out_of_range, "reason");
+    if (!is_utf8(change.reason)) return refuse(Row::wrong_type, "reason");
+    change.dead_letter = CMQ_TRY(truth(fields, "deadLetter")).value_or(false);
+    return call_of(place.space, broker::Action{change});
 }
 
 Decoded<Call> cancel_message(const Fields& fields, broker::Namespace space) {
@@ -174,6 +204,23 @@ Decoded<Call> cancel_message(const Fields& fields, broker::Namespace space) {
         command.delay = CMQ_TRY(delay_of(fields, broker::delay));
     }
     return call_of(space, broker::Action{command});
+}
+
+Decoded<Call> find_messages(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::FindMessages question{place.queue};
+    const auto ids = CMQ_TRY(number_list(fields, "msgId"));
+    for (const auto id : ids) question.ids.push_back({id});
+    question.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
+    return call_of(place.space, broker::Question{std::move(question)});
+}
+
+Decoded<Call> delete_by_id(const Fields& fields, broker::Namespace space) {
+    return with_selected<broker::DeleteSelected>(fields, space);
+}
+
+Decoded<Call> redrive_by_id(const Fields& fields, broker::Namespace space) {
+    return with_selected<broker::RedriveSelected>(fields, space);
 }
 
 /// `state` is 1 to commit and 2 to roll back, as in the TCP protocol.

@@ -121,6 +121,11 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     constexpr Range delays{0, visibility_timeout.most, 0};
     if (change.delay && (!delays.holds(*change.delay) || change.timeout > 0))
         return refuse(Reason::delay_out_of_range, "delaySeconds");
+    if (change.reason.size() > reason_bytes_max || (change.timeout > 0 && !change.reason.empty()))
+        return refuse(Reason::out_of_range, "reason");
+    if (change.dead_letter && change.timeout > 0) return refuse(Reason::out_of_range, "deadLetter");
+    if (change.dead_letter && queue.attributes.dead_letters.empty())
+        return refuse(Reason::dead_letters, "the queue has no dead-letter queue");
     auto until = context.now + seconds(change.timeout);
     const auto id = held->stored.id;
     if (change.timeout > 0) {
@@ -134,7 +139,9 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     std::optional<seconds> wait;
     if (change.delay) wait = seconds{*change.delay};
     const auto sequence = held->sequence();
-    core.come_back(queue, *held, context.now, Happening::released, wait);
+    note_failure(core, queue, *held, change.reason.empty() ? "released" : change.reason);
+    if (!change.dead_letter || !dead_letter(core, queue, *held, context.now))
+        core.come_back(queue, *held, context.now, Happening::released, wait);
     if (core.format >= burial_format) core.look_at_ages(queue);
     held = queue.held.find(sequence);  // null: it became a dead letter
     if (held && held->phase == HeldPhase::delayed) until = held->until;

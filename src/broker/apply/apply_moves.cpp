@@ -61,8 +61,12 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
     const bool was_full = !has_room(queue, 1);
     ++core.dead_letters;
     core.track(queue, held.stored.id, Happening::dead, "to ", to->name, ": ", why);
-    core.move(queue, held, *to, now,
-              std::make_shared<const Origin>(Origin{queue.name, held.stored.born, held.receives}));
+    Origin origin{queue.name, held.stored.born, held.receives};
+    if (held.reason)
+        origin.reason = *held.reason;
+    else if (core.format >= jobs_format && held.receives == held.earlier)
+        origin.reason = "max age";
+    core.move(queue, held, *to, now, std::make_shared<const Origin>(std::move(origin)));
     if (was_full) core.feed(queue);
     return true;
 }
@@ -102,7 +106,53 @@ std::int64_t bury_aged(Core& core, Queue& queue, Stamp now, std::int64_t budget)
     return budget;
 }
 
+/// Returns the record of a message that is there, and makes one if it has none.
+Held& take_selected(Store& store, Queue& queue, const Selected& selected) {
+    const auto sequence = selected.sequence.value;
+    auto* held = queue.held.find(sequence);
+    return held ? *held : *take_ready(store, queue, sequence);
+}
+
+/// Whether the message is there and not deleted.
+bool is_there(Store& store, Queue& queue, const Selected& selected) {
+    const auto sequence = selected.sequence.value;
+    const auto number = sequence / block_messages;
+    if (sequence >= queue.next || next_block(queue, number) != number) return false;
+    return !is_over(store, queue, sequence) &&
+           store.blocks.get(queue.id(), number).stored(sequence).id == selected.id;
+}
+
+bool is_selection(const std::vector<Selected>& messages) {
+    return !messages.empty() && messages.size() <= selected_max;
+}
+
+/// Messages have left `queue` out of turn: they may have held up others, or filled it.
+void after_removal(Core& core, Queue& queue, bool was_full) {
+    core.wake(queue);
+    core.look_at_ages(queue);
+    if (was_full && has_room(queue, 1)) core.feed(queue);
+    core.reschedule(queue);
+}
+
 }  // namespace
+
+void note_failure(Core& core, const Queue& queue, Held& held, std::string_view reason) {
+    if (core.format < jobs_format) return;
+    if (queue.attributes.dead_letters.empty() && !held.reason) return;
+    auto text = to_utf8_lossy(reason.substr(0, reason_bytes_max));
+    while (text.size() > reason_bytes_max || !is_utf8(text)) text.pop_back();
+    core.store.flush.touch(held);
+    held.reason = std::make_unique<const std::string>(std::move(text));
+}
+
+bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now) {
+    return bury(core, queue, held, now, times_received(held));
+}
+
+Queue* source_of(Core& core, const Queue& queue, const Origin& origin) {
+    const auto kind = is_queue_name(origin.queue) ? Kind::queue : Kind::subscription;
+    return core.find(space_of(queue.space, kind), origin.queue);
+}
 
 void Core::set_attributes(Queue& queue, const Attributes& attributes) {
     store.flush.touch(queue);
@@ -160,6 +210,7 @@ void Core::fire_waking(Queue& queue, Stamp now, std::int64_t& budget) {
         if (!first || first->first > now) return;
         auto& held = *queue.held.find(first->second);
         if (held.phase == HeldPhase::leased) {
+            note_failure(*this, queue, held, "timeout");
             come_back(queue, held, first->first, Happening::lapsed);
         } else {
             const auto lease = held.lease;
@@ -309,7 +360,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         if (sequence >= queue.next) break;
         if (is_over(core.store, queue, sequence)) continue;
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
-        auto* to = chosen || !origin ? chosen : core.find(context.space, origin->queue);
+        auto* to = chosen || !origin ? chosen : source_of(core, queue, *origin);
         const auto group = group_of(core.store, queue, sequence);
         if (to && !takes(*to, group)) {
             moved.full = to->name;
@@ -330,6 +381,52 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (queue.groups) core.wake(queue);  // those that left may have held up others
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);
+    return moved;
+}
+
+Outcome on(Core& core, const Context& context, const DeleteSelected& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
+    const bool was_full = !has_room(queue, 1);
+    Moved deleted;
+    for (const auto& selected : command.messages) {
+        if (!is_there(core.store, queue, selected)) continue;
+        core.track(queue, selected.id, Happening::deleted, "by its id");
+        finish(core.store, queue, take_selected(core.store, queue, selected), Fate::gone);
+        ++deleted.count;
+    }
+    after_removal(core, queue, was_full);
+    return deleted;
+}
+
+Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
+    const auto reached = core.reach(context, command.queue);
+    if (!reached) return tl::unexpected(reached.error());
+    auto& queue = **reached;
+    if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
+    const bool was_full = !has_room(queue, 1);
+    Moved moved;
+    for (const auto& selected : command.messages) {
+        if (!is_there(core.store, queue, selected)) continue;
+        const auto sequence = selected.sequence.value;
+        const auto origin =
+            core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
+        auto* to = origin ? source_of(core, queue, *origin) : nullptr;
+        if (to == nullptr) {
+            ++moved.left_alone;
+            continue;
+        }
+        if (!takes(*to, group_of(core.store, queue, sequence))) {
+            moved.full = to->name;
+            break;
+        }
+        core.track(queue, selected.id, Happening::redriven, "to ", to->name);
+        core.move(queue, take_selected(core.store, queue, selected), *to, context.now);
+        ++moved.count;
+    }
+    after_removal(core, queue, was_full);
     return moved;
 }
 

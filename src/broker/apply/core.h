@@ -218,6 +218,8 @@ Outcome on(Core& core, const Context& context, const RepairQueryLimits& repair);
 Outcome on(Core& core, const Context& context, const Settle& settle);
 Outcome on(Core& core, const Context& context, const CancelMessage& command);
 Outcome on(Core& core, const Context& context, const MoveMessages& command);
+Outcome on(Core& core, const Context& context, const DeleteSelected& command);
+Outcome on(Core& core, const Context& context, const RedriveSelected& command);
 Outcome on(Core& core, const Context& context, const EndTransactions& command);
 Outcome on(Core& core, const Context& context, const AddSchedule& command);
 Outcome on(Core& core, const Context& context, const RemoveSchedule& command);
@@ -233,6 +235,16 @@ bool has_room(const Queue& queue, std::size_t messages);
 /// Whether `queue` has room for one more message of `group` (as in Member). Group::none stands for
 /// any group, perhaps a new one.
 bool takes(const Queue& queue, std::uint64_t group);
+
+/// Keeps why `held` failed, cut to reason_bytes_max, for the case that it becomes a dead letter.
+/// Does nothing before `jobs_format`, or if the queue has no dead-letter queue.
+void note_failure(Core& core, const Queue& queue, Held& held, std::string_view reason);
+/// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
+/// Returns false, and changes nothing, if there is no such queue or it has no room.
+bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
+/// The queue, or the subscription's queue, that a dead letter in `queue` came from; null: it is
+/// gone.
+Queue* source_of(Core& core, const Queue& queue, const Origin& origin);
 
 /// Appends messages to `queue`, ready at once.
 void put(Core& core, Queue& queue, const Arrival& arrival);

@@ -11,6 +11,7 @@ namespace {
 
 // A filter that nothing matches must not read the whole queue for one question.
 constexpr int peek_blocks_max = 64;
+constexpr int find_blocks_max = 256;  // it reads no bodies on the way
 
 bool contains_ignoring_case(std::string_view text, std::string_view part) {
     if (part.size() > text.size()) return false;
@@ -358,6 +359,46 @@ Outcome on(Core& core, Namespace space, Stamp now, const Peek& question) {
     if (!found) return tl::unexpected(found.error());
     if (!peek.holds(question.count)) return refuse(Reason::out_of_range, "numOfMsg");
     return peek_page(core, **found, view_at(core.store, **found, now).floors, question, now);
+}
+
+/// The messages of `block` that clients know by one of `ids`, which are sorted.
+Bits with_ids(const Block& block, const std::vector<MessageId>& ids) {
+    Bits bits = 0;
+    for (const auto& extent : block.extents)
+        for (auto id = std::ranges::lower_bound(ids, extent.shown()); id != ids.end(); ++id) {
+            const auto place = id->value - extent.shown().value;
+            if (place >= extent.count) break;
+            bits |= Bits{1} << (extent.offset + place);
+        }
+    return bits;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question) {
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    auto& queue = **found;
+    auto ids = question.ids;
+    if (ids.empty() || ids.size() > selected_max) return refuse(Reason::out_of_range, "msgId");
+    std::ranges::sort(ids);
+    const auto floors = view_at(core.store, queue, now).floors;
+    const auto start =
+        std::max({question.from, floors.retention, first_with_id(core.store, queue, ids.front())});
+    Peeked peeked;
+    auto number = next_block(queue, start / block_messages);
+    for (int blocks = 0; number; number = next_block(queue, *number + 1), ++blocks) {
+        if (blocks == find_blocks_max || peeked.items.size() >= selected_max) {
+            peeked.next = *number * block_messages;
+            break;
+        }
+        const auto& block = core.store.blocks.get(queue.id(), *number);
+        const auto masks = block.masks(queue.rewinds, floors);
+        auto bits = with_ids(block, ids) & ~(masks.done | masks.gone | block.below(start));
+        for (; bits != 0; bits &= bits - 1) {
+            const auto sequence = block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+            peeked.items.push_back(look_at(queue, block, sequence, false, now));
+        }
+    }
+    return peeked;
 }
 
 WatchCursor first_cursor(Core& core, Queue& queue, const Watch& question, Stamp now) {

@@ -113,7 +113,13 @@ std::string Block::encoded() const {
     std::string bytes;
     Encoder out(bytes);
     const bool is_new = says_more() || !sizes.empty();
-    out.u8(byte_of(!sizes.empty() ? push_format : is_new ? topic_format : oldest_format));
+    const bool has_reasons = std::ranges::any_of(
+        origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
+    const auto version = has_reasons      ? jobs_format
+                         : !sizes.empty() ? push_format
+                         : is_new         ? topic_format
+                                          : oldest_format;
+    out.u8(byte_of(version));
     out.varint(epoch).u64(done).u64(gone).varint(extents.size());
     Extent last;
     for (const auto& extent : extents) {
@@ -131,12 +137,12 @@ std::string Block::encoded() const {
     for (const auto& member : members)
         out.u8(member.offset).u64(member.group).varint(member.before).varint(member.after);
     out.varint(origins_.size());
-    for (const auto& [offset, origin] : origins_)
-        out.u8(offset)
-            .text(origin->queue)
-            .zigzag(milliseconds_of(origin->born))
-            .varint(origin->receives);
-    if (sizes.empty()) return bytes;
+    for (const auto& [offset, origin] : origins_) {
+        out.u8(offset).text(origin->queue);
+        out.zigzag(milliseconds_of(origin->born)).varint(origin->receives);
+        if (version >= jobs_format) out.text(origin->reason);
+    }
+    if (version < push_format) return bytes;
     out.varint(sizes.size());
     for (const auto size : sizes) out.varint(size);
     return bytes;
@@ -164,16 +170,16 @@ bool Block::decode(std::string_view bytes) {
         const auto offset = in.u8();
         receives_.emplace_back(offset, static_cast<std::uint32_t>(in.varint()));
     }
-    if (version >= topic_format.value) decode_more(in);
+    if (version >= topic_format.value) decode_more(in, FormatVersion{version});
     if (version >= push_format.value)
         for (auto count = in.varint(); count > 0 && in.ok(); --count)
             sizes.push_back(static_cast<std::uint32_t>(in.varint()));
-    return can_read_row(version, push_format) && in.done() && sizes.size() <= 64 &&
+    return can_read_row(version, jobs_format) && in.done() && sizes.size() <= 64 &&
            extents.size() <= 64 && receives_.size() <= 64 && members.size() <= 64 &&
            origins_.size() <= 64;
 }
 
-void Block::decode_more(Decoder& in) {
+void Block::decode_more(Decoder& in, FormatVersion version) {
     for (auto count = in.varint(); count > 0 && in.ok(); --count) {
         Member member;
         member.offset = in.u8();
@@ -188,6 +194,7 @@ void Block::decode_more(Decoder& in) {
         origin.queue = in.text();
         origin.born = stamp_of(in.zigzag());
         origin.receives = static_cast<std::uint32_t>(in.varint());
+        if (version >= jobs_format) origin.reason = in.text();
         origins_.emplace_back(offset, std::make_shared<const Origin>(std::move(origin)));
     }
 }

@@ -111,7 +111,7 @@ public:
 
 private:
     bool says_more() const;  // than version 1 had
-    void decode_more(Decoder& in);
+    void decode_more(Decoder& in, FormatVersion version);
 
     // Receive counts that differ from the default: 1 for a done message, 0 for any other.
     std::vector<std::pair<std::uint8_t, std::uint32_t>> receives_;

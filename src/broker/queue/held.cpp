@@ -16,12 +16,14 @@ Tally Held::tally() const {
 std::string Held::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(1).u8(static_cast<std::uint8_t>(phase)).varint(lease);
+    out.u8(byte_of(reason ? jobs_format : oldest_format));
+    out.u8(static_cast<std::uint8_t>(phase)).varint(lease);
     const auto born = milliseconds_of(stored.born);
     out.zigzag(born).zigzag(milliseconds_of(until) - born).zigzag(milliseconds_of(eligible) - born);
     out.varint(receives).varint(earlier).u8(first_received ? 1 : 0);
     if (first_received) out.zigzag(milliseconds_of(*first_received) - born);
     out.varint(stored.body.index.value).varint(stored.body.slot).varint(stored.id.value);
+    if (reason) out.text(*reason);
     return bytes;
 }
 
@@ -41,7 +43,9 @@ bool Held::decode(std::string_view bytes) {
     stored.body.index.value = in.varint();
     stored.body.slot = static_cast<std::uint32_t>(in.varint());
     stored.id.value = in.varint();
-    return version == 1 && phase_number <= 2 && in.done();
+    const bool has_reason = version == byte_of(jobs_format);
+    if (has_reason) reason = std::make_unique<const std::string>(in.text());
+    return (version == 1 || has_reason) && phase_number <= 2 && in.done();
 }
 
 Held* HeldSet::find(std::uint64_t sequence) {

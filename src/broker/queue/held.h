@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 
 #include "broker/queue/block.h"
@@ -19,6 +20,9 @@ struct Totals {
 };
 
 class Held final : public Record {
+    friend class HeldSet;
+    bool linked_ = false;  // it is in the indexes by time and by lease; shares a word with `phase`
+
 public:
     explicit Held(Key key_) : Record(Table::held, key_) {}
 
@@ -41,10 +45,8 @@ public:
     std::uint32_t earlier = 0;            // of them, before the last rewind
     std::optional<Stamp> first_received;  // since the last rewind
     Stored stored;
-
-private:
-    friend class HeldSet;
-    bool linked_ = false;  // it is in the indexes by time and by lease
+    /// Why it failed last; only in a queue that has a dead-letter queue. Since version 12.
+    std::unique_ptr<const std::string> reason;
 };
 
 /// The held messages of one queue. All changes go through here, to keep the indexes by sequence, by

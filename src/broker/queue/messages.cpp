@@ -295,6 +295,12 @@ const Block* block_with(Store& store, Queue& queue, MessageId id) {
 
 }  // namespace
 
+/// A message that was moved here is stored under a higher id than clients see, so it comes later.
+std::uint64_t first_with_id(Store& store, Queue& queue, MessageId id) {
+    const auto* block = block_with(store, queue, id);
+    return block ? block->base() : 0;
+}
+
 std::optional<std::uint64_t> find_message(Store& store, Queue& queue, const Floors& floors,
                                           MessageId id) {
     const auto* block = block_with(store, queue, id);

@@ -61,6 +61,9 @@ void finish(Store& store, Queue& queue, Held& held, Fate fate = Fate::deleted);
 std::optional<std::uint64_t> find_message(Store& store, Queue& queue, const Floors& floors,
                                           MessageId id);
 
+/// Returns a sequence before which no message has `id` or a higher one, as clients see ids.
+std::uint64_t first_with_id(Store& store, Queue& queue, MessageId id);
+
 /// The first existing block from `number` on.
 std::optional<std::uint64_t> next_block(const Queue& queue, std::uint64_t number);
 

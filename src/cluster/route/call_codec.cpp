@@ -33,6 +33,7 @@ auto members(is<broker::GetQueue> auto& q) { return std::tie(q.queue); }
 auto members(is<broker::Peek> auto& q) {
     return std::tie(q.queue, q.phase, q.from, q.count, q.deleted);
 }
+auto members(is<broker::FindMessages> auto& q) { return std::tie(q.queue, q.ids, q.from); }
 auto members(is<broker::WatchCursor> auto& q) {
     return std::tie(q.term, q.watch, q.queue, q.complete_from, q.epoch, q.next);
 }
@@ -193,6 +194,10 @@ public:
         if (version_ >= policy_answers) put(view.transactions);
         if (version_ >= undecided_answers) put(view.undecided);
     }
+    void put(const broker::Origin& origin) {
+        put_members(origin);
+        if (version_ >= tagged_answers) put(origin.reason);
+    }
     void put(const broker::NodeView& view) {
         put_members(view);
         if (version_ >= digest_answers) put(view.digest);
@@ -297,6 +302,10 @@ public:
         get_members(view);
         if (version_ >= policy_answers) get(view.transactions);
         if (version_ >= undecided_answers) get(view.undecided);
+    }
+    void get(broker::Origin& origin) {
+        get_members(origin);
+        if (version_ >= tagged_answers) get(origin.reason);
     }
     void get(broker::NodeView& view) {
         get_members(view);

@@ -16,8 +16,8 @@
 //     7   the attributes that are new in broker::sqs_format; filter policies
 //     8   the view of a queue counts its undecided transactions
 //     9   the view of a node says whether its digest matches
-//     10  tagged attributes (broker/attribute_table.h), in use as soon as a table has one. Later
-//         ones need no new version: none is set before every node knows its format
+//     10  why a dead letter failed; tagged attributes (broker/attribute_table.h). Later attributes
+//         need no new version: none is set before every node knows its format
 #pragma once
 
 #include <algorithm>
@@ -34,11 +34,7 @@ namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10};
-inline constexpr AnswerVersion newest_answers =
-    std::max(broker::queue_table.newest(), broker::subscription_table.newest()) >
-            broker::last_fixed_format
-        ? tagged_answers
-        : AnswerVersion{9};
+inline constexpr AnswerVersion newest_answers = tagged_answers;
 
 struct WaitingCall {
     Call call;

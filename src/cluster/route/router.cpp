@@ -217,6 +217,9 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (query && std::holds_alternative<broker::Watch>(query->question) &&
         in_force < broker::watch_format)
         return end(errand, refused(broker::Reason::format_too_old));
+    if (query && std::holds_alternative<broker::FindMessages>(query->question) &&
+        in_force < broker::jobs_format)
+        return end(errand, refused(broker::Reason::format_too_old));
     if (leader_may_be_old()) return relay(errand, leader, now);
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     call_leader(errand, leader, encode(*call, waited), now, &Router::on_answered_there);
