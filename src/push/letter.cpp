@@ -125,7 +125,7 @@ Letter stream_letter(const broker::PushTarget& target, const Url& url,
     std::vector<std::string_view> bodies;
     for (const auto& [message, body] : parcels) {
         form.emplace_back("streamPosition." + std::to_string(bodies.size()),
-                          std::to_string(message.id.value));
+                          std::to_string(message.id.value + message.id_offset));
         bodies.push_back(body.text);
     }
     protocol::add_content(form, protocol::BodyNames::numbered, bodies, properties.attributes);

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "broker/limits.h"
-#include "broker/retry.h"
+#include "push/retrying.h"
 
 namespace cmq::push {
 namespace {
@@ -133,13 +133,14 @@ void Push::sent(const LanePointer& lane, const Result<net::HttpClient::Response>
     const bool was_sent = response || response.error().code != Code::throttled;
     if (!was_sent) return give_back(lane);
     auto verdict = verdict_on(lane->target, response);
+    verdict.is_final |= has_final_status(lane->target, response);
     if (lane->stage == Stage::works) say(lane->target, verdict.failure);
     if ((verdict.is_final || verdict.is_too_much) && lane->under_way > 1) {
         lane->singly = true;  // to find out which
         return send_next(lane);
     }
     if (!verdict.failure.empty()) {
-        fail(*lane, std::move(verdict));
+        fail(*lane, std::move(verdict), response);
         return send_next(lane);
     }
     figures_.taken += lane->under_way;
@@ -149,21 +150,19 @@ void Push::sent(const LanePointer& lane, const Result<net::HttpClient::Response>
     send_next(lane);
 }
 
-void Push::fail(Lane& lane, Verdict verdict) {
+void Push::fail(Lane& lane, Verdict verdict, const Result<net::HttpClient::Response>& response) {
     const auto& message = lane.parcels[lane.next++].message;
     const auto& target = lane.target;
-    std::optional<std::chrono::milliseconds> pause;
-    if (target.protocol == broker::Protocol::stream) {
-        if (!verdict.is_final) pause = broker::stream_retry_after(message.receives);
-    } else {
-        pause = broker::retry_after(target.retry, message.receives, message.id, target.id);
-    }
+    const auto pause =
+        verdict.is_final ? std::nullopt : pause_after(target, message, response, ports_.wall());
     ++figures_.failed;
-    if (!pause) ++figures_.given_up;
+    if (!pause && !target.has_dead_letters) ++figures_.given_up;
     lane.outcome.failed = message.handle.value;
     lane.outcome.retry_after =
         pause ? static_cast<std::int64_t>(static_cast<double>(pause->count()) * time_scale_) : -1;
     lane.failure = std::move(verdict.failure);
+    // A reason needs the format that dead letters of subscriptions came with.
+    if (target.has_dead_letters) lane.reason = reason_of(response);
 }
 
 /// Repeats until the outcome is in the log: until then the messages stay in flight and block
@@ -172,12 +171,14 @@ void Push::settle(const LanePointer& lane) {
     auto& outcome = lane->outcome;
     outcome.queue = lane->target.queue;
     outcome.failure = lane->failure;
+    outcome.reason = lane->reason;
     const auto done = [this, lane](const broker::Answer& answer) {
         if (is_gone(answer)) return;
         ports_.run([this, lane, settled = answer.outcome.has_value()] {
             if (!settled) return go_on_later(lane);
             lane->outcome = {};
             lane->failure.clear();
+            lane->reason.clear();
             lane->settled = ports_.wall();
             go_on(lane);
         });

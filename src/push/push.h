@@ -6,7 +6,7 @@
 //
 // A subscription is a queue, and this is its consumer: a receive that is parked in the engine, so
 // an idle subscription costs nothing. The time of the next attempt is stored in the queue
-// (broker/retry.h), so the next leader continues where this one stopped. A message whose outcome
+// (push/retrying.h), so the next leader continues where this one stopped. A message whose outcome
 // was not settled when the leader failed is delivered twice; none is lost.
 //
 // Everything runs on one thread, that of Ports::run.
@@ -70,7 +70,7 @@ private:
         std::size_t under_way = 0;    // in the present request; several only to another cluster
         bool singly = false;          // one by one, because a batch was refused
         broker::Settle outcome;       // of those before it, until the log has it
-        std::string failure;          // of the one that failed
+        std::string failure, reason;  // of the one that failed, as in `outcome`
         Stamp settled;                // when messages were last settled or received
         std::optional<engine::Ticket> parked;
     };
@@ -88,7 +88,7 @@ private:
     void send_next(const LanePointer& lane);
     void give_back(const LanePointer& lane);
     void sent(const LanePointer& lane, const Result<net::HttpClient::Response>& response);
-    void fail(Lane& lane, Verdict verdict);
+    void fail(Lane& lane, Verdict verdict, const Result<net::HttpClient::Response>& response);
     void settle(const LanePointer& lane);
     void go_on_later(const LanePointer& lane);
     void say(const broker::PushTarget& target, const std::string& failure);

@@ -1,0 +1,74 @@
+#include "push/retrying.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <ctime>
+
+#include "base/text.h"
+#include "broker/retry.h"
+
+namespace cmq::push {
+namespace {
+
+/// Reads the two obsolete forms of an HTTP date, which recipients must still accept.
+std::optional<Stamp> parse_obsolete_date(const std::string& text) {
+    for (const auto* form : {"%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"}) {
+        std::tm parts{};
+        if (::strptime(text.c_str(), form, &parts) == text.c_str() + text.size())
+            return Stamp{std::chrono::seconds{::timegm(&parts)}};
+    }
+    return std::nullopt;
+}
+
+/// The HTTP client has no error code for a timeout: its codes say whether the request was sent.
+bool is_timeout(std::string_view error) {
+    return error.starts_with("not sent in time") || error.ends_with("in time") ||
+           error.ends_with("timed out");
+}
+
+}  // namespace
+
+bool has_final_status(const broker::PushTarget& target,
+                      const Result<net::HttpClient::Response>& response) {
+    constexpr int request_timeout = 408, too_many_requests = 429;
+    return target.final_4xx && response && response->status / 100 == 4 &&
+           response->status != request_timeout && response->status != too_many_requests;
+}
+
+std::optional<std::chrono::milliseconds> parse_retry_after(std::string_view value, Stamp now) {
+    if (value.empty()) return std::nullopt;
+    if (value.find_first_not_of("0123456789") == value.npos) {
+        constexpr std::uint64_t most = INT32_MAX;  // s; longer than any pause
+        const auto count = std::min(parse_digits(value).value_or(most), most);
+        return std::chrono::seconds{static_cast<std::int64_t>(count)};
+    }
+    auto date = parse_http_date(value);
+    if (!date) date = parse_obsolete_date(std::string(value));
+    if (!date) return std::nullopt;
+    return std::max(*date, now) - now;
+}
+
+std::optional<std::chrono::milliseconds> pause_after(
+    const broker::PushTarget& target, const broker::Delivery& message,
+    const Result<net::HttpClient::Response>& response, Stamp now) {
+    const auto longest = broker::longest_pause(target.protocol, target.retry);
+    const auto scheduled =
+        target.protocol == broker::Protocol::stream
+            ? std::optional(broker::stream_retry_after(message.receives))
+            : broker::retry_after(target.retry, message.receives, message.id, target.id);
+    if (!scheduled) return target.has_dead_letters ? std::optional(longest) : std::nullopt;
+    const auto asked = response ? parse_retry_after(response->retry_after, now) : std::nullopt;
+    return std::clamp(asked.value_or(*scheduled), *scheduled, longest);
+}
+
+std::string reason_of(const Result<net::HttpClient::Response>& response) {
+    if (response)
+        return response->status / 100 == 2 ? "" : "HTTP " + std::to_string(response->status);
+    const auto& [code, message] = response.error();
+    if (code != Code::unreachable && code != Code::unknown_outcome) return {};
+    if (is_timeout(message)) return "timeout";
+    const auto colon = message.rfind(": ");  // The endpoint's address comes before it.
+    return "connection error: " + printable(message.substr(colon == message.npos ? 0 : colon + 2));
+}
+
+}  // namespace cmq::push

@@ -1,0 +1,34 @@
+// push/retrying.h: what follows a failed push: when the next attempt is made, and what a dead
+// letter says about the failure. Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "broker/reply.h"
+#include "net/http_client.h"
+
+namespace cmq::push {
+
+/// Returns whether the status of `response` rules out another attempt, as `target` is configured.
+bool has_final_status(const broker::PushTarget& target,
+                      const Result<net::HttpClient::Response>& response);
+
+/// Returns how long the value of a Retry-After header asks to wait: 0 for a date in the past, and
+/// nothing if it is malformed. Source: RFC 9110, sections 10.2.3 and 5.6.7.
+std::optional<std::chrono::milliseconds> parse_retry_after(std::string_view value, Stamp now);
+
+/// Returns the pause before the next attempt with `message`; nothing: the attempts are exhausted.
+/// Retry-After lengthens it, up to the longest pause of the schedule. It never shortens it, or a
+/// server could use up a day's attempts within minutes.
+std::optional<std::chrono::milliseconds> pause_after(
+    const broker::PushTarget& target, const broker::Delivery& message,
+    const Result<net::HttpClient::Response>& response, Stamp now);
+
+/// Returns "HTTP 422", "timeout" or "connection error: ..."; empty for any other failure.
+std::string reason_of(const Result<net::HttpClient::Response>& response);
+
+}  // namespace cmq::push
