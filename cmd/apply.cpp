@@ -117,6 +117,13 @@ Status check_subscription(const client::SubscriptionDetails& after,
         return fail(Code::invalid, "content scf is for a subscription to function:URL");
     if (has_control_characters(given.secret))
         return fail(Code::invalid, "the secret in secret_file has control characters");
+    const auto& attributes = after.attributes;
+    if (attributes.dead_letters.empty() != (attributes.max_receives == 0))
+        return fail(Code::invalid, "dead_letter and max_receives need each other");
+    if (!attributes.dead_letters.empty() && after.to.starts_with("queue:"))
+        return fail(Code::invalid, "dead_letter is not for a subscription to queue:NAME");
+    if (attributes.final_4xx && (after.to.empty() || after.to.starts_with("queue:")))
+        return fail(Code::invalid, "final_4xx is for a subscription that pushes to an endpoint");
     constexpr std::string_view to_cluster = "cmq+";
     if (!after.to.starts_with(to_cluster)) return {};
     if (after.attributes.parallel != 1)
@@ -470,6 +477,8 @@ private:
         constexpr std::string_view to_queue = "queue:";
         if (after.to.starts_with(to_queue))
             CMQ_TRY(target(wish.place, after.to.substr(to_queue.size())));
+        if (!after.attributes.dead_letters.empty())
+            CMQ_TRY(target(wish.place, after.attributes.dead_letters));
 
         auto all = differences(settings_of(before), settings_of(after));
         // The broker does not show the key of another cluster: it is set each time.

@@ -114,6 +114,7 @@ std::string in_words_of_options(std::string message, std::string (*shown)(std::s
         if (at != message.npos) message.replace(at, name.size(), shown(option));
     };
     replace("deadLetterQueueName", "--dead-letter");
+    replace("final4xx", "--final-4xx");
     for (const auto& row : broker::queue_numbers)
         replace(row.name, row.option.empty() ? "--retry-delay" : row.option);
     return message;
@@ -305,6 +306,7 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     set(details.policy, options.policy);
     if (details.policy == "{}") details.policy.clear();
     set(details.scope, options.scope);
+    if (options.attributes.dead_letters == "") details.attributes.max_receives = 0;
     (void)broker::change(broker::subscription_table, details.attributes, options.attributes);
     return details;
 }
@@ -478,6 +480,12 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
     if (is_queue_missing(error) && options.to.starts_with(to_queue))
         return explained(client, "send messages to", options.to.substr(to_queue.size()),
                          std::move(error), Advice::create);
+    const std::string to(options.attributes.dead_letters.value_or(""));
+    if (!to.empty() && error.code == Code::invalid)
+        if (const auto target = client.queue(to); !target && is_queue_missing(target.error()))
+            return explained(client, "send dead letters to", to, target.error(), Advice::create);
+    error.message = in_words_of_options(
+        std::move(error.message), [](std::string_view option) { return std::string(option); });
     return explained(client, attempt, name, std::move(error), Advice::create);
 }
 
