@@ -12,6 +12,7 @@ Record subscription_record(const std::string& topic, const std::string& subscrip
 }
 
 Record subscription_record(const client::SubscriptionDetails& subscription) {
+    const auto& counts = subscription.counts;
     Record record{{
         {{"subscription", "subscription"}, subscription.name},
         {{"id", "id"}, subscription.id},
@@ -22,6 +23,8 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
         {{"filter_scope", "filter scope"},
          subscription.policy.empty() ? Value{} : Value{subscription.scope}},
         {{"waiting", "waiting"}, subscription.waiting},
+        {{"delivered", "delivered"}, counts ? Value{counts->delivered} : Value{}},
+        {{"dead_lettered", "dead-lettered"}, counts ? Value{counts->dead_lettered} : Value{}},
         {{"dropped", "dropped"}, subscription.dropped},
         {{"retry", "retry"}, subscription.retry},
         {{"content", "content"}, subscription.content},
@@ -208,14 +211,33 @@ struct SubscriptionDelete final : SubscriptionCommand {
     }
 };
 
-const std::vector<Column> subscription_columns{
-    {"subscription", "SUBSCRIPTION"}, {"id", "ID"}, {"to", "TO"}};
+const std::vector<Column> subscription_columns{{"subscription", "SUBSCRIPTION"},
+                                               {"id", "ID"},
+                                               {"to", "TO"},
+                                               {"waiting", "BACKLOG"},
+                                               {"delivered", "DELIVERED"},
+                                               {"dead_lettered", "DEAD"},
+                                               {"dropped", "DROPPED"},
+                                               {"failure", "LAST ERROR"}};
+
+std::vector<Value> subscription_row(const client::SubscriptionName& subscription) {
+    std::vector<Value> row{subscription.name, subscription.id, or_none(subscription.to)};
+    if (const auto& counts = subscription.counts)
+        row.insert(row.end(), {counts->waiting, counts->delivered, counts->dead_lettered,
+                               counts->dropped, or_none(counts->failure)});
+    row.resize(subscription_columns.size());
+    return row;
+}
 
 struct SubscriptionList final : Command {
     SubscriptionList() : Command("subscription list", "List the subscriptions of a topic") {}
     std::string topic;
 
     void describe(Arguments& arguments) override {
+        arguments.about(
+            "BACKLOG is the number of messages waiting. DELIVERED, DEAD and DROPPED count the "
+            "messages that were delivered, moved to the dead-letter queue, or dropped. LAST ERROR "
+            "is that of the latest attempt. Plain output has only the names.");
         arguments.required("topic", topic, "topic name");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          keys_of(subscription_columns));
@@ -229,7 +251,7 @@ struct SubscriptionList final : Command {
         Table table{"subscriptions", subscription_columns, {}};
         const auto all =
             CMQ_TRY(explain(client, "list", topic, client.topics().subscriptions(topic)));
-        for (const auto& each : all) table.rows.push_back({each.name, each.id, or_none(each.to)});
+        for (const auto& each : all) table.rows.push_back(subscription_row(each));
         print(context.out, table, form);
         return {};
     }

@@ -1,10 +1,11 @@
-// `cmq top` shows how much goes through the queues, and what is left in them.
+// `cmq top` shows how much goes through the queues and subscriptions, and what is left in them.
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <limits>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <span>
 
 #include "base/clock.h"
 #include "cli/errors.h"
@@ -49,20 +50,37 @@ constexpr std::array figures{
     Figure{"waiting", "waiting_receives", "WAITING", &Traffic::waiting},
 };
 
+struct SubscriptionTraffic {
+    std::string name{};    // "topic.name"
+    double out = unknown;  // deliveries a second
+    broker::SubscriptionCounts counts{};
+};
+
+const std::vector<Column> subscription_traffic_columns{
+    {"subscription", "SUBSCRIPTION"}, {"delivered_per_second", "OUT/S"}, {"waiting", "BACKLOG"},
+    {"delivered", "DELIVERED"},       {"dead_lettered", "DEAD"},         {"dropped", "DROPPED"},
+    {"failure", "LAST ERROR"}};
+
+enum class Subjects { queues, subscriptions, both };
+
 /// What an answer of the broker says, and how it differs from the one before.
 struct View {
     Stamp at;
     double seconds = 0;  // since the one before
     std::vector<Traffic> queues;
     Traffic all;
+    std::optional<std::vector<SubscriptionTraffic>> subscriptions{};  // nothing: not known
 };
 
 class Watch {
 public:
-    explicit Watch(std::string search) : search_(std::move(search)) {}
+    Watch(std::string search, Subjects subjects)
+        : search_(std::move(search)), subjects_(subjects) {}
 
     Result<View> look(client::Client& client) {
-        const auto queues = CMQ_TRY(client.all_queues(search_, client::Client::Counts::wanted));
+        std::vector<client::QueueName> queues;
+        if (subjects_ != Subjects::subscriptions)
+            queues = CMQ_TRY(client.all_queues(search_, client::Client::Counts::wanted));
         const auto now = Time::clock::now();
         View view;
         view.at = SystemClock().wall();
@@ -77,12 +95,46 @@ public:
             add(view.all, view.queues.back());
             counts[queue.id] = *queue.counts;
         }
+        if (subjects_ != Subjects::queues) CMQ_TRY(add_subscriptions(client, view));
         before_ = std::move(counts);
         looked_at_ = now;
         return view;
     }
 
 private:
+    /// A broker that is too old for the request, or throttles it, still has its queues shown.
+    Status add_subscriptions(client::Client& client, View& view) {
+        const auto listed = client.topics().all_subscriptions(search_);
+        if (!listed) {
+            const auto code = listed.error().code;
+            const bool is_optional =
+                subjects_ == Subjects::both && (code == Code::invalid || code == Code::throttled);
+            if (!is_optional && code == Code::invalid)
+                return fail(Code::unavailable,
+                            "the broker is older than this command, and does not count what goes "
+                            "through its subscriptions");
+            if (!is_optional) return tl::unexpected(listed.error());
+            delivered_.reset();
+            return {};
+        }
+        auto& all = view.subscriptions.emplace();
+        std::map<std::string, std::uint64_t> delivered;
+        for (const auto& one : *listed) {
+            if (!one.counts) continue;
+            const auto count = delivered[one.id] = one.counts->delivered;
+            all.push_back({one.name, unknown, *one.counts});
+            if (!delivered_) continue;
+            const auto before = std::min((*delivered_)[one.id], count);
+            all.back().out = static_cast<double>(count - before) / view.seconds;
+        }
+        delivered_ = std::move(delivered);
+        std::sort(all.begin(), all.end(), [](const auto& a, const auto& b) {
+            return std::tie(b.counts.waiting, b.out, a.name) <
+                   std::tie(a.counts.waiting, a.out, b.name);
+        });
+        return {};
+    }
+
     static double held(const client::QueueCounts& counts) {
         return static_cast<double>(counts.ready + counts.in_flight + counts.delayed);
     }
@@ -122,8 +174,10 @@ private:
     }
 
     std::string search_;
+    Subjects subjects_;
     Time looked_at_{};
-    std::map<std::string, client::QueueCounts> before_;  // by id
+    std::map<std::string, client::QueueCounts> before_;              // by id
+    std::optional<std::map<std::string, std::uint64_t>> delivered_;  // by id of the subscription
 };
 
 std::string with_tenths(double number) {
@@ -168,6 +222,17 @@ Json to_json(const Traffic& queue) {
     return json;
 }
 
+Json to_json(const SubscriptionTraffic& subscription) {
+    const auto& [name, out, counts] = subscription;
+    return {{"subscription", name},
+            {"delivered_per_second", out == unknown ? Json() : Json(std::round(out * 10) / 10)},
+            {"waiting", counts.waiting},
+            {"delivered", counts.delivered},
+            {"dead_lettered", counts.dead_lettered},
+            {"dropped", counts.dropped},
+            {"failure", counts.failure.empty() ? Json() : Json(counts.failure)}};
+}
+
 Json to_json(const View& view) {
     Json json{{"version", output_version},
               {"time", to_rfc3339(view.at)},
@@ -175,6 +240,9 @@ Json to_json(const View& view) {
               {"all", to_json(view.all)},
               {"queues", Json::array()}};
     for (const auto& queue : view.queues) json["queues"].push_back(to_json(queue));
+    json["subscriptions"] = view.subscriptions ? Json::array() : Json();
+    if (!view.subscriptions) return json;
+    for (const auto& one : *view.subscriptions) json["subscriptions"].push_back(to_json(one));
     return json;
 }
 
@@ -202,17 +270,18 @@ std::string spread(const std::string& left, const std::string& right, std::size_
 }
 
 /// Aligns `text` with the right end of its column, after at least one blank.
-std::string right_aligned(const std::string& text, const Figure& figure) {
-    const auto width = 1 + std::max<std::size_t>(figure.title.size(), 7);
+std::string right_aligned(const std::string& text, std::string_view title) {
+    const auto width = 1 + std::max<std::size_t>(title.size(), 7);
     return std::string(width - std::min(width, text.size()), ' ') + text;
 }
 
 /// What fills a terminal. Names get the columns that the numbers leave.
 class Picture {
 public:
-    Picture(Screen::Size size, Color color) : size_(size), color_(color) {
+    Picture(Screen::Size size, Color color, Subjects subjects)
+        : size_(size), color_(color), subjects_(subjects) {
         std::size_t numbers = 0;
-        for (const auto& figure : figures) numbers += right_aligned("", figure).size();
+        for (const auto& figure : figures) numbers += right_aligned("", figure.title).size();
         name_ = std::max(size_.columns, numbers + least_name) - numbers;
     }
 
@@ -221,20 +290,33 @@ public:
                                    const std::string& problem) const {
         const auto width = size_.columns;
         const auto time = to_table_text(Value{std::chrono::floor<std::chrono::seconds>(view.at)});
-        const auto state = problem.empty() ? counted(view.queues.size(), "queue") : problem;
+        const auto subscriptions = view.subscriptions ? view.subscriptions->size() : 0;
+        const bool has_queues = subjects_ != Subjects::subscriptions;
+        auto state = has_queues ? counted(view.queues.size(), "queue") : std::string();
+        if (subscriptions > 0 || !has_queues)
+            state += (has_queues ? ", " : "") + counted(subscriptions, "subscription");
         std::vector<std::string> all{
             tinted(Tint::bold, spread(title, time, width), color_),
-            problem.empty() ? state : tinted(Tint::red, fitted(state, width), color_), "",
-            heading(by), row("(all)", view.all)};
+            problem.empty() ? state : tinted(Tint::red, fitted(problem, width), color_)};
+        if (has_queues) all.insert(all.end(), {"", heading(by), row("(all)", view.all)});
         constexpr std::size_t below = 2;
         const auto room = std::max(size_.rows, all.size() + below) - all.size() - below;
-        const auto count = std::min(room, view.queues.size());
+        // Subscriptions get half of the room, and whatever the queues leave.
+        constexpr std::size_t above = 2;
+        const auto share = std::max(room / 2, room - std::min(room, view.queues.size()));
+        const auto shown = std::min(subscriptions, std::max(share, above) - above);
+        const auto count = std::min(room - (shown > 0 ? shown + above : 0), view.queues.size());
         for (std::size_t at = 0; at < count; ++at)
             all.push_back(row(view.queues[at].queue, view.queues[at]));
+        if (shown > 0) add_subscriptions(all, std::span(*view.subscriptions).first(shown));
         all.resize(std::max(all.size() + 1, size_.rows - 1));
-        const auto left = view.queues.size() - count;
-        all.push_back(spread("q: quit   s: sort by the next column",
-                             left == 0 ? "" : counted(left, "more queue"), width));
+        std::string more;
+        if (count < view.queues.size()) more = counted(view.queues.size() - count, "more queue");
+        if (shown < subscriptions)
+            more +=
+                (more.empty() ? "" : ", ") + counted(subscriptions - shown, "more subscription");
+        all.push_back(
+            spread(has_queues ? "q: quit   s: sort by the next column" : "q: quit", more, width));
         return all;
     }
 
@@ -244,18 +326,49 @@ private:
     std::string heading(const Figure& by) const {
         auto line = fitted("QUEUE", name_);
         for (const auto& figure : figures)
-            line += right_aligned((&figure == &by ? ">" : "") + std::string(figure.title), figure);
+            line += right_aligned((&figure == &by ? ">" : "") + std::string(figure.title),
+                                  figure.title);
         return tinted(Tint::bold, line.substr(0, size_.columns), color_);
     }
 
     std::string row(const std::string& name, const Traffic& queue) const {
         auto line = fitted(name, name_);
-        for (const auto& figure : figures) line += right_aligned(text_of(queue, figure), figure);
+        for (const auto& figure : figures)
+            line += right_aligned(text_of(queue, figure), figure.title);
         return line.substr(0, size_.columns);
+    }
+
+    /// Appends a blank line, a heading and the rows. Errors get the columns that are left.
+    void add_subscriptions(std::vector<std::string>& all,
+                           std::span<const SubscriptionTraffic> subscriptions) const {
+        const auto& columns = subscription_traffic_columns;
+        auto longest = columns.front().title.size();
+        for (const auto& one : subscriptions) longest = std::max(longest, one.name.size());
+        const auto name_width = std::min(longest, std::max(size_.columns / 4, least_name));
+        const auto line_of = [&](const std::vector<std::string>& cells) {
+            auto line = fitted(cells.front(), name_width);
+            for (std::size_t at = 1; at + 1 < cells.size(); ++at)
+                line += right_aligned(cells[at], columns[at].title);
+            line += "  ";
+            if (line.size() >= size_.columns) return line.substr(0, size_.columns);
+            return line + shortened(cells.back(), size_.columns - line.size());
+        };
+        const auto number = [](std::uint64_t count) {
+            return short_number(static_cast<double>(count));
+        };
+        std::vector<std::string> titles(columns.size());
+        std::ranges::transform(columns, titles.begin(), &Column::title);
+        all.insert(all.end(), {"", tinted(Tint::bold, line_of(titles), color_)});
+        for (const auto& [name, out, counts] : subscriptions)
+            all.push_back(line_of({name, out == unknown ? "-" : short_number(out),
+                                   number(counts.waiting), number(counts.delivered),
+                                   number(counts.dead_lettered), number(counts.dropped),
+                                   counts.failure.empty() ? "-" : printable(counts.failure)}));
     }
 
     Screen::Size size_;
     Color color_;
+    Subjects subjects_;
     std::size_t name_;  // columns
 };
 
@@ -278,11 +391,25 @@ const std::vector<Column>& traffic_columns() {
     return all;
 }
 
-void print(std::ostream& out, const View& view, const Form& form) {
+void print(std::ostream& out, const std::vector<SubscriptionTraffic>& subscriptions,
+           const Form& form) {
+    const auto& columns = subscription_traffic_columns;
+    Table table{"subscriptions", columns, {}, columns.size()};
+    for (const auto& [name, rate, counts] : subscriptions)
+        table.rows.push_back({name, rate == unknown ? Value{} : Value{with_tenths(rate)},
+                              counts.waiting, counts.delivered, counts.dead_lettered,
+                              counts.dropped, or_none(counts.failure)});
+    print(out, table, form);
+    if (form.format == Format::table) out << '\n';
+}
+
+void print(std::ostream& out, const View& view, Subjects subjects, const Form& form) {
     if (form.format == Format::ndjson) {
         out << to_json(view).dump() << '\n';
         return;
     }
+    if (subjects == Subjects::subscriptions && view.subscriptions)
+        return print(out, *view.subscriptions, form);
     Table table{"queues", traffic_columns(), {}, traffic_columns().size()};
     for (const auto& queue : view.queues) {
         auto& row = table.rows.emplace_back(std::vector<Value>{queue.queue});
@@ -290,14 +417,16 @@ void print(std::ostream& out, const View& view, const Form& form) {
     }
     print(out, table, form);
     if (form.format == Format::table) out << '\n';
+    if (view.subscriptions && !view.subscriptions->empty()) print(out, *view.subscriptions, form);
 }
 
 struct Top final : Command {
-    Top() : Command("top", "Show live throughput and backlog for each queue") {}
+    Top() : Command("top", "Show live throughput and backlog of queues and subscriptions") {}
     std::string search;
     std::string sort_by = "ready";
     milliseconds interval{1'000};
     std::optional<std::uint64_t> count;
+    bool only_subscriptions = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -306,19 +435,25 @@ struct Top final : Command {
             "messages that consumers are processing, OLDEST the age of the oldest message, and "
             "WAITING the number of receives waiting for a message.");
         arguments.about(
+            "Subscriptions follow the queues, with the largest backlog first. Their OUT/S is "
+            "deliveries per second; for the other columns, see cmq subscription list. Plain output "
+            "and templates have the queues, or with --subscriptions the subscriptions.");
+        arguments.about(
             "On a terminal the display fills the screen: s sorts by the next column, and q or "
             "Ctrl-C quits. Otherwise, or with --count, a report is printed after each interval; "
             "with -o ndjson, each report is one JSON object.");
         arguments.optional("search", search,
-                           "show only queues whose name contains this text, ignoring case");
+                           "show only those whose name contains this text, ignoring case");
+        arguments.flag("--subscriptions", only_subscriptions, "show only subscriptions");
         arguments.option("--interval", interval, "polling interval, 100ms to 1d");
         arguments.option("--count", count, "exit after this many intervals");
         std::vector<std::string> words;
         for (const auto& figure : figures) words.emplace_back(figure.word);
-        arguments.option("--sort", sort_by, "sort by this column, in descending order")
+        arguments.option("--sort", sort_by, "sort queues by this column, in descending order")
             .one_of(std::move(words));
-        arguments.output({Format::table, Format::plain, Format::ndjson},
-                         keys_of(traffic_columns()));
+        auto keys = keys_of(traffic_columns());
+        for (const auto& column : subscription_traffic_columns) keys.push_back(column.key);
+        arguments.output({Format::table, Format::plain, Format::ndjson}, std::move(keys));
         arguments.connects();
         arguments.example("cmq top", "watch all queues, with the largest backlog first");
         arguments.example("cmq top --count 1 -o ndjson", "print one second's statistics as JSON");
@@ -333,7 +468,7 @@ struct Top final : Command {
         if (draws) options.connect_time = options.answer_time = options.patience = soon;
         const auto title = "cmq top  " + printable(options.endpoints);
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        Watch watch(search);
+        Watch watch(search, subjects_in(form.format));
         auto view = CMQ_TRY(watch.look(client));
         if (draws) return draw(context, client, watch, std::move(view), title);
         for (auto next = Clock::now() + interval; count != 0; next += interval) {
@@ -342,7 +477,7 @@ struct Top final : Command {
                 return fail(Code::io, "standard output is closed");
             view = CMQ_TRY(watch.look(client));
             sort(view.queues, figure_of(sort_by));
-            print(context.out, view, form);
+            print(context.out, view, subjects_in(form.format), form);
             CMQ_TRY(context.flush());
             if (count) --*count;
         }
@@ -352,6 +487,13 @@ struct Top final : Command {
 private:
     using Clock = std::chrono::steady_clock;
     static constexpr milliseconds soon{2'000};  // meanwhile somebody looks at old figures
+
+    /// Every line of plain output, or of a template, describes the same kind of thing.
+    Subjects subjects_in(Format format) const {
+        if (only_subscriptions) return Subjects::subscriptions;
+        const bool has_sections = format == Format::table || format == Format::ndjson;
+        return has_sections ? Subjects::both : Subjects::queues;
+    }
 
     static const Figure& figure_of(const std::string& word) {
         return *std::find_if(figures.begin(), figures.end(),
@@ -368,7 +510,8 @@ private:
         std::string problem;
         for (auto next = Clock::now() + interval;;) {
             sort(view.queues, *by);
-            screen.show(Picture(screen.size(), color).lines(view, *by, title, problem));
+            const Picture picture(screen.size(), color, subjects_in(Format::table));
+            screen.show(picture.lines(view, *by, title, problem));
             if (!context.out.good()) return {};  // Context::flush, which follows, says why
             const auto key = screen.wait_until(next);
             if (interrupt.happened()) context.status = exit_code::interrupted;
