@@ -135,24 +135,56 @@ private:
         }
     }
 
+    /// The id of a send's first message, inferred from a known id before or after it.
+    struct InferredId {
+        std::uint64_t id = 0;      // 0: not known
+        bool is_doubtful = false;  // other commands between the two may have used ids
+    };
+
+    std::vector<InferredId> ids_from_earlier(const std::vector<std::uint64_t>& known) const {
+        const auto& sends = evidence_.sends;
+        std::vector<InferredId> all(sends.size());
+        for (std::size_t at = 0; at < sends.size(); ++at) {
+            all[at].id = known[at];
+            if (known[at] != 0 || at == 0 || all[at - 1].id == 0 || !sends[at].follows) continue;
+            all[at] = {all[at - 1].id + sends[at - 1].count,
+                       all[at - 1].is_doubtful || sends[at].may_skip_ids};
+        }
+        // The state's counter confirms the last ones, which have no known id after them.
+        const auto next = (core_.group << 53) | core_.next_message;
+        if (!state_lost_ && !all.empty() && all.back().id + sends.back().count == next)
+            for (auto at = all.size(); at-- > 0 && all[at].is_doubtful;)
+                all[at].is_doubtful = false;
+        return all;
+    }
+
+    std::vector<InferredId> ids_from_later(const std::vector<std::uint64_t>& known) const {
+        const auto& sends = evidence_.sends;
+        std::vector<InferredId> all(sends.size());
+        for (auto at = sends.size(); at-- > 0;) {
+            all[at].id = known[at];
+            const auto next = at + 1;
+            if (known[at] != 0 || next == sends.size() || all[next].id == 0) continue;
+            const auto id = all[next].id - sends[at].count;
+            if (sends[next].follows && is_id(id))
+                all[at] = {id, all[next].is_doubtful || sends[next].may_skip_ids};
+        }
+        return all;
+    }
+
     /// Finds the id of each send's first message. Ids rise by one from body to body, so a known id
     /// gives those of the sends before and after it. Where the two ways differ, a send in between
-    /// was refused; nobody knows which, so the id stays unknown.
+    /// was refused or another command used ids; nobody knows which, so the id stays unknown. So
+    /// does a doubtful id that the other way does not confirm: it may be another message's.
     void number_sends() {
-        const auto& sends = evidence_.sends;
         ids_ = ids_in_blocks();
-        auto by_next = ids_;
-        for (std::size_t at = 1; at < sends.size(); ++at)
-            if (ids_[at] == 0 && ids_[at - 1] != 0 && sends[at].follows)
-                ids_[at] = ids_[at - 1] + sends[at - 1].count;
-        for (auto at = sends.size(); at-- > 1;) {
-            const auto id = by_next[at] - sends[at - 1].count;
-            if (by_next[at - 1] == 0 && by_next[at] != 0 && sends[at].follows && is_id(id))
-                by_next[at - 1] = id;
-        }
-        for (std::size_t at = 0; at < sends.size(); ++at) {
-            const bool differ = ids_[at] != 0 && by_next[at] != 0 && ids_[at] != by_next[at];
-            ids_[at] = differ ? 0 : std::max(ids_[at], by_next[at]);
+        const auto forward = ids_from_earlier(ids_);
+        const auto backward = ids_from_later(ids_);
+        for (std::size_t at = 0; at < ids_.size(); ++at) {
+            const bool has_both = forward[at].id != 0 && backward[at].id != 0;
+            const auto& found = forward[at].id != 0 ? forward[at] : backward[at];
+            const bool holds = has_both ? forward[at].id == backward[at].id : !found.is_doubtful;
+            ids_[at] = holds ? found.id : 0;
         }
         if (!state_lost_) return;
         const auto counter = last_id_ & ((std::uint64_t{1} << 53) - 1);

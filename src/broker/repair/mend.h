@@ -30,6 +30,8 @@ struct LoggedSend {
     std::string routing_key{};
     std::vector<std::string> tags{};
     bool has_envelope = false;  // as in Publish
+    /// Commands since the send before this one may have used ids that the log does not show.
+    bool may_skip_ids = false;
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/clock.h"
+#include "broker/catalog/schedules.h"
 #include "broker/codec.h"
 #include "broker/node_id.h"
 #include "broker/queue/chunk.h"
@@ -25,7 +26,7 @@ const broker::Send* send_in(const broker::Command& command) {
 }
 
 broker::LoggedSend logged(broker::Namespace space, const broker::Publish& publish,
-                          broker::BodyAt first, Stamp born, bool follows) {
+                          broker::BodyAt first, Stamp born) {
     const auto& properties = publish.properties;
     return {broker::space_of(space, broker::Kind::topic),
             std::string(publish.topic),
@@ -33,12 +34,75 @@ broker::LoggedSend logged(broker::Namespace space, const broker::Publish& publis
             first.slot,
             static_cast<std::uint32_t>(publish.bodies.size()),
             born,
-            follows,
+            false,
             false,
             std::string(properties.group),
             std::string(properties.routing_key),
             {properties.tags.begin(), properties.tags.end()},
             publish.has_envelope};
+}
+
+using QueueAddress = std::pair<broker::Namespace, std::string>;
+/// The queue of each schedule, by the schedule's id; nothing: that queue was deleted.
+using ScheduleTargets = std::map<std::uint64_t, std::optional<QueueAddress>>;
+
+ScheduleTargets schedule_targets(broker::RowMap& rows) {
+    std::set<QueueAddress> queues;
+    broker::Totals totals;
+    for (const auto& row : rows.scan(broker::Table::queue)) {
+        broker::Queue queue(row.key, totals);
+        if (row.key.minor == 0 && queue.decode(*row.value) && !queue.ended)
+            queues.emplace(queue.space, queue.name);
+    }
+    ScheduleTargets targets;
+    for (const auto& row : rows.scan(broker::Table::schedule)) {
+        broker::Schedule schedule(row.key);
+        if (!schedule.decode(*row.value)) continue;
+        const auto& view = schedule.view;
+        const QueueAddress queue{view.space, view.queue};
+        auto& target = targets[view.id];
+        // If the last run succeeded, a queue without a row may merely have lost it.
+        if (view.failure.empty() || queues.contains(queue)) target = queue;
+    }
+    return targets;
+}
+
+/// Returns null unless the command is a run of a schedule that sends a message.
+const broker::RunSchedule* run_in(const broker::Command& command) {
+    const auto* run = std::get_if<broker::RunSchedule>(&command.action);
+    return run && !run->bodies.empty() ? run : nullptr;
+}
+
+/// Returns nothing unless the command has bodies for a queue or topic that is known.
+std::optional<broker::LoggedSend> logged(const broker::Command& command,
+                                         const ScheduleTargets& schedules, broker::BodyAt first,
+                                         Stamp born) {
+    if (const auto* publish = std::get_if<broker::Publish>(&command.action))
+        return logged(command.space, *publish, first, born);
+    const auto count = static_cast<std::uint32_t>(broker::bodies_of(command.action).size());
+    if (const auto* send = send_in(command))
+        return broker::LoggedSend{command.space,
+                                  std::string(send->queue),
+                                  first.index,
+                                  first.slot,
+                                  count,
+                                  born,
+                                  false,
+                                  false,
+                                  std::string(send->properties.group)};
+    const auto* run = run_in(command);
+    const auto found = run ? schedules.find(run->id) : schedules.end();
+    if (found == schedules.end()) return std::nullopt;
+    const auto& target = found->second;
+    if (!target) return std::nullopt;
+    return broker::LoggedSend{target->first, target->second, first.index, first.slot, count, born};
+}
+
+/// Whether the log does not show how many ids the command used. A commit moves messages, which
+/// takes ids; a schedule's run may have been refused, or reported twice.
+bool hides_ids(const broker::Command& command) {
+    return broker::traits_of(command.action).effect == broker::Effect::uses_ids ||
+           std::holds_alternative<broker::EndTransactions>(command.action) || run_in(command);
 }
 
 class Planner {
@@ -285,14 +349,17 @@ private:
 
     Result<std::vector<broker::LoggedSend>> sends_up_to(raft::Index last) {
         std::vector<broker::LoggedSend> sends;
-        std::map<std::pair<broker::Namespace, std::string>, std::size_t> emptied_at;
-        raft::Index before;  // 0: not known
+        std::map<QueueAddress, std::size_t> emptied_at;
+        raft::Index before;                          // 0: not known
+        bool follows = false, may_skip_ids = false;  // of the next send
+        bool lacks_schedules = false;
         const bool moves = !state_.rows.scan(broker::Table::subscription).empty();
         const bool buries = has_dead_letters();
+        const auto schedules = schedule_targets(state_.rows);
         for (auto index = log_->next({}); index && *index <= last;
              index = log_->next(raft::next(*index))) {
             const auto entry = CMQ_TRY(log_->entry(*index));
-            bool follows = before.value > 0 && raft::next(before) == *index;
+            follows = follows && before.value > 0 && raft::next(before) == *index;
             before = *index;
             if (entry.kind != raft::Kind::command) continue;
             const auto view = CMQ_TRY(read_remainder(*entry.payload, patient_.newest));
@@ -308,21 +375,21 @@ private:
                 const auto traits = broker::traits_of(command.action);
                 if (traits.effect == broker::Effect::empties)
                     emptied_at[{command.space, std::string(traits.target)}] = sends.size();
-                const auto count =
-                    static_cast<std::uint32_t>(broker::bodies_of(command.action).size());
-                if (const auto* send = send_in(command))
-                    sends.push_back({command.space, std::string(send->queue), *index, slot, count,
-                                     view.stamp, std::exchange(follows, true), false,
-                                     std::string(send->properties.group)});
-                if (const auto* publish = std::get_if<broker::Publish>(&command.action))
-                    sends.push_back(logged(command.space, *publish, {*index, slot}, view.stamp,
-                                           std::exchange(follows, true)));
-                // Messages that the command moved got ids, too, so the next send does not follow.
-                follows &= !(buries || traits.effect == broker::Effect::uses_ids ||
-                             (moves && traits.effect == broker::Effect::may_use_ids));
-                slot += count;
+                const auto* run = run_in(command);
+                if (auto send = logged(command, schedules, {*index, slot}, view.stamp)) {
+                    send->follows = std::exchange(follows, true);
+                    send->may_skip_ids = std::exchange(may_skip_ids, false) || run;
+                    sends.push_back(*std::move(send));
+                }
+                lacks_schedules |= run && !schedules.contains(run->id);
+                may_skip_ids |= buries || hides_ids(command) ||
+                                (moves && traits.effect == broker::Effect::may_use_ids);
+                slot += static_cast<std::uint32_t>(broker::bodies_of(command.action).size());
             }
         }
+        if (lacks_schedules)
+            plan_.forgotten.emplace_back(
+                "messages of removed schedules, if their part of the state is damaged");
         for (std::size_t at = 0; at < sends.size(); ++at) {
             const auto found = emptied_at.find({sends[at].space, sends[at].queue});
             sends[at].over = found != emptied_at.end() && at < found->second;
