@@ -140,6 +140,20 @@ inline constexpr std::array subscription_texts{
                      static_cast<std::size_t>(name_bytes_max), Secrecy::open,
                      &SubscriptionChanges::dead_letters, &SubscriptionAttributes::dead_letters,
                      jobs_format, 4},
+    SubscriptionText{"headers", "--header-file", "",
+                     "file with extra request headers for a webhook or function, one Name: value "
+                     "per line, or '' for none",
+                     webhook_header_bytes_max, Secrecy::secret, &SubscriptionChanges::headers,
+                     &SubscriptionAttributes::headers, jobs_format, 10},
+    SubscriptionText{"basicAuth", "--basic-auth-file", "",
+                     "file with USER:PASSWORD for a webhook or function, or '' for none",
+                     basic_auth_bytes_max, Secrecy::secret, &SubscriptionChanges::basic_auth,
+                     &SubscriptionAttributes::basic_auth, jobs_format, 11},
+    SubscriptionText{"contentType", "--content-type", "content type",
+                     "Content-Type of the requests to a webhook or function, such as "
+                     "application/json, or '' for the default",
+                     content_type_bytes_max, Secrecy::open, &SubscriptionChanges::content_type,
+                     &SubscriptionAttributes::content_type, jobs_format, 12},
 };
 inline constexpr std::array subscription_booleans{
     SubscriptionBoolean{"final4xx", "--final-4xx", "4xx is final",

@@ -81,7 +81,7 @@ inline constexpr std::string_view note_prefix = "AWS.", type_note = "AWS.Type.";
 struct Endpoint {
     Protocol protocol = Protocol::pull;
     std::string_view address;  // the name of a queue, or a URL; empty with `pull`
-    std::string_view secret;   // signs what goes to a function; may be empty
+    std::string_view secret;   // signs pushes; may be empty
 };
 
 /// The attributes that a request names; the others keep their value or default.
@@ -127,6 +127,7 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> max_receives{};      // attempts; then it is a dead letter
     std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
     std::optional<bool> final_4xx{};  // a push that gets such a status is not retried
+    std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // broker/webhook.h
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);

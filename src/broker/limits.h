@@ -74,6 +74,10 @@ inline constexpr Range subscription_lifetime{60, 86'400, 300};  // s
 inline constexpr Range parallel{1, 64, 1};  // concurrent pushes per subscription
 inline constexpr std::size_t endpoint_bytes_max = 500;
 inline constexpr std::size_t secret_bytes_max = 128;
+inline constexpr std::size_t webhook_headers_max = 20;
+inline constexpr std::size_t webhook_header_bytes_max = 8'192;  // all lines together
+inline constexpr std::size_t basic_auth_bytes_max = 1'024;
+inline constexpr std::size_t content_type_bytes_max = 256;
 inline constexpr std::size_t stream_source_bytes_max = 200;
 inline constexpr std::size_t streams_max = 1'000;      // per queue; long silent ones do not count
 inline constexpr std::size_t failure_bytes_max = 200;  // kept of what an endpoint answered

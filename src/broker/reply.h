@@ -183,6 +183,7 @@ struct SubscriptionAttributes {
     std::int64_t max_receives = 0;  // 0: there is no dead-letter queue
     std::string dead_letters{};
     bool final_4xx = false;
+    std::string headers{}, basic_auth{}, content_type{};  // broker/webhook.h
 };
 
 struct AttributesSet {
@@ -290,6 +291,7 @@ struct PushTarget {
     bool in_flight = false;         // messages were received to be pushed, and not settled yet
     bool has_dead_letters = false;  // then the broker decides which attempt is the last
     bool final_4xx = false;
+    std::string headers{}, basic_auth{}, content_type{};
 };
 struct SubscriptionList {
     std::uint64_t total = 0;  // before paging

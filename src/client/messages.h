@@ -143,6 +143,9 @@ struct SubscriptionDetails : SubscriptionName {
     std::optional<Stamp> next_attempt;          // then
     Stamp created;
     Stamp modified;
+    // The broker does not reveal headers and credentials. See digest_for in client/topics.h.
+    std::vector<std::string> header_names{};
+    std::string headers_digest{}, basic_auth_digest{};
 };
 
 struct SubscriptionTest {

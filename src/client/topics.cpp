@@ -58,6 +58,10 @@ void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeC
 
 }  // namespace
 
+std::string digest_for(const SubscriptionName& subscription, std::string_view secret) {
+    return secret.empty() ? "" : auth::sign(subscription.id, auth::Digest::sha256, secret);
+}
+
 Status Topics::create(std::string_view topic, bool by_routing_key,
                       const broker::AttributeChanges& with) {
     auto parameters = of_topic(topic);

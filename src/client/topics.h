@@ -19,7 +19,7 @@ struct SubscribeOptions {
     /// Where its messages go: "queue:NAME", "https://…", "http://…", "function:https://…",
     /// "cmq+https://HOST/QUEUE"; empty: nowhere, they are received from "topic.name".
     std::string to{};
-    std::string secret{};  // signs pushes to a function; for another cluster, its key ID:SECRET
+    std::string secret{};  // signs pushes; for another cluster, its key ID:SECRET
     std::vector<std::string> tags{}, bindings{};
     std::chrono::seconds lifetime{0};  // until it is deleted, unless renewed; 0: it stays
     broker::SubscriptionChanges attributes{};
@@ -29,6 +29,10 @@ struct SubscribeOptions {
     std::string scope{};    // of the policy: "attributes", "body"
     friend bool operator==(const SubscribeOptions&, const SubscribeOptions&) = default;
 };
+
+/// Returns the digest that `subscription` would show if it had `secret` as its headers or
+/// credentials; empty if `secret` is.
+std::string digest_for(const SubscriptionName& subscription, std::string_view secret);
 
 /// Every call may also return the errors that all calls of Client share.
 class Topics {
