@@ -212,6 +212,8 @@ struct QueueView {
     /// Nothing: the queue was neither set up for transactions nor used for one.
     std::optional<TransactionPolicy> transactions{};
     std::uint64_t undecided = 0;  // messages that wait for the end of their transactions
+    /// Those of `delayed` that wait for a retry. Nothing: a leader of an earlier release answered.
+    std::optional<std::uint64_t> retrying{};
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging

@@ -407,6 +407,7 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
     queue.in_flight = CMQ_TRY(count(fields, "inactiveMsgNum"));
     queue.delayed = CMQ_TRY(count(fields, "delayMsgNum"));
     queue.rewindable = CMQ_TRY(count(fields, "rewindMsgNum"));
+    if (has(fields, "retryMsgNum")) queue.retrying = CMQ_TRY(count(fields, "retryMsgNum"));
     if (has(fields, "undecidedMsgNum")) queue.undecided = CMQ_TRY(count(fields, "undecidedMsgNum"));
     if (const auto* policy = member(fields, "transactionPolicy")) {
         auto& its = queue.transactions.emplace();

@@ -78,6 +78,8 @@ struct QueueDetails {
     std::vector<std::string> dead_letter_sources;             // whose dead letters come here
     std::uint64_t undecided = 0;                              // transactions; not among the others
     std::optional<broker::TransactionPolicy> transactions{};  // nothing: neither set nor used
+    /// Those of `delayed` that wait for a retry. Nothing: the broker does not count them.
+    std::optional<std::uint64_t> retrying{};
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
 };
 

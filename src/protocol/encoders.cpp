@@ -213,6 +213,7 @@ void attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
         .begin_list("tags")
         .end_list()
         .number("transaction", view.transactions ? 1 : 0);
+    if (view.retrying) json.count("retryMsgNum", *view.retrying);
     if (const auto& policy = view.transactions)
         json.count("undecidedMsgNum", view.undecided)
             .begin_object("transactionPolicy")

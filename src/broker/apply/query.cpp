@@ -127,6 +127,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.ready = view.tally.ready();
     answer.in_flight = view.tally.leased;
     answer.delayed = view.tally.delayed;
+    answer.retrying = view.tally.retrying;
     answer.rewindable = view.tally.done;
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))

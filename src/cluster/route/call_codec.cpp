@@ -193,6 +193,7 @@ public:
         put_members(view);
         if (version_ >= policy_answers) put(view.transactions);
         if (version_ >= undecided_answers) put(view.undecided);
+        if (version_ >= tagged_answers) put(view.retrying);
     }
     void put(const broker::Origin& origin) {
         put_members(origin);
@@ -302,6 +303,7 @@ public:
         get_members(view);
         if (version_ >= policy_answers) get(view.transactions);
         if (version_ >= undecided_answers) get(view.undecided);
+        if (version_ >= tagged_answers) get(view.retrying);
     }
     void get(broker::Origin& origin) {
         get_members(origin);

@@ -18,6 +18,7 @@
 //     9   the view of a node says whether its digest matches
 //     10  why a dead letter failed; tagged attributes (broker/attribute_table.h). Later attributes
 //         need no new version: none is set before every node knows its format
+//         the view of a queue counts the messages that wait for a retry
 #pragma once
 
 #include <algorithm>
