@@ -4,10 +4,12 @@
 #include <string>
 
 #include "base/text.h"
+#include "broker/attributes.h"
 #include "cli/arguments.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "flow/observing.h"
 #include "flow/transfer.h"
@@ -142,11 +144,14 @@ struct Destination {
             .offers(Offer::context);
     }
 
-    /// errors  invalid: neither a queue nor a context is given.
+    /// errors  invalid: neither a queue nor a context is given, or it names a subscription.
     Status check(const std::string& source) {
         if (queue.empty() && context.empty())
             return fail(Code::invalid, "TO is missing: the queue that gets the messages");
         if (queue.empty()) queue = source;
+        if (broker::subscription_in(queue))
+            return fail(Code::invalid, "TO must be a queue, and " + in_quotes(queue) +
+                                           " is the name of a subscription");
         return {};
     }
 
@@ -212,7 +217,7 @@ struct QueueDrain final : Command {
             "has stored it, and is hidden from other consumers in the meantime. If the command "
             "fails, nothing is lost: run it again soon, with the same --rate. After `kill -9`, up "
             "to 400 messages that were in transit may be stored twice.");
-        arguments.queue(queue);
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         to.describe(arguments);
         describe_rate(arguments, rate);
         arguments.output({Format::plain, Format::json},

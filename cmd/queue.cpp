@@ -223,7 +223,7 @@ struct QueueShow final : Command {
     std::string queue;
 
     void describe(Arguments& arguments) override {
-        arguments.queue(queue);
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         arguments.output({Format::table, Format::plain, Format::json},
                          keys_of(queue_record(client::QueueDetails{})));
         arguments.connects();
@@ -463,7 +463,7 @@ struct Export final : Looking {
         arguments.about(
             "A body that is not valid UTF-8 is written as \"body_base64\" and marked with the "
             "attribute cmq.encoding=base64, which cmq import removes.");
-        arguments.queue(queue);
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         describe_choice(arguments);
         arguments.connects();
         arguments.example("cmq export orders > orders.ndjson",
@@ -549,7 +549,9 @@ struct QueuePurge final : Command {
     QueueEmptying emptying{"Purge queue", "purge", "purged", &client::Client::purge_queue};
 
     void describe(Arguments& arguments) override {
-        arguments.about("Messages in pending transactions are also deleted.");
+        arguments.about(
+            "Messages in pending transactions are also deleted. With TOPIC.SUBSCRIPTION as QUEUE, "
+            "it deletes that subscription's backlog.");
         emptying.describe(arguments);
         arguments.example("cmq queue purge orders --yes",
                           "empty the queue and keep its attributes");

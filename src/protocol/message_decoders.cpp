@@ -239,12 +239,16 @@ Decoded<Call> confirm_transaction(const Fields& fields, broker::Namespace space)
 }
 
 Decoded<Call> move_messages(const Fields& fields, broker::Namespace space) {
-    broker::MoveMessages command{CMQ_TRY(queue_name(fields))};
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::MoveMessages command{place.queue};
     command.to = fields.find("targetQueueName").value_or("");
+    // A node from before jobs_format must refuse it, too, but would find another subscription.
+    if (place.space != space && !broker::is_queue_name(command.to))
+        return refuse(broker::Reason::queue_name_format, "targetQueueName");
     command.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
     command.count = static_cast<std::uint32_t>(
         CMQ_TRY(within(fields, "numOfMsg", broker::redrive)).value_or(broker::redrive.usual));
-    return call_of(space, broker::Action{command});
+    return call_of(place.space, broker::Action{command});
 }
 
 namespace {

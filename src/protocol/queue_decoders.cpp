@@ -97,7 +97,8 @@ Decoded<Call> delete_queue(const Fields& fields, broker::Namespace space) {
 }
 
 Decoded<Call> clear_queue(const Fields& fields, broker::Namespace space) {
-    return call_of(space, broker::Action{broker::ClearQueue{CMQ_TRY(queue_name(fields))}});
+    const auto place = CMQ_TRY(place_of(fields, space));
+    return call_of(place.space, broker::Action{broker::ClearQueue{place.queue}});
 }
 
 Decoded<Call> rewind_queue(const Fields& fields, broker::Namespace space) {

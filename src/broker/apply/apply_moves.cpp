@@ -346,7 +346,10 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
     if (!redrive.holds(command.count)) return refuse(Reason::out_of_range, "numOfMsg");
-    auto* chosen = command.to.empty() ? nullptr : core.find(context.space, command.to);
+    if (kind_of(context.space) == Kind::subscription && core.format < jobs_format)
+        return refuse(Reason::format_too_old);
+    const auto queues = space_of(context.space, Kind::queue);
+    auto* chosen = command.to.empty() ? nullptr : core.find(queues, command.to);
     if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
     if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
     const bool was_full = !has_room(queue, 1);
