@@ -273,7 +273,8 @@ Next list_dead_letter_source_queues(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
     return ask_for_queue(talk, queue, [&talk](const QueueView& view) {
         std::vector<std::string> names;
-        for (const auto& [id, name] : view.sources) names.push_back(name);
+        for (const auto& [id, name] : view.sources)
+            if (!broker::subscription_in(name)) names.push_back(name);
         std::ranges::sort(names);
         return list_urls(talk, std::move(names), "queueUrls");
     });
@@ -323,15 +324,24 @@ Next set_queue_attributes(Talk& talk) {
         });
 }
 
-/// Ours refuses while other queues send their dead letters there. Those lose their redrive policy.
+/// Returns the command that leaves a queue or subscription without a dead-letter queue.
+broker::Action without_dead_letters(std::string_view source) {
+    const auto subscription = broker::subscription_in(source);
+    if (!subscription) return broker::SetQueueAttributes{source, {.dead_letters = ""}};
+    broker::SetSubscription set{subscription->topic, subscription->name};
+    set.attributes.dead_letters = "";
+    return set;
+}
+
+/// Ours refuses while others send their dead letters there. Those lose their redrive policy.
 Next delete_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
     return ask_for_queue(talk, queue, [&talk, queue](const QueueView& view) -> Next {
         auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
         std::vector<Call> calls;
         for (const auto& [id, source] : view.sources)
-            calls.emplace_back(broker::Command{
-                talk.space, broker::SetQueueAttributes{talk.keep(source), {.dead_letters = ""}}});
+            calls.emplace_back(
+                broker::Command{talk.space, without_dead_letters(talk.keep(source))});
         return after_removing(std::move(calls), std::move(last));
     });
 }

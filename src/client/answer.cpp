@@ -264,6 +264,13 @@ Result<SubscriptionName> subscription_name_of(const Json& fields) {
     const auto protocol = CMQ_TRY(text(fields, "protocol"));
     const auto endpoint = CMQ_TRY(text(fields, "endpoint"));
     subscription.to = target_of(protocol, endpoint);
+    if (!has(fields, "deliveredMsgNum")) return subscription;
+    auto& counts = subscription.counts.emplace();
+    counts.waiting = CMQ_TRY(count(fields, "msgCount"));
+    counts.delivered = CMQ_TRY(count(fields, "deliveredMsgNum"));
+    counts.dead_lettered = CMQ_TRY(count(fields, "deadLetterMsgNum"));
+    counts.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
+    if (has(fields, "failure")) counts.failure = CMQ_TRY(free_text(fields, "failure"));
     return subscription;
 }
 

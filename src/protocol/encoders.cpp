@@ -324,6 +324,7 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
         json.number(row.name, view.attributes.*row.value);
     write_texts_and_booleans(json, broker::subscription_table, view.attributes);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
+    json.count("deliveredMsgNum", view.delivered).count("deadLetterMsgNum", view.dead_lettered);
     if (!view.policy.empty()) json.text("filterPolicy", view.policy);
     if (view.policy_of_body) json.truth("filterBody", true);
     // The key for another cluster is not shown again.
@@ -349,13 +350,21 @@ void tested(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&
 void subscription_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     const auto& list = reply<broker::SubscriptionList>(answer);
     json.count("totalCount", list.total).begin_list("subscriptionList");
-    for (const auto& each : list.subscriptions)
+    for (const auto& each : list.subscriptions) {
         json.begin_object()
             .text("subscriptionId", id_text("subsc-", each.id))
             .text("subscriptionName", each.name)
             .text("protocol", name_of(each.protocol))
-            .text("endpoint", each.address)
-            .end_object();
+            .text("endpoint", each.address);
+        if (const auto& counts = each.counts) {
+            json.count("msgCount", counts->waiting)
+                .count("deliveredMsgNum", counts->delivered)
+                .count("deadLetterMsgNum", counts->dead_lettered)
+                .count("droppedMsgNum", counts->dropped);
+            if (!counts->failure.empty()) json.text("failure", counts->failure);
+        }
+        json.end_object();
+    }
     json.end_list();
 }
 

@@ -285,8 +285,10 @@ Decoded<Call> get_subscription_attributes(const Fields& fields, broker::Namespac
 }
 
 Decoded<Call> list_subscription_by_topic(const Fields& fields, broker::Namespace space) {
-    broker::ListSubscriptions list{CMQ_TRY(topic_name(fields)),
-                                   fields.find("searchWord").value_or(""), 0, 20};
+    broker::ListSubscriptions list{{}, fields.find("searchWord").value_or(""), 0, 20};
+    const bool wants_all = CMQ_TRY(truth(fields, "allTopics")).value_or(false);
+    if (wants_all && fields.find("topicName")) return refuse(Row::out_of_range, "allTopics");
+    if (!wants_all) list.topic = CMQ_TRY(topic_name(fields));
     list.offset = static_cast<std::uint64_t>(CMQ_TRY(fields.number("offset")).value_or(0));
     list.limit = static_cast<std::uint64_t>(CMQ_TRY(fields.number("limit")).value_or(20));
     return call_of(space, broker::Question{list});
