@@ -188,6 +188,24 @@ struct Step {
 };
 using Steps = std::vector<Step>;
 
+/// Puts each queue before its dead-letter queue, which cannot be deleted while it is in use.
+void sort_sources_first(std::vector<client::QueueDetails>& queues) {
+    std::map<std::string, std::string> targets;
+    for (const auto& queue : queues)
+        if (!queue.attributes.dead_letters.empty())
+            targets[queue.name] = queue.attributes.dead_letters;
+    std::map<std::string, std::size_t> lengths;  // of the chain that begins at each
+    for (const auto& queue : queues) {
+        auto& length = lengths[queue.name];
+        // The queues were read one by one, so a change meanwhile can look like a cycle.
+        for (auto at = targets.find(queue.name); at != targets.end() && length < queues.size();
+             at = targets.find(at->second))
+            ++length;
+    }
+    std::ranges::stable_sort(queues, std::greater<>(),
+                             [&lengths](const auto& queue) { return lengths.at(queue.name); });
+}
+
 enum class Others { stay, go };  // what the file does not name
 
 /// Asks the broker what it has, and says what is to be done. Finds all mistakes that can be known
@@ -201,7 +219,7 @@ public:
     Result<Steps> steps() {
         CMQ_TRY(check_names());
         for (const auto& queue : wanted_.queues) CMQ_TRY(add(queue));
-        for (const auto& queue : wanted_.queues) CMQ_TRY(check_dead_letters(queue));
+        CMQ_TRY(order_queues());
         for (const auto& topic : wanted_.topics) CMQ_TRY(add(topic));
         for (const auto& subscription : wanted_.subscriptions) CMQ_TRY(add(subscription));
         CMQ_TRY(add_schedules());
@@ -294,11 +312,10 @@ private:
         }
         given->fifo = before.fifo;
         queues_[queue.name] = *after;
-        if (!after->dead_letters.empty()) sources_[after->dead_letters].insert(queue.name);
         const bool sends = CMQ_TRY(lacks_messages(queue, present));
         CMQ_TRY(at(queue.place, check_transactions(*after, *given)));
 
-        auto& steps = after->dead_letters.empty() ? first_ : then_;
+        auto& steps = queue_steps_[queue.name];
         auto all = differences(shown, settings_of(*after, changed(policy, *given)));
         const auto action = action_for(is_new, all);
         if (sends || (action != Action::keep && (given->delay || given->retention)))
@@ -378,6 +395,10 @@ private:
 
     Status add_messages(const QueueWish& queue, const broker::Attributes& attributes,
                         Steps& steps) const {
+        if (std::ssize(queue.messages) > attributes.max_messages)
+            return wanted_.wrong(queue.place, counted(queue.messages.size(), "message") +
+                                                  " do not fit: max_messages is " +
+                                                  std::to_string(attributes.max_messages));
         for (const auto& body : queue.messages)
             if (body.empty() || std::ssize(body) > attributes.max_message_bytes)
                 return wanted_.wrong(queue.place, "a message has " + counted(body.size(), "byte") +
@@ -403,35 +424,26 @@ private:
         return wanted_.wrong(place, "there is no queue \"" + queue + "\" to send messages to");
     }
 
-    Status check_dead_letters(const QueueWish& queue) {
-        const auto& to = queues_.at(queue.name).dead_letters;
-        if (to.empty()) return {};
-        CMQ_TRY(check_sources(queue.place, to));
-        if (!CMQ_TRY(target(queue.place, to)).dead_letters.empty())
-            return wanted_.wrong(queue.place, "queue \"" + to +
-                                                  "\" has a dead-letter queue itself, and there "
-                                                  "are no chains");
-        const auto present = CMQ_TRY(if_there(client_.queue(queue.name)));
-        if (!present) return {};
-        for (const auto& source : present->dead_letter_sources)
-            if (!queues_.contains(source))  // else it was checked above
-                return wanted_.wrong(queue.place, "\"" + queue.name +
-                                                      "\" takes the dead letters of queue \"" +
-                                                      source + "\", and there are no chains");
-        return {};
+    /// Returns how many dead-letter queues will follow `queue`, one after the other.
+    Result<std::size_t> chain_length(const QueueWish& queue) {
+        std::set<std::string> seen{queue.name};
+        for (auto to = queues_.at(queue.name).dead_letters; !to.empty();) {
+            if (!seen.insert(to).second)
+                return wanted_.wrong(queue.place, "the dead letters of queue " + in_quotes(to) +
+                                                      " lead back to it, and there are no cycles");
+            to = CMQ_TRY(target(queue.place, to)).dead_letters;
+        }
+        return seen.size() - 1;
     }
 
-    /// Queues that the file does not name may send their dead letters there, too.
-    Status check_sources(config::Place place, const std::string& to) {
-        auto sources = sources_.at(to);
-        if (const auto present = CMQ_TRY(if_there(client_.queue(to))))
-            for (const auto& source : present->dead_letter_sources)
-                if (!queues_.contains(source)) sources.insert(source);
-        if (sources.size() <= broker::cmq_dead_letter_sources_max) return {};
-        return wanted_.wrong(place, in_quotes(to) + " would take the dead letters of " +
-                                        counted(sources.size(), "queue") +
-                                        ", and may take those of " +
-                                        std::to_string(broker::cmq_dead_letter_sources_max));
+    /// Sets up each queue after its dead-letter queue, so that no step makes a cycle.
+    Status order_queues() {
+        std::multimap<std::size_t, std::string> by_length;
+        for (const auto& queue : wanted_.queues)
+            by_length.emplace(CMQ_TRY(chain_length(queue)), queue.name);
+        for (const auto& [length, name] : by_length)
+            std::ranges::move(queue_steps_.at(name), std::back_inserter(first_));
+        return {};
     }
 
     Status add(const TopicWish& topic) {
@@ -580,8 +592,7 @@ private:
         std::vector<client::QueueDetails> others;
         for (const auto& queue : CMQ_TRY(client_.all_queues("")))
             if (!queues_.contains(queue.name)) others.push_back(CMQ_TRY(client_.queue(queue.name)));
-        std::ranges::stable_partition(
-            others, [](const auto& queue) { return !queue.attributes.dead_letters.empty(); });
+        sort_sources_first(others);
         std::map<std::string, Words> schedules;  // by queue
         for (const auto& [name, one] : unnamed_schedules_) schedules[one.queue].push_back(name);
         for (const auto& queue : others) {
@@ -610,10 +621,10 @@ private:
     client::Client& client_;
     const Description& wanted_;
     const Others others_;
-    std::map<std::string, broker::Attributes> queues_;      // that the file names, as they will be
-    std::map<std::string, bool> topics_;                    // the same; whether by routing key
-    std::map<std::string, std::set<std::string>> sources_;  // those, by their dead-letter queue
-    std::map<std::string, std::uint64_t> sent_;             // messages that each queue ever had
+    std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
+    std::map<std::string, bool> topics_;                // the same; whether by routing key
+    std::map<std::string, Steps> queue_steps_;   // of each queue, until they are put in order
+    std::map<std::string, std::uint64_t> sent_;  // messages that each queue ever had
     std::map<std::string, client::Schedule> unnamed_schedules_;
     Steps first_, then_, last_;
 };

@@ -397,7 +397,7 @@ struct Restore final : Command {
         if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
             context.err
                 << "cmq: messages that are older than their queue keeps them go ten minutes "
-                   "after the start; to keep them: cmq queue set QUEUE --retention 15d\n";
+                   "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
         context.err << "cmq: so that the commands find it:\n"
                     << context_command(joining.data, access)
                     << "\ncmq: start it with: cmq serve --config "

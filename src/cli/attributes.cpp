@@ -21,13 +21,27 @@ constexpr std::string_view none = "none";  // shown in place of a setting that i
 std::string text_of(std::int64_t number, broker::Unit unit) {
     switch (unit) {
         case broker::Unit::seconds:
-            return config::format_duration(std::chrono::seconds{number});
+            return to_text(std::chrono::seconds{number});
         case broker::Unit::bytes:
             return config::format_size(static_cast<std::uint64_t>(number));
         case broker::Unit::count:
             break;
     }
     return std::to_string(number);
+}
+
+/// An option that takes a duration, or `forever`.
+void describe_retention(Arguments& arguments, const std::string& name,
+                        std::optional<std::chrono::seconds>& value, const std::string& help) {
+    auto bounds = seconds_within(
+        {broker::retention.least, broker::finite_retention_max, broker::retention.usual});
+    bounds.text += ", or forever";
+    auto& option = arguments.option(name, value, help, std::move(bounds));
+    option.assign = [&value, finite = option.assign](const std::string& text) -> Status {
+        if (text != "forever") return finite(text);
+        value = std::chrono::seconds{broker::forever};
+        return {};
+    };
 }
 
 /// Refuses tags and binding keys that the broker would refuse. errors  invalid.
@@ -91,6 +105,8 @@ void NumberOption::describe(Arguments& arguments, std::string_view name, std::st
     const std::string option(name), text(help);
     switch (unit) {
         case broker::Unit::seconds:
+            if (range.most == broker::forever)
+                return describe_retention(arguments, option, duration_, text);
             arguments.option(option, duration_, text, seconds_within(range));
             break;
         case broker::Unit::bytes:
@@ -199,6 +215,7 @@ void QueueAttributes::describe(Arguments& arguments) {
 Result<broker::AttributeChanges> QueueAttributes::changes(
     std::optional<std::int64_t> unless_given) const {
     auto changes = rows_.changes();
+    changes.any_range = true;
     if (query_interval_) changes.query_interval = query_interval_->count();
     changes.max_queries = max_queries_;
     if (dead_letter_) changes.dead_letters = *dead_letter_;  // a view into this object

@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "base/text.h"
+#include "broker/limits.h"
 #include "cli/text.h"
 #include "config/values.h"
 
@@ -22,7 +23,7 @@ struct ToText {
     std::string operator()(bool truth) const { return truth ? "true" : "false"; }
     std::string operator()(Stamp stamp) const { return to_rfc3339(stamp); }
     std::string operator()(std::chrono::seconds duration) const {
-        return config::format_duration(duration);
+        return duration.count() == broker::forever ? "forever" : config::format_duration(duration);
     }
     std::string operator()(const std::vector<std::string>& texts) const {
         std::string all;

@@ -364,6 +364,8 @@ private:
         queue.name = send.queue;
         queue.attributes = usual_attributes();
         queue.attributes.fifo = kind_of(send.space) == Kind::queue && is_fifo_name(send.queue);
+        if (kind_of(send.space) == Kind::queue && core_.format >= jobs_format)
+            queue.attributes.retention = forever;  // any other might be shorter than the lost one
         queue.modified = core_.clock;
         for (const auto& [id, other] : queues_)  // a live queue has the name: this one was deleted
             queue.ended |= !other.nameless && !other.queue.ended &&
