@@ -199,6 +199,8 @@ private:
                         "--dedup-id is for one message; with --ndjson each line has its own");
         if (common.in_transaction && common.delay.count() > 0)
             return fail(Code::invalid, "give --delay or --transaction, not both");
+        if (common.at && (common.in_transaction || common.delay.count() > 0))
+            return fail(Code::invalid, "--at cannot be used with --delay or --transaction");
         return {};
     }
 
@@ -324,7 +326,21 @@ private:
     }
 };
 
+Result<Stamp> parse_delivery_time(const std::string& text) {
+    // Smaller numbers are probably meant as a delay, larger ones as milliseconds.
+    constexpr broker::Range unix_seconds{1'000'000'000, 100'000'000'000, 0};
+    if (const auto number = static_cast<std::int64_t>(parse_digits(text).value_or(0));
+        unix_seconds.holds(number))
+        return Stamp{std::chrono::seconds{number}};
+    if (auto time = parse_rfc3339(text)) return time;
+    return fail(Code::invalid, in_quotes(text) +
+                                   " is not a time with its zone (2030-01-31T09:00:00Z) or Unix "
+                                   "seconds; for a duration use --delay");
+}
+
 struct Send : Putting {
+    std::string at;  // only declares the option: its value goes to `common`
+
     using Putting::Putting;
     Send()
         : Putting("send", "Send messages to a queue and print their ids",
@@ -336,6 +352,15 @@ struct Send : Putting {
         describe_input(arguments);
         arguments.option("--delay", common.delay, "delay delivery by this long",
                          seconds_within(broker::delay));
+        arguments
+            .option("--at", at,
+                    "deliver at this time, up to a year ahead: RFC 3339 "
+                    "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
+            .placeholder("TIME")
+            .assign = [this](const std::string& text) -> Status {
+            common.at = CMQ_TRY(parse_delivery_time(text));
+            return {};
+        };
         arguments.flag(
             "--transaction", common.in_transaction,
             "hide the message from consumers until `cmq transaction commit`; it is dropped if "

@@ -21,10 +21,12 @@
 namespace cmq::cmd {
 namespace {
 
+constexpr std::string_view queue_is_full = "(10240)";
+
 Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
     // Programs that keep all numbers as floating point write 5.0.
     const auto number = value.is_number() ? value.get<double>() : -1;
-    if (number >= 0 && number <= 1'000'000 && number == std::floor(number))
+    if (number >= 0 && number <= 1e15 && number == std::floor(number))
         return std::chrono::seconds{static_cast<std::int64_t>(number)};
     if (!value.is_string())
         return fail(Code::invalid, "delay must be seconds or a text like \"5s\"");
@@ -78,6 +80,7 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
     if (key == "attributes") return take_attributes(message, value);
     if (key == "delay") {
         options.delay = CMQ_TRY(delay_of(value));
+        options.at.reset();
         return {};
     }
     if (key == "body_base64") {
@@ -336,7 +339,9 @@ Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) 
         ids.error().message +=
             "; to send it again without a second copy: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(ids.error());
-    if (is_about_some && batch.messages.size() > 1) return settle_one_by_one(batch.messages);
+    const bool some_may_fit = ids.error().message.ends_with(queue_is_full);
+    if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
+        return settle_one_by_one(batch.messages);
     for (const auto& message : batch.messages) note_failure(message, ids.error());
     return is_about_some ? Status{} : tl::unexpected(ids.error());
 }

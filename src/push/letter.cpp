@@ -151,14 +151,15 @@ Verdict verdict_on_stream(const std::string& answer) {
     if (!is_broker) return {"what answers there is no cmq broker"};
     const auto code = json["code"].GetInt();
     if (code == 0) return {};
-    constexpr int body_too_large = 4400, batch_too_large = 4470;
+    constexpr int body_too_large = 4400, batch_too_large = 4470, queue_full = 4410;
     const std::string_view text(json["message"].GetString(), json["message"].GetStringLength());
     // An older release counts the mark of a Base64 body as one of at most ten attributes.
     const bool is_bad_value =
         text.starts_with("(10360)") ||
         (text.starts_with("(10350)") && text.find("msgAttribute") != text.npos);
     if (text.empty()) return {"answered with code " + std::to_string(code)};
-    return {failure_text(text), code == body_too_large || code == batch_too_large || is_bad_value};
+    return {failure_text(text), code == body_too_large || code == batch_too_large || is_bad_value,
+            code == queue_full};
 }
 
 }  // namespace
