@@ -68,7 +68,27 @@ std::optional<Refusal> change_labels(Attributes& attributes, const AttributeChan
     return std::nullopt;
 }
 
+/// The order of delivery is fixed at creation, and a FIFO queue has no other.
+std::optional<Refusal> check_delivery_order(const Attributes& attributes,
+                                            const AttributeChanges& changes) {
+    for (const auto& row :
+         {row_named(queue_booleans, "priorities"), row_named(queue_booleans, "fair")}) {
+        const bool is_on = attributes.*row.value;
+        if ((changes.*row.change).value_or(is_on) != is_on || (is_on && attributes.fifo))
+            return Refusal{Reason::out_of_range, std::string(row.name)};
+    }
+    return std::nullopt;
+}
+
 }  // namespace
+
+Attributes usual_attributes(std::string_view queue, const AttributeChanges& changes) {
+    auto attributes = usual_attributes();
+    attributes.fifo = is_fifo_name(queue) || changes.fifo.value_or(false);
+    attributes.priorities = changes.priorities.value_or(false);
+    attributes.fair = changes.fair.value_or(false);
+    return attributes;
+}
 
 Attributes usual_attributes() {
     Attributes attributes;
@@ -77,6 +97,8 @@ Attributes usual_attributes() {
 }
 
 tl::expected<Attributes, Refusal> changed(Attributes attributes, const AttributeChanges& changes) {
+    if (auto refusal = check_delivery_order(attributes, changes))
+        return tl::unexpected(std::move(*refusal));
     const bool is_fifo = attributes.fifo;
     auto others = changes;
     if (changes.sqs_ranges && changes.visibility_timeout == 0) {

@@ -85,6 +85,9 @@ inline constexpr std::array queue_booleans{
     QueueBoolean{"dedupByGroup", "--dedup-by-group", "",
                  "scope deduplication ids to the message group", &AttributeChanges::dedup_by_group,
                  &Attributes::dedup_by_group, sqs_format, 15},
+    QueueBoolean{"priorities", "", "", "", &AttributeChanges::priorities, &Attributes::priorities,
+                 jobs_format, 16},
+    QueueBoolean{"fair", "", "", "", &AttributeChanges::fair, &Attributes::fair, jobs_format, 17},
 };
 inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 
@@ -166,6 +169,10 @@ inline constexpr SubscriptionTable subscription_table{topic_format, subscription
                                                       subscription_texts, subscription_booleans};
 
 Attributes usual_attributes();
+/// The same with the order of delivery that a new queue asks for, which `changed` never changes.
+Attributes usual_attributes(std::string_view queue, const AttributeChanges& changes);
+/// Whether the queue has priorities or is fair (broker/queue/ranking.h).
+inline bool is_ranked(const Attributes& queue) { return queue.priorities || queue.fair; }
 
 /// Returns `attributes` with `changes` applied. Does not check that the dead-letter queue exists.
 /// errors  out_of_range with the wire name; rewind_beyond_retention; dead_letters.

@@ -216,6 +216,7 @@ std::string block_of(const Properties& properties) {
     put(out.text(properties.routing_key), properties.tags);
     out.text(properties.group).varint(properties.attributes.size());
     for (const auto& [name, value] : properties.attributes) out.text(name).text(value);
+    if (properties.priority != 0) out.u8(properties.priority);
     return block;
 }
 
@@ -741,6 +742,7 @@ Result<Properties> decode_properties(std::string_view block) {
         const auto name = in.text();
         properties.attributes.emplace_back(name, in.text());
     }
+    if (in.left() > 0) properties.priority = in.u8();
     if (!in.done()) return fail(Code::corrupt, "properties of a message: not what was written");
     return properties;
 }

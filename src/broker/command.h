@@ -60,9 +60,11 @@ struct Properties {
     std::vector<std::string_view> tags{};
     std::string_view group{};  // a FIFO queue delivers the messages of one group in order
     std::vector<std::pair<std::string_view, std::string_view>> attributes{};  // names and values
+    std::uint8_t priority = 0;  // for queues with priorities. Since version 12
 
     bool empty() const {
-        return routing_key.empty() && tags.empty() && group.empty() && attributes.empty();
+        return routing_key.empty() && tags.empty() && group.empty() && attributes.empty() &&
+               priority == 0;
     }
 
     /// Returns the value of an attribute; empty: there is none.
@@ -112,6 +114,9 @@ struct AttributeChanges {
     /// The ranges are those of SQS: the visibility timeout may be 0, and any number of queues may
     /// share a dead-letter queue, which since version 12 may have one itself.
     bool sqs_ranges = false;
+    // Since version 12. Neither ever changes.
+    std::optional<bool> priorities{};  // delivers the highest priority first
+    std::optional<bool> fair{};        // delivers the group with the fewest in flight first
     /// The ranges are ours, not those of the CMQ API (limits.h), and dead-letter queues may be
     /// shared and chained. Since version 12.
     bool any_range = false;
@@ -219,10 +224,11 @@ struct Send {
         const bool is_for_sqs =
             dedup_by != DedupBy::id_and_content || skips_delay || counted_bytes > 0;
         const bool is_plain = stream.source.empty() && properties.empty();
-        const auto format = at != Stamp{} ? jobs_format
-                            : is_for_sqs  ? sqs_format
-                            : is_plain    ? oldest_format
-                                          : topic_format;
+        const bool is_for_jobs = at != Stamp{} || properties.priority != 0;
+        const auto format = is_for_jobs  ? jobs_format
+                            : is_for_sqs ? sqs_format
+                            : is_plain   ? oldest_format
+                                         : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
                       {&bodies, block});
@@ -411,7 +417,9 @@ struct Publish {
 
     Traits traits() const {
         const bool is_for_sqs = dedup_by != DedupBy::id_and_content || has_envelope;
-        const auto format = is_for_sqs ? sqs_format : topic_format;
+        const auto format = properties.priority != 0 ? jobs_format
+                            : is_for_sqs             ? sqs_format
+                                                     : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::publish, Effect::enqueues, topic,
                       {&bodies, block});

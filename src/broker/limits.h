@@ -92,6 +92,8 @@ inline constexpr std::size_t cron_bytes_max = 256;           // the same of a ti
 inline constexpr Range schedule_interval{1, 31'536'000, 0};  // s
 inline constexpr std::size_t group_bytes_max = 128;          // of its name
 inline constexpr std::size_t groups_max = 1'000'000;         // per queue, of those with messages
+inline constexpr std::uint8_t priority_max = 9;
+inline constexpr Range priority_range{0, priority_max, 0};  // of a message; the highest goes first
 inline constexpr std::size_t message_attributes_max = 10;
 inline constexpr std::size_t attribute_name_bytes_max = 256;
 inline constexpr std::int64_t attribute_bytes_max = 4'096;  // if published: they become headers

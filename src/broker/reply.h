@@ -171,6 +171,7 @@ struct Attributes {
     bool trace = false;
     std::int64_t delay = 0;  // s
     bool dedup_by_content = false, dedup_by_group = false;
+    bool priorities = false, fair = false;
     std::shared_ptr<const Labels> labels{};  // null: none. Shared, as every receive copies this
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };

@@ -18,6 +18,7 @@ struct QueueWish {
     QueueAttributes given{};
     std::optional<bool> fifo{};
     Words messages{};  // sent only to a queue that never had any
+    std::optional<bool> priorities{}, fair{};
 
     void describe(Arguments& arguments);
 };

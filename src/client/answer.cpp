@@ -180,6 +180,8 @@ Result<KnownMessage> known_of(const Json& fields) {
     message.enqueued = CMQ_TRY(time(fields, "enqueueTime"));
     message.receives = CMQ_TRY(count(fields, "dequeueCount"));
     if (has(fields, "msgGroup")) message.group = CMQ_TRY(free_text(fields, "msgGroup"));
+    if (has(fields, "msgPriority"))
+        message.priority = static_cast<std::int64_t>(CMQ_TRY(count(fields, "msgPriority")));
     if (has(fields, "routingKey")) message.routing_key = CMQ_TRY(free_text(fields, "routingKey"));
     if (has(fields, "msgTag")) message.tags = CMQ_TRY(texts(fields, "msgTag"));
     if (const auto* given = member(fields, "msgAttributes")) {

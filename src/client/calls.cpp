@@ -23,6 +23,8 @@ Result<Call> putting(std::string_view action, auth::Parameters parameters,
     const auto& dedup_id = options.dedup_id;
     if (!dedup_id.empty()) parameters.emplace_back("dedupId", dedup_id);
     if (!options.group.empty()) parameters.emplace_back("msgGroup", options.group);
+    if (options.priority != 0)
+        parameters.emplace_back("msgPriority", std::to_string(options.priority));
     return Call{(bodies.size() == 1 ? "" : "Batch") + std::string(action), std::move(parameters),
                 !dedup_id.empty()};
 }

@@ -31,6 +31,7 @@ struct SendOptions {
     std::vector<std::string> tags{};  // up to 5; subscriptions select by them
     std::string routing_key{};
     bool in_transaction = false;  // nobody receives it before it is committed
+    std::int64_t priority = 0;    // 0 to 9; a queue with priorities delivers the highest first
     std::optional<Stamp> at{};    // when to deliver it, in place of `delay`
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };

@@ -36,6 +36,7 @@ struct KnownMessage {
     std::vector<std::string> tags{};
     MessageAttributes attributes{};
     std::optional<Origin> origin{};
+    std::int64_t priority = 0;
 };
 
 struct Message : KnownMessage {

@@ -105,6 +105,10 @@ Decoded<broker::Properties> properties_of(const Fields& fields) {
     if (fields.find("msgGroup.0") || fields.find("msgGroup.1"))  // there is one for all bodies
         return refuse(Row::wrong_type, "msgGroup");
     properties.group = fields.find("msgGroup").value_or("");
+    if (fields.find("msgPriority.0") || fields.find("msgPriority.1"))
+        return refuse(Row::wrong_type, "msgPriority");
+    const auto priority = CMQ_TRY(within(fields, "msgPriority", broker::priority_range));
+    properties.priority = static_cast<std::uint8_t>(priority.value_or(0));
     const auto names = CMQ_TRY(fields.list("msgAttributeName"));
     const auto values = CMQ_TRY(fields.list("msgAttributeValue"));
     if (names.size() != values.size()) return refuse(Row::missing, "msgAttributeValue");

@@ -95,9 +95,10 @@ void write_body(JsonWriter& json, std::string_view body) {
 void write_properties(JsonWriter& json, const broker::Body& body) {
     const auto properties =
         broker::decode_properties(body.properties).value_or(broker::Properties{});
-    const auto& [key, tags, group, attributes] = properties;
+    const auto& [key, tags, group, attributes, priority] = properties;
     if (!key.empty()) json.text("routingKey", to_utf8_lossy(key));  // older releases took any bytes
     if (!group.empty()) json.text("msgGroup", group);
+    if (priority != 0) json.number("msgPriority", priority);
     if (!tags.empty()) {
         json.begin_list("msgTag");
         for (const auto tag : tags) json.element(tag);

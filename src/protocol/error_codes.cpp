@@ -216,6 +216,8 @@ WireError wire_error(const broker::Refusal& refusal) {
         auto error = wire_error(Row::out_of_range, refusal.field);
         if (refusal.field == "msgAttributeName")
             error.text += ": up to 10 different names of up to 256 letters, digits, - _ and .";
+        if (refusal.field == "priorities" || refusal.field == "fair")
+            error.text += ": it is chosen when a queue is created, and not for a FIFO queue";
         if (refusal.field == "scheduleName")
             error.text += ": a letter, then up to 63 letters, digits, - or _";
         if (refusal.field == "msgAttributeValue")

@@ -114,8 +114,7 @@ Outcome on(Core& core, const Context&, const FoundCluster& found) {
 Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     if (auto refusal = core.check_new(context.space, command.queue))
         return tl::unexpected(std::move(*refusal));
-    auto usual = usual_attributes();
-    usual.fifo = is_fifo_name(command.queue) || command.attributes.fifo.value_or(false);
+    const auto usual = usual_attributes(command.queue, command.attributes);
     const auto attributes = changed(usual, command.attributes);
     if (!attributes) return tl::unexpected(attributes.error());
     if (delays_beyond_retention(core, *attributes, command.attributes))
@@ -125,7 +124,7 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
         return tl::unexpected(std::move(*refusal));
     auto& queue = core.create(context.space, command.queue);
     core.set_attributes(queue, *attributes);
-    if (attributes->fifo) queue.groups = std::make_unique<Groups>();
+    queue.make_groups();
     queue.created = context.now;
     queue.modified = context.now;
     core.adapt_undecided(queue, command.attributes);

@@ -77,10 +77,11 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
         if (!core.caller.empty())  // for pushed messages Settle says it all
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
     }
-    if (queue.groups && !received.deliveries.empty()) core.wake(queue);
+    if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);
     core.reschedule(queue);
     if (!received.deliveries.empty()) return received;
-    const bool at_cap = queue.groups ? core.ready(queue.id()) > 0 : queue.tally.ready() > 0;
+    const bool at_cap = queue.attributes.fifo ? core.ready(queue.id()) > 0
+                                              : queue.tally.ready() > 0 && !is_reordering(queue);
     return refuse(at_cap ? Reason::too_many_held : Reason::no_message);
 }
 
@@ -103,7 +104,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             finish(core.store, queue, *held);
         }
     }
-    if (queue.in_order || queue.groups) core.wake(queue);  // these may have held up others
+    if (queue.in_order || queue.attributes.fifo) core.wake(queue);  // these may have held up others
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);
     return deleted;

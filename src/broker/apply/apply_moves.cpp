@@ -23,10 +23,9 @@ Stamp old_at(Store& store, Queue& queue, std::uint64_t sequence) {
     return store.time.aged(since, seconds(queue.attributes.max_age));
 }
 
-/// The group as in Member; 0: the message has none, and neither has its queue.
-std::uint64_t group_of(Store& store, Queue& queue, std::uint64_t sequence) {
-    const auto* member = store.blocks.get(queue.id(), sequence / block_messages).member(sequence);
-    return member ? member->group : 0;
+Grouping group_of(Store& store, Queue& queue, std::uint64_t sequence) {
+    const auto member = store.blocks.get(queue.id(), sequence / block_messages).member(sequence);
+    return member ? member->grouping() : Grouping{};
 }
 
 std::string times_received(const Held& held) {
@@ -262,7 +261,7 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
         const bool was_full = !has_room(queue, 1);
         core.track(queue, command.id, Happening::cancelled);
         finish(core.store, queue, *held, Fate::gone);
-        if (queue.groups) core.wake(queue);  // it may have held up others
+        if (queue.attributes.fifo) core.wake(queue);  // it may have held up others
         if (was_full) core.feed(queue);
         core.reschedule(queue);
         return Done{};
@@ -370,8 +369,9 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
             break;
         }
         // A message stays while earlier ones of its group are left.
-        const bool waits = queue.groups && (queue.regroup_from != Group::none ||
-                                            !queue.groups->is_first(sequence, group));
+        const bool waits =
+            queue.attributes.fifo &&
+            (queue.regroup_from != Group::none || !queue.groups->is_first(sequence, group.group));
         auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
         if (!to) ++moved.left_alone;
         if (!held) continue;
@@ -381,7 +381,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     }
     if (next_block(queue, sequence / block_messages) && sequence < queue.next)
         moved.next = sequence;
-    if (queue.groups) core.wake(queue);  // those that left may have held up others
+    if (queue.attributes.fifo) core.wake(queue);  // those that left may have held up others
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);
     return moved;

@@ -64,9 +64,10 @@ std::int64_t base64_overhead(const Properties& properties) {
 /// Returns how many bytes of the message are attributes.
 tl::expected<std::int64_t, Refusal> check(const Properties& properties,
                                           const AttributeLimits& limits) {
-    const auto& [key, tags, group, attributes] = properties;
+    const auto& [key, tags, group, attributes, priority] = properties;
     if (group.size() > group_bytes_max || has_control_characters(group))
         return refuse(Reason::out_of_range, "msgGroup");
+    if (priority > priority_max) return refuse(Reason::out_of_range, "msgPriority");
     struct {
         std::size_t count = 0;
         std::int64_t bytes = 0;
@@ -133,11 +134,20 @@ tl::expected<std::chrono::milliseconds, Refusal> delay_of(const Core& core, cons
     if (has_time) wait = std::max(core.store.time.at_wall(send.at), now) - now;
     if (has_time && (is_open || wait > seconds(delay.most)))
         return refuse(Reason::delay_out_of_range, "deliverTime");
-    if (queue.groups && (send.delay > 0 || has_time))
+    if (queue.attributes.fifo && (send.delay > 0 || has_time))
         return refuse(Reason::delay_out_of_range, "fifo");
     if (!is_open && expires_first(core, queue, std::chrono::floor<seconds>(wait).count()))
         return refuse(Reason::delay_out_of_range, "retention");
     return wait;
+}
+
+Grouping group_of(const Properties& properties) {
+    return {properties.group.empty() ? 0 : digest_of_group(properties.group), properties.priority};
+}
+
+bool has_room_for_chain(const Queue& queue, Grouping grouping) {
+    return !queue.groups || queue.groups->size() < groups_max ||
+           queue.groups->has(chain_of(queue.attributes, grouping));
 }
 
 /// Nothing: there is room.
@@ -145,8 +155,7 @@ std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, st
     if (!has_room(queue, send.bodies.size())) return Refusal{Reason::queue_full, {}};
     if (wait > 0 && !may_hold(core.store, queue.tally.delayed, send.bodies.size()))
         return Refusal{Reason::too_many_held, {}};
-    if (queue.groups && queue.groups->size() >= groups_max &&
-        !queue.groups->has(digest_of_group(send.properties.group)))
+    if (!has_room_for_chain(queue, group_of(send.properties)))
         return Refusal{Reason::too_many_groups, "msgGroup"};
     return std::nullopt;
 }
@@ -160,10 +169,6 @@ void foresee(Queue& queue, Stamp now) {
         queue.due.retention = now + seconds(attributes.retention);
     if (attributes.rewind > 0 && queue.due.rewind == never)
         queue.due.rewind = now + seconds(attributes.rewind);
-}
-
-std::uint64_t group_of(const Properties& properties) {
-    return properties.group.empty() ? 0 : digest_of_group(properties.group);
 }
 
 /// Gives ids to new messages, and returns the first of these.
@@ -233,8 +238,9 @@ std::uint64_t content_of(const Publish& publish) {
 /// Replaces content_of from content_format on: it leaves out the trace context.
 template <class Sending>
 std::uint64_t untraced_content_of(const Sending& sending) {
-    const auto& [key, tags, group, attributes] = sending.properties;
+    const auto& [key, tags, group, attributes, priority] = sending.properties;
     auto digest = xxh3(group, digest_of(tags, xxh3(key, tags.size())));
+    if (priority != 0) digest = xxh3("priority", digest + priority);
     for (const auto& [name, value] : attributes)
         if (!is_trace_context(name, value)) digest = xxh3(value, xxh3(name, digest));
     if constexpr (std::is_same_v<Sending, Send>)
@@ -316,7 +322,7 @@ void deliver(Core& core, Subscription& subscription, const Arrival& message, std
         return core.topics.count_dropped(subscription, 1);
     }
     const auto now = message.first.born;
-    if (target && waiting.tally.undeleted == 0 && takes(*target, message.group)) {
+    if (target && waiting.tally.undeleted == 0 && takes(*target, message.grouping)) {
         if (target->attributes.trace)
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
@@ -339,7 +345,7 @@ std::optional<Refusal> begin_transaction(Core& core, const Context& context, con
     if (!found) return found.error();
     const auto& queue = **found;
     if (core.format < transaction_format) return Refusal{Reason::format_too_old, {}};
-    if (queue.groups) return Refusal{Reason::no_transactions, {}};
+    if (queue.attributes.fifo) return Refusal{Reason::no_transactions, {}};
     if (!core.undecided(queue))
         core.adapt_undecided(queue, {.query_interval = query_interval.usual});
     const auto waiting = core.undecided(queue)->tally.undeleted;
@@ -390,10 +396,8 @@ std::optional<Refusal> check_delay(const Core& core, std::int64_t wait) {
     return std::nullopt;
 }
 
-bool takes(const Queue& queue, std::uint64_t group) {
-    const auto digest = group == 0 ? digest_of_group({}) : group;
-    return has_room(queue, 1) &&
-           (!queue.groups || queue.groups->size() < groups_max || queue.groups->has(digest));
+bool takes(const Queue& queue, Grouping grouping) {
+    return has_room(queue, 1) && has_room_for_chain(queue, grouping);
 }
 
 bool has_room(const Queue& queue, std::size_t messages) {

@@ -130,11 +130,11 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
     auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
     if (target) core.fire_due(*target, now);
     core.topics.note(subscription,
-                     !target                        ? "the queue does not exist"
-                     : !takes(*target, Group::none) ? "the queue is full"
-                                                    : "",
+                     !target                          ? "the queue does not exist"
+                     : !takes(*target, {Group::none}) ? "the queue is full"
+                                                      : "",
                      now);
-    for (; target && budget > 0 && takes(*target, Group::none); --budget) {
+    for (; target && budget > 0 && takes(*target, {Group::none}); --budget) {
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
         if (!target->attributes.trace)  // else the track of `target` says it

@@ -306,10 +306,15 @@ void Core::tick(Stamp now) {
     sort_free_memory();
 }
 
+bool is_reordering(Queue& queue) {
+    return is_ranked(queue.attributes) && queue.tally.ready() > 0 && !queue.groups->offer(queue);
+}
+
 std::uint64_t Core::ready(QueueId id) {
     auto* queue = find(id);
     if (queue == nullptr) return 0;
-    if (queue->groups)
+    if (is_reordering(*queue)) return 0;
+    if (queue->attributes.fifo)
         return queue->regroup_from == Group::none
                    ? queue->groups->count_free(queue->floors.retention)
                    : 0;

@@ -232,9 +232,11 @@ void count_delivered(Core& core, const Queue& waiting);
 /// Checks the delay that a command names, in seconds. Nothing: the format in force allows it.
 std::optional<Refusal> check_delay(const Core& core, std::int64_t wait);
 bool has_room(const Queue& queue, std::size_t messages);
-/// Whether `queue` has room for one more message of `group` (as in Member). Group::none stands for
-/// any group, perhaps a new one.
-bool takes(const Queue& queue, std::uint64_t group);
+/// Whether `queue` has room for one more such message. The group Group::none stands for any group,
+/// perhaps a new one.
+bool takes(const Queue& queue, Grouping grouping);
+/// Whether a ranked queue has ready messages, but does not know their order yet (Groups::offer).
+bool is_reordering(Queue& queue);
 
 /// Keeps why `held` failed, cut to reason_bytes_max, for the case that it becomes a dead letter.
 /// Does nothing before `jobs_format`, or if the queue has no dead-letter queue.

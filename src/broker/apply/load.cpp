@@ -71,8 +71,8 @@ Status load_held(Core& core) {
             core.queues.contains(row.key.major) ? &core.queues.at(row.key.major) : nullptr;
         auto* held = queue == nullptr ? nullptr : queue->held.load(core.store.flush, row);
         if (held == nullptr) return corrupt("held", row.key);
-        if (holds_up_group(core.store, *queue, *held))
-            queue->groups->hold(core.store, *queue, held->sequence());
+        if (counts_for_group(core.store, *queue, *held))
+            queue->groups->enter(core.store, *queue, *held);
         if (held->sequence() < queue->floors.retention) continue;
         auto* chunk = queue->chunk_of(held->sequence());
         if (chunk == nullptr) return corrupt("held", row.key);

@@ -74,12 +74,6 @@ void Block::set_receives(std::uint64_t sequence, std::uint32_t count) {
     }
 }
 
-Member* Block::member(std::uint64_t sequence) {
-    const auto found = std::ranges::lower_bound(members, sequence - base(), {}, &Member::offset);
-    const bool is_there = found != members.end() && found->offset == sequence - base();
-    return is_there ? &*found : nullptr;
-}
-
 std::shared_ptr<const Origin> Block::origin(std::uint64_t sequence) const {
     for (const auto& [offset, origin] : origins_)
         if (offset == sequence - base()) return origin;
@@ -102,7 +96,7 @@ void Block::drop_dead() {
     std::erase_if(extents, [this](const Extent& extent) { return (extent.bits() & ~gone) == 0; });
     std::erase_if(receives_, [&](const auto& entry) { return is_gone(entry.first); });
     std::erase_if(origins_, [&](const auto& entry) { return is_gone(entry.first); });
-    std::erase_if(members, [&](const Member& member) { return is_gone(member.offset); });
+    members.erase(gone);
 }
 
 bool Block::says_more() const {
@@ -115,10 +109,10 @@ std::string Block::encoded() const {
     const bool is_new = says_more() || !sizes.empty();
     const bool has_reasons = std::ranges::any_of(
         origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
-    const auto version = has_reasons      ? jobs_format
-                         : !sizes.empty() ? push_format
-                         : is_new         ? topic_format
-                                          : oldest_format;
+    const auto version = has_reasons || members.has_priorities() ? jobs_format
+                         : !sizes.empty()                        ? push_format
+                         : is_new                                ? topic_format
+                                                                 : oldest_format;
     out.u8(byte_of(version));
     out.varint(epoch).u64(done).u64(gone).varint(extents.size());
     Extent last;
@@ -133,9 +127,7 @@ std::string Block::encoded() const {
     out.varint(receives_.size());
     for (const auto& [offset, count] : receives_) out.u8(offset).varint(count);
     if (!is_new) return bytes;
-    out.varint(members.size());
-    for (const auto& member : members)
-        out.u8(member.offset).u64(member.group).varint(member.before).varint(member.after);
+    members.encode_singles(out);
     out.varint(origins_.size());
     for (const auto& [offset, origin] : origins_) {
         out.u8(offset).text(origin->queue);
@@ -145,6 +137,7 @@ std::string Block::encoded() const {
     if (version < push_format) return bytes;
     out.varint(sizes.size());
     for (const auto size : sizes) out.varint(size);
+    if (version >= jobs_format) members.encode_runs(out);
     return bytes;
 }
 
@@ -170,24 +163,17 @@ bool Block::decode(std::string_view bytes) {
         const auto offset = in.u8();
         receives_.emplace_back(offset, static_cast<std::uint32_t>(in.varint()));
     }
-    if (version >= topic_format.value) decode_more(in, FormatVersion{version});
+    if (version >= topic_format.value && !decode_more(in, FormatVersion{version})) return false;
     if (version >= push_format.value)
         for (auto count = in.varint(); count > 0 && in.ok(); --count)
             sizes.push_back(static_cast<std::uint32_t>(in.varint()));
+    if (version >= jobs_format.value && !members.decode_runs(in)) return false;
     return can_read_row(version, jobs_format) && in.done() && sizes.size() <= 64 &&
-           extents.size() <= 64 && receives_.size() <= 64 && members.size() <= 64 &&
-           origins_.size() <= 64;
+           extents.size() <= 64 && receives_.size() <= 64 && origins_.size() <= 64;
 }
 
-void Block::decode_more(Decoder& in, FormatVersion version) {
-    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-        Member member;
-        member.offset = in.u8();
-        member.group = in.u64();
-        member.before = in.varint();
-        member.after = in.varint();
-        members.push_back(member);
-    }
+bool Block::decode_more(Decoder& in, FormatVersion version) {
+    if (!members.decode_singles(in)) return false;
     for (auto count = in.varint(); count > 0 && in.ok(); --count) {
         const auto offset = in.u8();
         Origin origin;
@@ -197,6 +183,7 @@ void Block::decode_more(Decoder& in, FormatVersion version) {
         if (version >= jobs_format) origin.reason = in.text();
         origins_.emplace_back(offset, std::make_shared<const Origin>(std::move(origin)));
     }
+    return true;
 }
 
 }  // namespace cmq::broker

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/queue/members.h"
 #include "broker/queue/rewind.h"
 #include "broker/reply.h"
 #include "broker/rows/record.h"
@@ -34,14 +35,6 @@ struct Extent {
 
     MessageId shown() const { return {first.value - earlier}; }
     Bits bits() const { return (count == 64 ? ~Bits{0} : (Bits{1} << count) - 1) << offset; }
-};
-
-/// The place of a message among those of its group (broker/queue/groups.h).
-struct Member {
-    std::uint8_t offset = 0;   // in the block
-    std::uint64_t group = 0;   // a digest of its name; never 0
-    std::uint64_t before = 0;  // how far away the next older one of the group is; 0: none
-    std::uint64_t after = 0;   // and the next younger one
 };
 
 struct Stored {
@@ -90,7 +83,10 @@ public:
     std::uint32_t receives(std::uint64_t sequence) const;
     void set_receives(std::uint64_t sequence, std::uint32_t count);
 
-    Member* member(std::uint64_t sequence);  // null: it was sent without a group
+    /// Nothing: it has neither a group nor a priority, and its queue has no chains.
+    std::optional<Member> member(std::uint64_t sequence) const {
+        return members.find(sequence - base());
+    }
     std::shared_ptr<const Origin> origin(std::uint64_t sequence) const;  // null: no dead letter
     void set_origin(std::uint64_t sequence, std::shared_ptr<const Origin> origin);
 
@@ -105,13 +101,13 @@ public:
     Bits done = 0;
     Bits gone = 0;
     std::vector<Extent> extents;  // rising
-    std::vector<Member> members;  // the same
+    Members members;
     /// Body sizes by offset, only of messages that wait for a subscription. Since version 11.
     std::vector<std::uint32_t> sizes;
 
 private:
     bool says_more() const;  // than version 1 had
-    void decode_more(Decoder& in, FormatVersion version);
+    bool decode_more(Decoder& in, FormatVersion version);
 
     // Receive counts that differ from the default: 1 for a done message, 0 for any other.
     std::vector<std::pair<std::uint8_t, std::uint32_t>> receives_;

@@ -51,9 +51,9 @@ std::uint64_t sweep_blocks(Store& store, Queue& queue, std::uint64_t swept, std:
 
 }  // namespace
 
-bool holds_up_group(Store& store, Queue& queue, const Held& held) {
+bool counts_for_group(Store& store, Queue& queue, const Held& held) {
     const auto sequence = held.sequence();
-    if (!queue.groups || !held.is_busy()) return false;
+    if (!queue.groups || (queue.attributes.fifo && !held.is_busy())) return false;
     if (sequence >= queue.floors.retention) return true;
     const auto* chunk = queue.chunk_of(sequence);
     const auto number = sequence / block_messages;
@@ -146,8 +146,7 @@ void sweep_held(Store& store, Queue& queue, std::int64_t& budget) {
     for (; budget > 0; --budget) {
         auto* held = queue.held.first();
         if (held == nullptr || held->sequence() >= queue.floors.retention) return;
-        if (holds_up_group(store, queue, *held))
-            queue.groups->release(store, queue, held->sequence());
+        if (counts_for_group(store, queue, *held)) queue.groups->leave(store, queue, *held);
         queue.held.remove(store.flush, *held);
     }
 }

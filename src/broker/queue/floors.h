@@ -30,8 +30,8 @@ std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from);
 /// Removes what is below the floors, for about `budget` messages' worth of work.
 /// Returns what is left of the budget: 0 when there is more to do.
 std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget);
-/// Whether `held` blocks its group: it is in flight or delayed, and was not swept yet.
-bool holds_up_group(Store& store, Queue& queue, const Held& held);
+/// Whether `held` counts for its group (Groups::enter). An expired one does until it is swept.
+bool counts_for_group(Store& store, Queue& queue, const Held& held);
 bool needs_sweep(const Queue& queue);
 
 /// If the queue remembers many rewinds: brings blocks up to date with them, so that the oldest can

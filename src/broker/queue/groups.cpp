@@ -18,20 +18,34 @@ Block& block_of(Store& store, Queue& queue, std::uint64_t sequence) {
     return store.blocks.get(queue.id(), sequence / block_messages);
 }
 
-Member& member_of(Block& block, std::uint64_t sequence) {
-    auto* member = block.member(sequence);
-    CMQ_CHECK(member != nullptr);
+Member member_of(const Block& block, std::uint64_t sequence) {
+    const auto member = block.member(sequence);
+    CMQ_CHECK(member.has_value());
     return *member;
 }
 
-/// The first message of the chain from `sequence` on that is not deleted. One below the floor
-/// counts as undeleted until it is swept.
+void set_link(Store& store, Block& block, std::uint64_t sequence, std::uint64_t Member::*side,
+              std::uint64_t distance) {
+    store.flush.touch(block);
+    auto member = member_of(block, sequence);
+    member.*side = distance;
+    block.members.put(member);
+}
+
+/// Whether Group::first passes over a message that is not deleted.
+bool is_passed_over(Queue& queue, std::uint64_t sequence) {
+    return is_ranked(queue.attributes) && queue.held.find(sequence) != nullptr;
+}
+
+/// The first message of the chain from `sequence` on that can be Group::first. One below the
+/// floor can until it is swept.
 std::uint64_t first_from(Store& store, Queue& queue, std::uint64_t sequence) {
     while (true) {
         if (sequence < queue.floors.retention) return sequence;
         auto& block = block_of(store, queue, sequence);
         const auto masks = block.masks(queue.rewinds, queue.floors);
-        if (((masks.done | masks.gone) & block.bit(sequence)) == 0) return sequence;
+        const bool is_deleted = ((masks.done | masks.gone) & block.bit(sequence)) != 0;
+        if (!is_deleted && !is_passed_over(queue, sequence)) return sequence;
         const auto after = member_of(block, sequence).after;
         if (after == 0) return Group::none;
         sequence += after;
@@ -44,9 +58,18 @@ std::uint64_t digest_of_group(std::string_view name) {
     return std::max<std::uint64_t>(xxh3(name), 1);
 }
 
+std::uint64_t chain_of(const Attributes& queue, Grouping grouping) {
+    const auto group = grouping.group != 0 ? grouping.group : digest_of_group({});
+    if (!is_ranked(queue)) return group;
+    return (queue.fair ? group & ~priority_bits : 0U) | (queue.priorities ? grouping.priority : 0U);
+}
+
 std::string Group::encoded() const {
     std::string bytes;
-    Encoder(bytes).u8(byte_of(topic_format)).varint(first + 1).varint(last).varint(since);
+    Encoder out(bytes);
+    out.u8(byte_of(turn > 0 ? jobs_format : topic_format));
+    out.varint(first + 1).varint(last).varint(since);
+    if (turn > 0) out.varint(turn);
     return bytes;
 }
 
@@ -56,7 +79,12 @@ bool Group::decode(std::string_view bytes) {
     first = in.varint() - 1;
     last = in.varint();
     since = in.varint();
-    return can_read_row(version, topic_format) && in.done();
+    if (version >= jobs_format.value) turn = in.varint();
+    return can_read_row(version, turn > 0 ? jobs_format : topic_format) && in.done();
+}
+
+Groups::Groups(const Attributes& queue) {
+    if (is_ranked(queue)) ranking_ = std::make_unique<Ranking>(queue.fair);
 }
 
 std::optional<std::uint64_t> Groups::next(std::uint64_t floor) const {
@@ -87,12 +115,14 @@ std::optional<std::uint64_t> Groups::behind(Store& store, Queue& queue, std::uin
 }
 
 Group* Groups::of(Store& store, Queue& queue, std::uint64_t sequence) {
-    const auto* member = block_of(store, queue, sequence).member(sequence);
-    const auto at = member ? groups_.find(member->group) : groups_.end();
+    const auto member = block_of(store, queue, sequence).member(sequence);
+    if (!member) return nullptr;
+    const auto at = groups_.find(chain_of(queue.attributes, member->grouping()));
     return at == groups_.end() || sequence < at->second.since ? nullptr : &at->second;
 }
 
 void Groups::place(Queue& queue, Group& group) {
+    if (ranking_) return ranking_->place(group);
     const auto* first = group.busy_ == 0 ? queue.held.find(group.first) : nullptr;
     const bool waits = group.busy_ > 0 || (first && first->is_postponed());
     const auto wanted = waits ? Group::none : group.first;
@@ -104,8 +134,8 @@ void Groups::place(Queue& queue, Group& group) {
 
 void Groups::append(Store& store, Queue& queue, std::uint64_t sequence) {
     auto& block = block_of(store, queue, sequence);
-    auto& member = member_of(block, sequence);
-    const auto [at, is_new] = groups_.try_emplace(member.group, Key{queue.key.major, member.group});
+    const auto chain = chain_of(queue.attributes, member_of(block, sequence).grouping());
+    const auto [at, is_new] = groups_.try_emplace(chain, Key{queue.key.major, chain});
     auto& group = at->second;
     if (is_new) {
         store.flush.add(group);
@@ -115,11 +145,12 @@ void Groups::append(Store& store, Queue& queue, std::uint64_t sequence) {
     if (is_new || group.last < queue.floors.retention) {
         group.since = group.first = sequence;
         group.busy_ = 0;
+        if (queue.attributes.fair) group.turn = queue.next_lease - 1;
+        if (ranking_) ranking_->remove(group);
     } else {
-        member.before = sequence - group.last;
-        auto& others = block_of(store, queue, group.last);
-        store.flush.touch(others);
-        member_of(others, group.last).after = member.before;
+        const auto distance = sequence - group.last;
+        set_link(store, block, sequence, &Member::before, distance);
+        set_link(store, block_of(store, queue, group.last), group.last, &Member::after, distance);
         if (group.first == Group::none) group.first = sequence;
     }
     group.last = sequence;
@@ -136,9 +167,8 @@ bool Groups::unlink(Store& store, Queue& queue, Group& group, std::uint64_t sequ
         return member.after != 0;
     }
     const auto join = [&](std::uint64_t neighbour, std::uint64_t Member::*side) {
-        auto& block = block_of(store, queue, neighbour);
-        store.flush.touch(block);
-        member_of(block, neighbour).*side = member.after == 0 ? 0 : member.before + member.after;
+        set_link(store, block_of(store, queue, neighbour), neighbour, side,
+                 member.after == 0 ? 0 : member.before + member.after);
     };
     join(sequence - member.before, &Member::after);
     if (member.after != 0) join(sequence + member.after, &Member::before);
@@ -157,8 +187,46 @@ void Groups::end(Store& store, Queue& queue, std::uint64_t sequence, bool for_go
     const bool is_left = !for_good || unlink(store, queue, *group, sequence);
     place(queue, *group);
     if (is_left) return;
+    if (ranking_) ranking_->remove(*group);
     store.flush.forget(*group);
-    groups_.erase(member.group);
+    const auto chain = group->key.minor;
+    groups_.erase(chain);
+}
+
+std::optional<Ranking::Offer> Groups::offer(const Queue& queue) {
+    if (queue.regroup_from != Group::none) return std::nullopt;
+    const auto best = ranking_->best(queue.floors.retention);
+    return best && best->oldest() >= queue.floors.retention ? best : std::nullopt;
+}
+
+void Groups::recount(Store& store, Queue& queue, const Held& held, const Tally& before) {
+    auto* group = of(store, queue, held.sequence());
+    if (group == nullptr) return;
+    if (group->first == held.sequence()) {
+        store.flush.touch(*group);
+        group->first = first_from(store, queue, group->first);
+    }
+    if (queue.attributes.fair && held.phase == HeldPhase::leased) {
+        store.flush.touch(*group);
+        group->turn = queue.next_lease;
+    }
+    ranking_->recount(*group, held, before, held.tally());
+}
+
+void Groups::enter(Store& store, Queue& queue, const Held& held) {
+    if (!ranking_) {
+        if (held.is_busy()) hold(store, queue, held.sequence());
+    } else if (const auto* group = of(store, queue, held.sequence())) {
+        ranking_->recount(*group, held, {}, held.tally());
+    }
+}
+
+void Groups::leave(Store& store, Queue& queue, const Held& held) {
+    if (!ranking_) {
+        if (held.is_busy()) release(store, queue, held.sequence());
+    } else if (const auto* group = of(store, queue, held.sequence())) {
+        ranking_->recount(*group, held, held.tally(), {});
+    }
 }
 
 void Groups::hold(Store& store, Queue& queue, std::uint64_t sequence) {
@@ -191,12 +259,13 @@ std::int64_t Groups::catch_up(Store& store, Queue& queue, std::int64_t budget) {
         auto& block = store.blocks.get(queue.id(), *number);
         const auto masks = block.masks(queue.rewinds, queue.floors);
         const auto over = masks.done | masks.gone | block.below(start);
-        for (const auto& member : block.members) {
+        for (const auto& member : block.members.all()) {
             const auto sequence = block.base() + member.offset;
-            const auto at = groups_.find(member.group);
+            const auto at = groups_.find(chain_of(queue.attributes, member.grouping()));
             if ((over & block.bit(sequence)) != 0 || at == groups_.end()) continue;
             auto& group = at->second;
             if (sequence < group.since || group.first <= sequence) continue;
+            if (is_passed_over(queue, sequence)) continue;
             store.flush.touch(group);
             group.first = sequence;
             place(queue, group);
@@ -220,6 +289,7 @@ void Groups::place_all(Queue& queue) {
 
 bool Groups::drop_one(Flush& flush) {
     if (groups_.empty()) return false;
+    if (ranking_) ranking_->remove(groups_.begin()->second);
     flush.forget(groups_.begin()->second);
     groups_.erase(groups_.begin());
     free_.clear();

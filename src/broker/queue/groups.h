@@ -1,8 +1,8 @@
 // broker/queue/groups.h: the order of a queue that has groups.
 //
 // The messages of a group follow one another as a chain through the blocks (Member), so that the
-// next one is found without a search, however much of other groups lies between. A group gives
-// nothing out while a message of it is in flight, or waits for its retry:
+// next one is found without a search, however much of other groups lies between. In a FIFO queue
+// a group gives nothing out while a message of it is in flight, or waits for its retry:
 //
 //     sent       1a 2b 3a 4a 5b 6c        1 is in flight, 2 and 5 are deleted
 //     group a    1 -> 3 -> 4              busy
@@ -10,14 +10,20 @@
 //
 // A message that was sent with a delay holds up only those behind it.
 // What is deleted stays in the chain as long as a rewind can bring it back.
+//
+// A queue with priorities or fairness (a "ranked" one) has a chain for each priority, group, or
+// pair of the two. Nothing blocks there: a chain delivers in the order of a plain queue, and
+// ranking.h chooses among the chains.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 
 #include "broker/queue/block.h"
+#include "broker/queue/ranking.h"
 #include "broker/rows/flush.h"
 
 namespace cmq::broker {
@@ -27,7 +33,10 @@ class Queue;
 
 /// Never 0. Messages that were sent without a group form one, too: its name is empty.
 std::uint64_t digest_of_group(std::string_view name);
+/// The key of the chain that such a message belongs to in a queue with these attributes.
+std::uint64_t chain_of(const Attributes& queue, Grouping grouping);
 
+/// One chain.
 class Group final : public Record {
 public:
     explicit Group(Key key_) : Record(Table::group, key_) {}
@@ -35,9 +44,12 @@ public:
     bool decode(std::string_view bytes);
 
     static constexpr std::uint64_t none = UINT64_MAX;
-    std::uint64_t first = none;  // the oldest that is not deleted
+    std::uint64_t first = none;  // the oldest that is not deleted; if ranked, nor held
     std::uint64_t last = 0;      // of the chain
     std::uint64_t since = 0;     // where the chain begins; what is older is over
+    /// In a fair queue: the queue's next lease number when the chain was last served, or one less
+    /// than that number when the chain began. Since version 12.
+    std::uint64_t turn = 0;
 
 private:
     friend class Groups;
@@ -47,9 +59,12 @@ private:
 
 class Groups {
 public:
-    std::size_t size() const { return groups_.size(); }
-    bool has(std::uint64_t group) const { return groups_.contains(group); }
+    explicit Groups(const Attributes& queue);
 
+    std::size_t size() const { return groups_.size(); }
+    bool has(std::uint64_t chain) const { return groups_.contains(chain); }
+
+    // Only for FIFO queues.
     /// The oldest message that a group can give out, from `floor` on; nothing: no group is free.
     std::optional<std::uint64_t> next(std::uint64_t floor) const;
     /// Whether `group` is free and gives out `sequence` next. Unreliable until `catch_up` is done.
@@ -57,14 +72,24 @@ public:
     std::uint64_t count_free(std::uint64_t floor) const;  // at most 4,096 if some lie below it
     /// The next message of the same group; nothing: there is none.
     static std::optional<std::uint64_t> behind(Store& store, Queue& queue, std::uint64_t sequence);
+    void hold(Store& store, Queue& queue, std::uint64_t sequence);  // blocks its group
+    void release(Store& store, Queue& queue, std::uint64_t sequence);
+    void look_again(Store& store, Queue& queue, std::uint64_t sequence);  // a delay began or ended
 
+    // Only for ranked queues.
+    /// What the next receive chooses from. Nothing: no message is ready, or the order is not known
+    /// until a rewind is caught up with or expired messages are swept.
+    std::optional<Ranking::Offer> offer(const Queue& queue);
+    /// Call it after `held` was made or has changed its phase. `before`: its former Held::tally.
+    void recount(Store& store, Queue& queue, const Held& held, const Tally& before);
+
+    /// A held message is loaded, or is about to be removed.
+    void enter(Store& store, Queue& queue, const Held& held);
+    void leave(Store& store, Queue& queue, const Held& held);
     /// Adds `sequence`, the youngest message of the queue, which is in its block already.
     void append(Store& store, Queue& queue, std::uint64_t sequence);
     /// Call it before the block marks the message deleted. `for_good`: no rewind brings it back.
     void end(Store& store, Queue& queue, std::uint64_t sequence, bool for_good);
-    void hold(Store& store, Queue& queue, std::uint64_t sequence);  // blocks its group
-    void release(Store& store, Queue& queue, std::uint64_t sequence);
-    void look_again(Store& store, Queue& queue, std::uint64_t sequence);  // a delay began or ended
     /// Goes on putting messages that a rewind brought back at the head of their groups. Returns
     /// what is left of the budget.
     std::int64_t catch_up(Store& store, Queue& queue, std::int64_t budget);
@@ -81,8 +106,9 @@ private:
     void place(Queue& queue, Group& group);
     bool unlink(Store& store, Queue& queue, Group& group, std::uint64_t sequence);  // any left?
 
-    std::map<std::uint64_t, Group> groups_;  // by digest
+    std::map<std::uint64_t, Group> groups_;  // by chain_of
     std::set<std::uint64_t> free_;           // the first message of each free one
+    std::unique_ptr<Ranking> ranking_;       // takes the place of `free_`; null in a FIFO queue
 };
 
 }  // namespace cmq::broker

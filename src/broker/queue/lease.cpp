@@ -11,15 +11,21 @@
 namespace cmq::broker {
 namespace {
 
+/// Call it after `held` was made or has changed its phase. `before`: its former Held::tally.
+void recount_held(Store& store, Queue& queue, const Held& held, const Tally& before) {
+    queue.recount(held.sequence(), before, held.tally());
+    if (is_ranked(queue.attributes)) queue.groups->recount(store, queue, held, before);
+}
+
 Held& lease(Store& store, Queue& queue, Held& held, const Tally& before, Stamp now) {
     store.flush.touch(queue);
-    if (queue.groups) queue.groups->hold(store, queue, held.sequence());
+    if (queue.attributes.fifo) queue.groups->hold(store, queue, held.sequence());
     const auto until = now + std::chrono::seconds(std::max(queue.attributes.visibility_timeout,
                                                            visibility_timeout.least));
     queue.held.lease_until(store.flush, held, queue.next_lease++, until);
     ++held.receives;
     if (!held.first_received) held.first_received = now;
-    queue.recount(held.sequence(), before, held.tally());
+    recount_held(store, queue, held, before);
     return held;
 }
 
@@ -57,6 +63,18 @@ Held* lease_at(Store& store, Queue& queue, std::uint64_t sequence, Stamp now) {
     return &held;
 }
 
+Held* lease_by_rank(Store& store, Queue& queue, Stamp now) {
+    const auto offer = queue.groups->offer(queue);
+    if (!offer) return nullptr;
+    const auto* returned = offer->returned ? queue.held.find(*offer->returned) : nullptr;
+    if (returned && (!offer->fresh || !comes_before(store, queue, *offer->fresh, *returned)))
+        return lease_at(store, queue, returned->sequence(), now);
+    if (auto* held = lease_at(store, queue, offer->fresh.value(), now)) return held;
+    // When a node holds as many as it may, what is held already can still go out.
+    const auto other = queue.held.first_ready();
+    return other ? lease_at(store, queue, other->second, now) : nullptr;
+}
+
 bool is_at_cap(const Store& store, const Queue& queue) {
     return queue.tally.leased >= static_cast<std::uint64_t>(store.options.held_per_queue_max);
 }
@@ -82,8 +100,8 @@ bool may_follow(Queue& queue, std::uint64_t sequence, const Receive& receive) {
 void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored stored, Stamp due) {
     auto& held = queue.held.add(store.flush, queue.id(), sequence, stored);
     queue.held.delay_until(store.flush, held, due);
-    queue.recount(sequence, {}, held.tally());
-    if (queue.groups) queue.groups->look_again(store, queue, sequence);
+    recount_held(store, queue, held, {});
+    if (queue.attributes.fifo) queue.groups->look_again(store, queue, sequence);
 }
 
 bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count) {
@@ -94,7 +112,8 @@ bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count) {
 
 Held* lease_next(Store& store, Queue& queue, Stamp now) {
     if (is_at_cap(store, queue)) return nullptr;
-    if (queue.groups) {
+    if (is_ranked(queue.attributes)) return lease_by_rank(store, queue, now);
+    if (queue.attributes.fifo) {
         const auto sequence = first_ready(store, queue);
         return sequence ? lease_at(store, queue, *sequence, now) : nullptr;
     }
@@ -122,15 +141,16 @@ std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive
     std::vector<Held*> leased;
     std::set<std::uint64_t> followers;  // the next of their groups, after those just leased
     while (leased.size() < receive.count && !is_at_cap(store, queue)) {
-        auto next = queue.groups ? first_ready(store, queue) : std::nullopt;
+        auto next = queue.attributes.fifo ? first_ready(store, queue) : std::nullopt;
         if (!followers.empty() && (!next || *followers.begin() < *next))
             next = followers.extract(followers.begin()).value();
-        auto* held = next            ? lease_at(store, queue, *next, now)
-                     : !queue.groups ? lease_next(store, queue, now)
-                                     : nullptr;
+        auto* held = next                     ? lease_at(store, queue, *next, now)
+                     : !queue.attributes.fifo ? lease_next(store, queue, now)
+                                              : nullptr;
         if (held == nullptr) break;
         leased.push_back(held);
-        if (!queue.groups || (held->receives - held->earlier > 1 && !receive.sqs_rules)) continue;
+        if (!queue.attributes.fifo || (held->receives - held->earlier > 1 && !receive.sqs_rules))
+            continue;
         const auto follower = Groups::behind(store, queue, held->sequence());
         if (follower && may_follow(queue, *follower, receive)) followers.insert(*follower);
     }
@@ -138,7 +158,7 @@ std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive
 }
 
 std::optional<std::uint64_t> first_ready(Store& store, Queue& queue) {
-    if (queue.groups)
+    if (queue.attributes.fifo)
         return queue.regroup_from == Group::none ? queue.groups->next(queue.floors.retention)
                                                  : std::nullopt;
     const auto fresh = advance_cursor(store, queue);
@@ -154,7 +174,7 @@ Held* take_ready(Store& store, Queue& queue, std::uint64_t sequence) {
         return held->phase == HeldPhase::returned ? held : nullptr;
     auto& held = hold_fresh(store, queue, sequence);
     queue.held.give_back(store.flush, held);
-    queue.recount(sequence, {}, held.tally());
+    recount_held(store, queue, held, {});
     return &held;
 }
 
@@ -174,9 +194,10 @@ void give_back(Store& store, Queue& queue, Held& held) {
     const auto before = held.tally();
     const bool was_busy = held.is_busy(), was_postponed = held.is_postponed();
     queue.held.give_back(store.flush, held);
-    queue.recount(held.sequence(), before, held.tally());
-    if (queue.groups && was_busy) queue.groups->release(store, queue, held.sequence());
-    if (queue.groups && was_postponed) queue.groups->look_again(store, queue, held.sequence());
+    recount_held(store, queue, held, before);
+    if (queue.attributes.fifo && was_busy) queue.groups->release(store, queue, held.sequence());
+    if (queue.attributes.fifo && was_postponed)
+        queue.groups->look_again(store, queue, held.sequence());
 }
 
 void take_back(Store& store, Queue& queue, Held& held) {
@@ -188,7 +209,7 @@ void take_back(Store& store, Queue& queue, Held& held) {
 void retry_at(Store& store, Queue& queue, Held& held, Stamp until) {
     const auto before = held.tally();
     queue.held.wait_until(store.flush, held, until);
-    queue.recount(held.sequence(), before, held.tally());
+    recount_held(store, queue, held, before);
 }
 
 void extend(Store& store, Queue& queue, Held& held, Stamp until) {

@@ -14,8 +14,9 @@ namespace cmq::broker {
 void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored stored, Stamp due);
 
 /// Leases the next message for the queue's visibility timeout: the first by eligible time, then
-/// sequence. A queue with `in_order` goes by sequence alone; check is_blocked before the first of
-/// several calls. Returns null if no message is ready, or no more may be held.
+/// sequence; in a ranked queue, of the chain whose turn it is. A queue with `in_order` goes by
+/// sequence alone; check is_blocked before the first of several calls. Returns null if no message
+/// is ready, or no more may be held.
 Held* lease_next(Store& store, Queue& queue, Stamp now);
 
 /// Leases up to `count` messages. Several of one group only if all are new: a message that is tried
@@ -28,7 +29,7 @@ bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count);
 /// Makes a record for a ready message, so that it can be deleted or moved without a receive; null:
 /// it is not ready.
 Held* take_ready(Store& store, Queue& queue, std::uint64_t sequence);
-/// The ready message that a receive would get next.
+/// The ready message that a receive would get next if the queue had no priorities or fairness.
 std::optional<std::uint64_t> first_ready(Store& store, Queue& queue);
 
 /// The message whose latest lease `handle` is, if the lease has not ended at `now`.

@@ -32,7 +32,7 @@ Block& block_for_append(Store& store, Queue& queue, Chunk& chunk) {
 /// Takes a message out of its group, which then no longer waits for it.
 void leave_group(Store& store, Queue& queue, std::uint64_t sequence, bool for_good) {
     const auto* held = queue.held.find(sequence);
-    if (held && held->is_busy()) queue.groups->release(store, queue, sequence);
+    if (held) queue.groups->leave(store, queue, *held);
     queue.groups->end(store, queue, sequence, for_good);
 }
 
@@ -99,11 +99,19 @@ Tally count_blocks(Store& store, Queue& queue, const Chunk& chunk, std::uint64_t
     return tally;
 }
 
+/// What a block keeps of the group and priority of a new message; nothing: there is no need to.
+std::optional<Member> member_for(const Queue& queue, Grouping grouping) {
+    if (!queue.groups && grouping.group == 0 && grouping.priority == 0) return std::nullopt;
+    Member member{.group = grouping.group != 0 ? grouping.group : digest_of_group({})};
+    if (grouping.priority != 0 || is_ranked(queue.attributes)) member.priority = grouping.priority;
+    return member;
+}
+
 }  // namespace
 
 void append(Store& store, Queue& queue, const Arrival& arrival) {
-    const auto& [count, first, earlier, group, origin] = arrival;
-    const auto digest = group != 0 || !queue.groups ? group : digest_of_group({});
+    const auto& [count, first, earlier, grouping, origin] = arrival;
+    auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     store.stripes.add(first.body.index, count);
     for (std::uint32_t placed = 0; placed < count;) {
@@ -120,8 +128,9 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
         queue.recount(chunk, {}, {.undeleted = some});
         const auto begin = std::exchange(queue.next, queue.next + some);
         placed += some;
-        for (auto sequence = begin; digest != 0 && sequence < queue.next; ++sequence) {
-            block.members.push_back({static_cast<std::uint8_t>(sequence - block.base()), digest});
+        for (auto sequence = begin; member && sequence < queue.next; ++sequence) {
+            member->offset = static_cast<std::uint8_t>(sequence - block.base());
+            block.members.put(*member);
             if (queue.groups) queue.groups->append(store, queue, sequence);
         }
         for (auto sequence = begin; origin && sequence < queue.next; ++sequence)

@@ -31,7 +31,7 @@ struct Arrival {
     std::uint32_t count = 1;
     Stored first;
     std::uint64_t earlier = 0;  // clients see ids this much lower: they were moved here
-    std::uint64_t group = 0;    // as in Member; 0: none
+    Grouping grouping{};
     std::shared_ptr<const Origin> origin{};  // null: they are no dead letters
 };
 

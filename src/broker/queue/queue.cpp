@@ -38,6 +38,10 @@ void Queue::count_loaded(const Chunk& chunk) {
     for (auto* sum : {&tally, &totals.tally}) *sum += chunk.tally;
 }
 
+void Queue::make_groups() {
+    if (attributes.fifo || is_ranked(attributes)) groups = std::make_unique<Groups>(attributes);
+}
+
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
@@ -107,7 +111,7 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= sqs_format.value) decode_fixed(attributes, sqs_format, sqs_format, in);
     if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
     decode_tagged(queue_table, attributes, FormatVersion{version}, in);
-    if (attributes.fifo) groups = std::make_unique<Groups>();
+    make_groups();
     return can_read_row(version, std::max(digest_format, queue_table.newest())) && in.done();
 }
 

@@ -63,7 +63,8 @@ public:
     void recount(Chunk& chunk, const Tally& before, const Tally& after);
     void recount(std::uint64_t sequence, const Tally& before, const Tally& after);
     void count_loaded(const Chunk& chunk);  // at a start
-    bool is_new() const;                    // its row needs version 3, or later
+    void make_groups();   // if its attributes need them; once, when it is created or loaded
+    bool is_new() const;  // its row needs version 3, or later
     std::string encoded() const override;
     bool decode(std::string_view bytes);
 
@@ -96,7 +97,7 @@ public:
     Tally tally;  // sum over chunks; changed by recount
     std::map<std::uint64_t, Chunk> chunks;
     HeldSet held;
-    std::unique_ptr<Groups> groups;  // null: this is no FIFO queue
+    std::unique_ptr<Groups> groups;  // null: the queue is neither FIFO nor ranked
     std::optional<HandleKey> handles;
     Totals& totals;
 };

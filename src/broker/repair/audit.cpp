@@ -1,5 +1,6 @@
 #include "broker/repair/audit.h"
 
+#include <algorithm>
 #include <bit>
 
 #include "broker/apply/core.h"
@@ -38,6 +39,18 @@ private:
         return {};
     }
 
+    /// Notes Group::first of the chains that have undeleted messages in `block`.
+    void note_firsts(const Queue& queue, const Block& block, Bits deleted) {
+        for (const auto& member : block.members.all()) {
+            const auto sequence = block.base() + member.offset;
+            if ((deleted & block.bit(sequence)) != 0) continue;
+            const auto chain = chain_of(queue.attributes, member.grouping());
+            auto& first = firsts_.try_emplace(chain, Group::none).first->second;
+            if (!is_ranked(queue.attributes) || !queue.held.by_sequence().contains(sequence))
+                first = std::min(first, sequence);
+        }
+    }
+
     /// Each group begins with its first undeleted message, or with an expired one not swept yet.
     Status check_groups(const Queue& queue) {
         for (const auto& [digest, group] : queue.groups->all()) {
@@ -49,8 +62,7 @@ private:
         }
         for (const auto& [digest, first] : firsts_)
             if (!queue.groups->has(digest))
-                return corrupt(name_of(queue) + ": message " + std::to_string(first) +
-                               " has no group");
+                return corrupt(name_of(queue) + ": a message has no group");
         return {};
     }
 
@@ -63,9 +75,7 @@ private:
             CMQ_TRY(check_extents(queue, *block));
             CMQ_TRY(check_cursor(queue, *block));
             const auto masks = block->masks(queue.rewinds, queue.floors);
-            for (const auto& member : block->members)
-                if (((masks.done | masks.gone) >> member.offset & 1) == 0)
-                    firsts_.try_emplace(member.group, block->base() + member.offset);
+            if (queue.groups) note_firsts(queue, *block, masks.done | masks.gone);
             bytes += block->bytes_of(~block->gone);
             counted.done += ones(masks.done);
             counted.undeleted += ones(existing(queue, *block) & ~(masks.done | masks.gone));

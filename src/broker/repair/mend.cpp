@@ -620,36 +620,50 @@ private:
         mended_.forgotten.push_back("the directory of nodes");
     }
 
-    /// Rebuilds the chains of a queue's groups. The log has the groups of messages in lost blocks.
+    /// A message without its links. The log has the groups and priorities of those in lost blocks.
+    Member unlinked(const Queue& queue, const Block& block, std::uint64_t sequence) const {
+        Member member{static_cast<std::uint8_t>(sequence - block.base()), digest_of_group({})};
+        std::uint8_t priority = 0;
+        if (const auto known = block.member(sequence)) {
+            member.group = known->group;
+            priority = known->grouping().priority;
+        } else if (const auto* send = send_at(block.stored(sequence).body)) {
+            member.group = digest_of_group(send->group);
+            priority = send->priority;
+        }
+        if (priority != 0 || is_ranked(queue.attributes)) member.priority = priority;
+        return member;
+    }
+
+    /// Rebuilds the chains of a queue's groups.
     void chain(Found& found) {
+        const auto& attributes = found.queue.attributes;
         std::map<std::uint64_t, Group> groups;
         for (auto& [number, block] : found.blocks) {
             block.drop_dead();
             const auto undeleted = found.undeleted(block);
-            std::vector<Member> members;
             for (auto bits = found.existing(block) & ~block.gone; bits != 0; bits &= bits - 1) {
-                const auto offset = static_cast<std::uint8_t>(std::countr_zero(bits));
-                const auto sequence = block.base() + offset;
-                const auto* known = block.member(sequence);
-                const auto* send = send_at(block.stored(sequence).body);
-                const auto digest = known ? known->group : digest_of_group(send ? send->group : "");
-                const auto [at, is_new] = groups.try_emplace(digest, Key{block.key.major, digest});
+                const auto sequence =
+                    block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+                auto member = unlinked(found.queue, block, sequence);
+                const auto key = chain_of(attributes, member.grouping());
+                const auto [at, is_new] = groups.try_emplace(key, Key{block.key.major, key});
                 auto& group = at->second;
-                if (is_new) group.since = sequence;
-                if (group.first == Group::none && (undeleted & block.bit(sequence)) != 0)
-                    group.first = sequence;
-                members.push_back({offset, digest, is_new ? 0 : sequence - group.last});
+                if (is_new) {
+                    group.since = sequence;
+                } else {
+                    auto& its_block = found.blocks.at(group.last / block_messages);
+                    auto older = its_block.member(group.last).value();
+                    older.after = member.before = sequence - group.last;
+                    its_block.members.put(older);
+                }
+                const bool is_passed = is_ranked(attributes) && found.held.contains(sequence);
+                if (!is_passed && (undeleted & block.bit(sequence)) != 0)
+                    group.first = std::min(group.first, sequence);
+                block.members.put(member);
                 group.last = sequence;
             }
-            block.members = std::move(members);
         }
-        for (auto& [number, block] : found.blocks)
-            for (const auto& member : block.members) {
-                const auto sequence = block.base() + member.offset;
-                if (member.before == 0) continue;
-                const auto older = sequence - member.before;
-                found.blocks.at(older / block_messages).member(older)->after = member.before;
-            }
         for (const auto& [digest, group] : groups)
             rows_.put(Row{Table::group, group.key, group.encoded()});
         found.queue.regroup_from = Group::none;
@@ -657,7 +671,7 @@ private:
 
     void write(Found& found, Stripes& stripes) {
         auto& queue = found.queue;
-        if (queue.attributes.fifo) chain(found);
+        if (queue.attributes.fifo || is_ranked(queue.attributes)) chain(found);
         std::map<std::uint64_t, Chunk> chunks;
         for (const auto& [number, block] : found.blocks) {
             count(found, block, chunks);

@@ -32,6 +32,7 @@ struct LoggedSend {
     bool has_envelope = false;  // as in Publish
     /// Commands since the send before this one may have used ids that the log does not show.
     bool may_skip_ids = false;
+    std::uint8_t priority = 0;
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };

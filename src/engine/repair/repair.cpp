@@ -39,7 +39,9 @@ broker::LoggedSend logged(broker::Namespace space, const broker::Publish& publis
             std::string(properties.group),
             std::string(properties.routing_key),
             {properties.tags.begin(), properties.tags.end()},
-            publish.has_envelope};
+            publish.has_envelope,
+            false,
+            properties.priority};
 }
 
 using QueueAddress = std::pair<broker::Namespace, std::string>;
@@ -89,7 +91,12 @@ std::optional<broker::LoggedSend> logged(const broker::Command& command,
                                   born,
                                   false,
                                   false,
-                                  std::string(send->properties.group)};
+                                  std::string(send->properties.group),
+                                  {},
+                                  {},
+                                  false,
+                                  false,
+                                  send->properties.priority};
     const auto* run = run_in(command);
     const auto found = run ? schedules.find(run->id) : schedules.end();
     if (found == schedules.end()) return std::nullopt;
