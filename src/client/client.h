@@ -114,8 +114,9 @@ public:
     Result<Stamp> change_visibility(std::string_view queue, std::string_view handle,
                                     std::chrono::seconds hide_for);
     /// Makes a received message visible again after `delay`; nothing: after the queue's retry
-    /// delay. A broker that does not have format 12 in force releases it without `failure`.
-    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue.
+    /// delay. A broker that does not have format 12 in force releases it without the reason.
+    /// errors  invalid: `failure.dead_letter`, but the queue has no dead-letter queue; exists:
+    ///         the cluster is being upgraded, and cannot do that yet.
     Status release(std::string_view queue, std::string_view handle,
                    std::optional<std::chrono::seconds> delay, const Failure& failure = {});
     /// Undoes the receive of a message that nobody has seen: it is visible at once, and the receive
