@@ -424,7 +424,8 @@ private:
     bool takes_dead_letters(const Queue& queue) const {
         return std::ranges::any_of(queues_, [&](const auto& entry) {
             const auto& other = entry.second.queue;
-            return other.space == queue.space && other.attributes.dead_letters == queue.name;
+            return space_of(other.space, Kind::queue) == queue.space &&
+                   other.attributes.dead_letters == queue.name;
         });
     }
 
