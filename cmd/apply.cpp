@@ -17,6 +17,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "cli/webhook.h"
 #include "client/answer.h"
 #include "cmd/commands.h"
 #include "config/yaml.h"
@@ -485,6 +486,7 @@ private:
         auto after = changed(before, *options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, *options)));
+        CMQ_TRY(at(wish.place, check_webhook(before, *options)));
         if (after.to != before.to) CMQ_TRY(at(wish.place, check_endpoint(client_, after.to)));
         constexpr std::string_view to_queue = "queue:";
         if (after.to.starts_with(to_queue))
@@ -493,6 +495,7 @@ private:
             CMQ_TRY(target(wish.place, after.attributes.dead_letters));
 
         auto all = differences(settings_of(before), settings_of(after));
+        std::ranges::move(secret_differences(before, *options), std::back_inserter(all));
         // The broker does not show the key of another cluster: it is set each time.
         const bool is_unknown = !options->secret.empty() && before.secret.empty();
         if (!is_new && !is_unknown && !options->secret.empty() && options->secret != before.secret)
@@ -727,7 +730,10 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
         });
     Pairs if_absent{{"content", "body"}, {"filter_policy", "'{}'"}, {"filter_scope", "attributes"}};
     if (subscription.bindings.empty()) if_absent.emplace_back("tag", "['']");
-    return in_full(std::move(settings), with_defaults(if_absent, broker::subscription_table));
+    if_absent = with_defaults(if_absent, broker::subscription_table);
+    if (!is_webhook_target(subscription.to))
+        std::erase_if(if_absent, [](const auto& one) { return one.first == "content_type"; });
+    return in_full(std::move(settings), if_absent);
 }
 
 void write(std::ostream& out, std::size_t depth, const std::string& name,

@@ -29,6 +29,8 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
         {{"retry", "retry"}, subscription.retry},
         {{"content", "content"}, subscription.content},
         {{"secret", "secret"}, or_none(subscription.secret)},
+        {{"headers", "headers"}, or_none(subscription.header_names)},
+        {{"basic_auth", "basic authentication"}, !subscription.basic_auth_digest.empty()},
         {{"failure", "last error"}, or_none(subscription.failure)},
         {{"failing_since", "failing since"}, or_none(subscription.failing_since)},
         {{"failed_attempts", "failed attempts"}, subscription.failed_attempts},

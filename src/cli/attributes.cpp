@@ -4,11 +4,13 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "base/text_input.h"
 #include "base/userinfo.h"
 #include "broker/limits.h"
 #include "broker/routes.h"
 #include "cli/errors.h"
 #include "cli/text.h"
+#include "cli/webhook.h"
 #include "config/files.h"
 #include "config/yaml.h"
 
@@ -79,6 +81,18 @@ Status check_address(std::string_view to) {
     return fail(Code::invalid, "--to has an address of " + std::to_string(to.size()) +
                                    " bytes, and may have " +
                                    std::to_string(broker::endpoint_bytes_max));
+}
+
+/// Returns the lines of a file. errors  as config::read_text; invalid: it is empty.
+Result<std::string> read_secret_text(const std::string& file) {
+    const auto bytes = config::read_text(file);
+    // The word is not quoted if it looks like the secret itself.
+    if (!bytes && file.find(':') != file.npos)
+        return fail(bytes.error().code, "could not read the file; a path is expected, not a value");
+    if (!bytes) return tl::unexpected(bytes.error());
+    std::string text(bare_value(decode_text(*bytes)));
+    if (text.empty()) return fail(Code::invalid, file + " is empty");
+    return text;
 }
 
 /// A value outside its range means that there is none.
@@ -174,7 +188,7 @@ void TextOption::describe(Arguments& arguments, std::string_view name, std::stri
     if (is_file) option.placeholder("PATH").offers(Offer::file);
     option.assign = [this, is_file, bytes_max](const std::string& word) -> Status {
         auto text = word;
-        if (is_file && !word.empty()) text = CMQ_TRY(config::read_secret(word));
+        if (is_file && !word.empty()) text = CMQ_TRY(read_secret_text(word));
         if (text.size() > bytes_max)
             return fail(Code::invalid, "the value has " + std::to_string(text.size()) +
                                            " bytes; the limit is " + std::to_string(bytes_max));
@@ -319,6 +333,7 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     set(details.bindings, options.bindings);
     set(details.retry, options.retry);
     if (details.content == "scf" && !details.to.starts_with(to_function)) details.content = "json";
+    if (!is_webhook_target(details.to)) details.attributes.content_type.clear();
     set(details.content, options.content);
     set(details.policy, options.policy);
     if (details.policy == "{}") details.policy.clear();
@@ -413,8 +428,8 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
                 "part of the message that the filter policy applies to")
         .one_of({"attributes", "body"});
     arguments.option("--secret-file", options.secret_file,
-                     "file containing the signing secret for a function, or a key for the other "
-                     "cluster as ID:SECRET");
+                     "file containing the signing secret for a webhook or function, or a key for "
+                     "the other cluster as ID:SECRET");
     options.rows.describe(arguments);
 }
 

@@ -477,6 +477,12 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     if (has(fields, "filterPolicy"))
         subscription.policy = CMQ_TRY(free_text(fields, "filterPolicy"));
     subscription.scope = is_true(fields, "filterBody") ? "body" : "attributes";
+    if (has(fields, "headersDigest")) {
+        subscription.headers_digest = CMQ_TRY(text(fields, "headersDigest"));
+        subscription.header_names = CMQ_TRY(texts(fields, "headerNames"));
+    }
+    if (has(fields, "basicAuthDigest"))
+        subscription.basic_auth_digest = CMQ_TRY(text(fields, "basicAuthDigest"));
     if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
     if (has(fields, "failure")) {
         subscription.failure = CMQ_TRY(free_text(fields, "failure"));

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/text.h"
-#include "broker/limits.h"
 #include "net/budget.h"
 
 namespace cmq::node {
@@ -122,6 +121,9 @@ void Pushing::test(const broker::SubscriptionView& subscription, engine::Continu
         return done({tl::unexpected(broker::Refusal{broker::Reason::not_pushed, {}}), {}});
     auto aimed = target;
     aimed.content = subscription.content;
+    aimed.headers = subscription.attributes.headers;
+    aimed.basic_auth = subscription.attributes.basic_auth;
+    aimed.content_type = subscription.attributes.content_type;
     loops_.post([this, aimed, done = std::move(done)] {
         const auto begun = clock_.steady();
         auto letter = push::test_letter(aimed, clock_.wall());
@@ -131,7 +133,7 @@ void Pushing::test(const broker::SubscriptionView& subscription, engine::Continu
             auto tested = sent;
             tested.failure = push::verdict_on(aimed, response).failure;
             if (response) tested.status = response->status;
-            if (response) tested.answer = response->body.substr(0, broker::failure_bytes_max);
+            if (response) tested.answer = push::shown_answer(aimed, response->body);
             tested.took =
                 std::chrono::duration_cast<std::chrono::milliseconds>(clock_.steady() - begun);
             done({broker::Reply{std::move(tested)}, {}});

@@ -2,9 +2,11 @@
 
 #include <array>
 
+#include "auth/signature.h"
 #include "base/text.h"
 #include "broker/attributes.h"
 #include "broker/codec.h"
+#include "broker/webhook.h"
 #include "protocol/action_table.h"
 #include "protocol/attributes.h"
 
@@ -298,6 +300,22 @@ void subscription_id(JsonWriter& json, const broker::Answer& answer, const Encod
     json.text("subscriptionId", id_text("subsc-", reply<broker::QueueCreated>(answer).id));
 }
 
+/// The digests let a client that has the values tell whether they are the present ones.
+void write_webhook_secrets(JsonWriter& json, std::string_view subscription_id,
+                           const broker::SubscriptionAttributes& attributes) {
+    const auto digest = [&](const char* name, const std::string& secret) {
+        if (!secret.empty())
+            json.text(name, auth::sign(subscription_id, auth::Digest::sha256, secret));
+    };
+    digest("headersDigest", attributes.headers);
+    digest("basicAuthDigest", attributes.basic_auth);
+    const auto headers = broker::parse_webhook_headers(attributes.headers);
+    if (!headers || headers->empty()) return;
+    json.begin_list("headerNames");
+    for (const auto& header : *headers) json.element(header.name);
+    json.end_list();
+}
+
 void subscription_attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     const auto& view = reply<broker::SubscriptionView>(answer);
     const auto& waiting = view.queue;
@@ -326,6 +344,7 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     write_texts_and_booleans(json, broker::subscription_table, view.attributes);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
     json.count("deliveredMsgNum", view.delivered).count("deadLetterMsgNum", view.dead_lettered);
+    write_webhook_secrets(json, id_text("subsc-", waiting.id), view.attributes);
     if (!view.policy.empty()) json.text("filterPolicy", view.policy);
     if (view.policy_of_body) json.truth("filterBody", true);
     // The key for another cluster is not shown again.

@@ -207,9 +207,11 @@ WireError wire_error(const broker::Refusal& refusal) {
         if (refusal.field == "bindingKey") return {4000, 10680, "too many bindingKey"};
         return {4000, 10490, "number of filterTag exceed limit"};
     }
-    if (refusal.reason == out_of_range && refusal.field.starts_with("filterPolicy: ")) {
-        auto error = wire_error(Row::out_of_range, "filterPolicy");
-        error.text += refusal.field.substr(refusal.field.find(':'));
+    // The field may be followed by the cause.
+    if (const auto cause = refusal.field.find(": ");
+        refusal.reason == out_of_range && cause != std::string::npos) {
+        auto error = wire_error(Row::out_of_range, refusal.field.substr(0, cause));
+        error.text += refusal.field.substr(cause);
         return error;
     }
     if (refusal.reason == out_of_range) {

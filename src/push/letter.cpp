@@ -12,6 +12,7 @@
 #include "protocol/form.h"
 #include "protocol/form_content.h"
 #include "protocol/json.h"
+#include "push/webhook.h"
 
 namespace cmq::push {
 namespace {
@@ -108,6 +109,11 @@ void add_header(Letter& letter, std::string name, std::string value) {
     letter.request.headers.emplace_back(std::move(name), std::move(value));
 }
 
+void add_content_type(Letter& letter, const broker::PushTarget& target, const char* fallback) {
+    add_header(letter, "Content-Type",
+               target.content_type.empty() ? fallback : target.content_type);
+}
+
 /// "https://HOST/QUEUE", with the key "ID:SECRET" (broker/catalog/streams.h).
 Letter stream_letter(const broker::PushTarget& target, const Url& url,
                      std::span<const Parcel> parcels, const broker::Properties& properties,
@@ -137,6 +143,7 @@ Letter stream_letter(const broker::PushTarget& target, const Url& url,
     letter.request.target = path;
     letter.request.timeout = answer_time;
     letter.request.body = protocol::to_form(form);
+    letter.has_secret_body = true;
     add_header(letter, "Content-Type", "application/x-www-form-urlencoded");
     return letter;
 }
@@ -195,19 +202,22 @@ Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parc
                    std::string(value));
     if (target.protocol == broker::Protocol::function) {
         letter.request.body = records_of(target, delivery, body, properties);
-        add_header(letter, "Content-Type", "application/json");
+        add_content_type(letter, target, "application/json");
         if (!target.secret.empty())
             add_header(letter, "x-cmq-signature",
                        auth::sign(target.secret, auth::Digest::sha256, letter.request.body));
+        CMQ_TRY(add_secret_headers(letter, target));
         return letter;
     }
     letter.request.body = is_json ? json_of(target, delivery, body) : std::string(body.text);
-    add_header(letter, "Content-Type", "text/plain");
+    add_content_type(letter, target, "text/plain");
     add_header(letter, "User-Agent", "Qcloud Notification Service Agent");
     add_header(letter, "x-cmq-request-id", std::to_string(delivery.handle.value));
     add_header(letter, "x-cmq-message-id", std::to_string(delivery.id.value));
     if (!properties.tags.empty())
         add_header(letter, "x-cmq-message-tag", joined(properties.tags, ", "));
+    sign_webhook(letter, target, delivery, now);
+    CMQ_TRY(add_secret_headers(letter, target));
     return letter;
 }
 
@@ -216,20 +226,29 @@ Result<Letter> test_letter(const broker::PushTarget& target, Stamp now) {
     const auto text = make_blob("a test of cmq subscription test");
     parcel.body = {text, *text};
     parcel.message.enqueued = now;
-    return letter_for(target, {&parcel, 1}, now);
+    auto tested = target;
+    // Each test has a webhook-id of its own, or a server would discard it as a duplicate.
+    if (target.protocol == broker::Protocol::http)
+        tested.source += target.queue + std::to_string(milliseconds_of(now));
+    return letter_for(tested, {&parcel, 1}, now);
 }
 
 broker::Tested shown(const Letter& letter) {
     const auto& request = letter.request;
     broker::Tested test;
     test.request = request.method + ' ' + letter.endpoint.url() + request.target + '\n';
-    bool is_form = false;
-    for (const auto& [name, value] : request.headers) {
-        test.request += name + ": " + value + '\n';
-        is_form |= value == "application/x-www-form-urlencoded";
+    for (auto left = request.headers.size(); const auto& [name, value] : request.headers) {
+        test.request += name + ": " + (left > letter.secret_headers ? value : "***") + '\n';
+        --left;
     }
-    if (!is_form) test.body = request.body;
+    if (!letter.has_secret_body) test.body = request.body;
     return test;
+}
+
+std::string shown_answer(const broker::PushTarget& target, std::string_view body) {
+    if (body.empty() || (target.headers.empty() && target.basic_auth.empty()))
+        return std::string(body.substr(0, broker::failure_bytes_max));
+    return "(the body is not shown, as it may repeat the subscription's headers or credentials)";
 }
 
 Verdict verdict_on(const broker::PushTarget& target,

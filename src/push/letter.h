@@ -17,6 +17,8 @@ struct Letter {
     broker::QueueId subscription;
     net::Endpoint endpoint;
     net::HttpClient::Request request;
+    std::size_t secret_headers = 0;  // so many of the last headers have values that are not shown
+    bool has_secret_body = false;
 };
 
 /// A message and its body.
@@ -36,8 +38,12 @@ Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parc
 
 /// A test message. A queue of another cluster accepts it without storing it.
 Result<Letter> test_letter(const broker::PushTarget& target, Stamp now);
-/// The request as text. For another cluster only its head, because the body is signed.
+/// The request as text, without secret values. For another cluster only its head, because the body
+/// is signed.
 broker::Tested shown(const Letter& letter);
+/// The start of a response's body. It is withheld if the target has headers or credentials, as
+/// servers repeat these in many encodings.
+std::string shown_answer(const broker::PushTarget& target, std::string_view body);
 
 struct Verdict {
     std::string failure;    // at most failure_bytes_max; empty: the endpoint accepted the message

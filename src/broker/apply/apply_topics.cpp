@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
+#include "broker/webhook.h"
 
 namespace cmq::broker {
 namespace {
@@ -80,11 +81,23 @@ void set(Core& core, Subscription& subscription, const Endpoint& to) {
 tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
                                                       const SubscriptionChanges& changes,
                                                       Protocol protocol) {
+    if (!is_webhook(protocol)) attributes = without_webhook_settings(std::move(attributes));
     if (auto refusal = change(subscription_table, attributes, changes))
         return tl::unexpected(std::move(*refusal));
     if (protocol == Protocol::stream && attributes.parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
+    if (const auto problem = find_webhook_problem(attributes, protocol))
+        return refuse(Reason::out_of_range,
+                      std::string(problem->attribute) + ": " + problem->cause);
     return attributes;
+}
+
+/// Checks a new secret. Earlier formats accepted any.
+std::optional<Refusal> check_secret(const Core& core, Protocol protocol, std::string_view secret) {
+    if (core.format < jobs_format || protocol != Protocol::http) return std::nullopt;
+    const auto key = webhook_key(secret);
+    if (key) return std::nullopt;
+    return Refusal{Reason::out_of_range, "secret: " + key.error().message};
 }
 
 /// After a change of the endpoint, tries waiting messages again at once: a bounded number of them,
@@ -219,6 +232,8 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return tl::unexpected(std::move(*refusal));
     if (!suits(command.content, command.to.protocol))
         return refuse(Reason::out_of_range, "notifyContentFormat");
+    if (auto refusal = check_secret(core, command.to.protocol, command.to.secret))
+        return tl::unexpected(std::move(*refusal));
     const auto attributes = changed({}, command.attributes, command.to.protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     auto its = queue.attributes;
@@ -260,6 +275,9 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     const auto protocol = to ? to->protocol : subscription.protocol;
     if (!suits(command.content, protocol))
         return refuse(Reason::out_of_range, "notifyContentFormat");
+    if (command.secret && *command.secret != subscription.secret)
+        if (auto refusal = check_secret(core, protocol, *command.secret))
+            return tl::unexpected(std::move(*refusal));
     const auto attributes = changed(subscription.attributes, command.attributes, protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     const bool changes = command.tags || command.bindings || command.to || command.retry ||
@@ -274,7 +292,9 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         subscription.retry = command.retry.value_or(subscription.retry);
         subscription.content = command.content.value_or(subscription.content);
         core.store.flush.touch(**found);
-        if (to || command.secret) begin_anew(core, **found, subscription, context.now);
+        const auto& named = command.attributes;
+        if (to || command.secret || named.headers || named.basic_auth || named.content_type)
+            begin_anew(core, **found, subscription, context.now);
         adapt(**found, subscription);
         core.wake(**found);
         (*found)->modified = context.now;

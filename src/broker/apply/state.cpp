@@ -73,17 +73,21 @@ PushTarget push_target(Core& core, QueueId id) {
     const auto* subscription = core.topics.subscription(id);
     if (!subscription) return target;
     const auto& waiting = core.waiting_for(*subscription);
-    return {id,
-            waiting.space,
-            waiting.name,
-            subscription->protocol,
-            subscription->address,
-            subscription->secret,
-            waiting.name + '-' + std::to_string(xxh3(core.secret, id.value)),
-            subscription->attributes.parallel,
-            subscription->retry,
-            subscription->content,
-            waiting.tally.leased > 0};
+    target = {id,
+              waiting.space,
+              waiting.name,
+              subscription->protocol,
+              subscription->address,
+              subscription->secret,
+              waiting.name + '-' + std::to_string(xxh3(core.secret, id.value)),
+              subscription->attributes.parallel,
+              subscription->retry,
+              subscription->content,
+              waiting.tally.leased > 0};
+    target.headers = subscription->attributes.headers;
+    target.basic_auth = subscription->attributes.basic_auth;
+    target.content_type = subscription->attributes.content_type;
+    return target;
 }
 
 }  // namespace

@@ -1,0 +1,60 @@
+#include "cli/webhook.h"
+
+#include "broker/webhook.h"
+
+namespace cmq::cmd {
+namespace {
+
+bool is_web_server(std::string_view to) {
+    return to.starts_with("http://") || to.starts_with("https://");
+}
+
+/// Returns the attributes of `present`, with stand-ins for the values that are not revealed.
+broker::SubscriptionAttributes with_stand_ins(const client::SubscriptionDetails& present) {
+    auto attributes = present.attributes;
+    for (const auto& name : present.header_names) attributes.headers.append(name).append(": *\n");
+    if (!present.basic_auth_digest.empty()) attributes.basic_auth = "*:*";
+    return attributes;
+}
+
+}  // namespace
+
+bool is_webhook_target(std::string_view to) {
+    return is_web_server(to) || to.starts_with("function:");
+}
+
+std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
+                                           const client::SubscribeOptions& options) {
+    std::vector<Difference> all;
+    const auto compare = [&](const char* key, const std::string& digest,
+                             std::optional<std::string_view> wanted) {
+        if (!options.to.empty() && !is_webhook_target(options.to)) wanted = "";
+        if (!wanted || client::digest_for(present, *wanted) == digest) return;
+        const auto* after = digest.empty() ? "(hidden)" : "(hidden, different)";
+        all.push_back(
+            {key, digest.empty() ? "none" : "(hidden)", wanted->empty() ? "none" : after});
+    };
+    compare("header_file", present.headers_digest, options.attributes.headers);
+    compare("basic_auth_file", present.basic_auth_digest, options.attributes.basic_auth);
+    return all;
+}
+
+Status check_webhook(const client::SubscriptionDetails& present,
+                     const client::SubscribeOptions& options) {
+    const auto& to = options.to.empty() ? present.to : options.to;
+    if (is_web_server(to) && !options.secret.empty() && options.secret != present.secret)
+        if (const auto key = broker::webhook_key(options.secret); !key)
+            return fail(Code::invalid, "secret_file: " + key.error().message);
+    const bool is_webhook = is_webhook_target(to);
+    auto attributes = is_webhook ? with_stand_ins(present) : broker::SubscriptionAttributes{};
+    // The parser has checked the ranges and sizes.
+    (void)broker::change(broker::subscription_table, attributes, options.attributes);
+    const auto problem = broker::find_webhook_problem(
+        attributes, is_webhook ? broker::Protocol::http : broker::Protocol::pull);
+    if (!problem) return {};
+    const auto row = std::ranges::find(broker::subscription_texts, problem->attribute,
+                                       &broker::SubscriptionText::name);
+    return fail(Code::invalid, key_of(row->option) + ": " + problem->cause);
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,22 @@
+// cli/webhook.h: compares and checks a subscription's headers and credentials, which the broker
+// does not reveal.
+#pragma once
+
+#include <vector>
+
+#include "cli/attributes.h"
+
+namespace cmq::cmd {
+
+/// Whether `to`, written as for --to, is a web server or a function.
+bool is_webhook_target(std::string_view to);
+
+/// Returns the changes that `options` make to the headers and credentials. It has no values.
+std::vector<Difference> secret_differences(const client::SubscriptionDetails& present,
+                                           const client::SubscribeOptions& options);
+
+/// Refuses the webhook settings that the broker would refuse, and names their keys in a seed file.
+Status check_webhook(const client::SubscriptionDetails& present,
+                     const client::SubscribeOptions& options);
+
+}  // namespace cmq::cmd

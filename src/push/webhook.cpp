@@ -1,0 +1,43 @@
+#include "push/webhook.h"
+
+#include "auth/signature.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "broker/webhook.h"
+
+namespace cmq::push {
+
+void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,
+                  Stamp now) {
+    if (target.secret.empty()) return;
+    // The source is hashed because it has a dot, which would make the signed text ambiguous.
+    const auto id =
+        "msg_" + std::to_string(xxh3(target.source, 0)) + '_' + std::to_string(message.id.value);
+    const auto timestamp = std::to_string(milliseconds_of(now) / 1'000);
+    // A secret that was stored before format 12 may be malformed. Its pushes must not stop.
+    const auth::HmacKey key(broker::webhook_key(target.secret).value_or(target.secret),
+                            auth::Digest::sha256);
+    auto& headers = letter.request.headers;
+    headers.emplace_back("webhook-id", id);
+    headers.emplace_back("webhook-timestamp", timestamp);
+    headers.emplace_back("webhook-signature",
+                         "v1," + key.sign({id, ".", timestamp, ".", letter.request.body}));
+}
+
+Status add_secret_headers(Letter& letter, const broker::PushTarget& target) {
+    auto& headers = letter.request.headers;
+    const auto own = CMQ_TRY(broker::parse_webhook_headers(target.headers));
+    for (const auto& header : own) {
+        std::erase_if(headers, [&header](const auto& other) {
+            return equal_ignoring_case(other.first, header.name);
+        });
+        headers.emplace_back(header.name, header.value);
+    }
+    letter.secret_headers = own.size();
+    if (target.basic_auth.empty()) return {};
+    headers.emplace_back("Authorization", "Basic " + base64_encode(target.basic_auth));
+    ++letter.secret_headers;
+    return {};
+}
+
+}  // namespace cmq::push

@@ -1,0 +1,21 @@
+// push/webhook.h: the headers by which a web server authenticates and recognises a push. Pure.
+//
+// Source: Standard Webhooks 1.0.0, "Signature scheme" and "Webhook headers"; RFC 7617.
+#pragma once
+
+#include "base/result.h"
+#include "broker/reply.h"
+#include "push/letter.h"
+
+namespace cmq::push {
+
+/// Adds webhook-id, webhook-timestamp and webhook-signature, if the target has a secret. The body
+/// must be complete. The id is the same for all attempts with one message and subscription.
+void sign_webhook(Letter& letter, const broker::PushTarget& target, const broker::Delivery& message,
+                  Stamp now);
+
+/// Adds the subscription's own headers and credentials; each replaces a default of the same name.
+/// errors  invalid: the stored headers are malformed.
+Status add_secret_headers(Letter& letter, const broker::PushTarget& target);
+
+}  // namespace cmq::push
