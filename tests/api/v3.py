@@ -118,6 +118,14 @@ for product, middle in (("cmq", ""), ("tdmq", "Cmq")):
           code(call(product, f"Delete{middle}Queue", QueueName=dead)) == "InvalidParameter")
     check("unbind", "Error" not in call(product, f"Unbind{middle}DeadLetter", **source))
     check("delete it", "Error" not in call(product, f"Delete{middle}Queue", QueueName=dead))
+    wide = {"QueueName": dead, "MsgRetentionSeconds": 2147483647, "MaxMsgHeapNum": 1}
+    check("beyond the ranges", code(call(product, f"Create{middle}Queue", **wide)) == "InvalidParameter")
+    call(product, f"Create{middle}Queue", AnyRange=True, **wide)
+    shown = call(product, "DescribeCmqQueues" if middle else "DescribeQueueDetail", QueueName=dead)
+    shown = shown.get("QueueSet", shown.get("QueueList"))[0]
+    check("shown as the limits",
+          (shown["MsgRetentionSeconds"], shown["MaxMsgHeapNum"], shown["MaxDelaySeconds"]) == (1296000, 1000000, 3600), shown)
+    call(product, f"Delete{middle}Queue", QueueName=dead)
     check("create topic", "TopicId" in call(product, f"Create{middle}Topic", TopicName=topic))
     subscribed = call(product, f"Create{middle}Subscribe", TopicName=topic, SubscriptionName="s",
                       Protocol="queue", Endpoint=queue, FilterTag=["a", "b"])

@@ -85,23 +85,20 @@ TEST_SUITE("cli") {
         struct Case {
             std::string text, said;
         };
-        std::string seven_to_fresh;
-        for (const char name : std::string_view("abcdefg"))
-            seven_to_fresh += std::string("\n  ") + name + ": {max_age: 1h, dead_letter: fresh}";
         for (const auto& [text, said] : std::vector<Case>{
                  {"queues:\n  fresh: {}\n  other:\n    retenion: 1d\n",
                   ":4:5: \"retenion\" is not an option of cmq queue create, did you mean "
                   "\"retention\""},
                  {"queues:\n  fresh: {}\n  other: {retention: 10s}\n",
-                  ":3:22: --retention: 10s is not within 1m to 15d"},
+                  ":3:22: --retention: 10s is not within 1m to 3650d, or forever"},
                  {"queues: {fresh: {}, other: {trace: perhaps}}\n", "is not one of on|off"},
                  {"queues: {fresh: {}, other: {max_receives: 5}}\n", "need --dead-letter QUEUE"},
                  {"queues: {fresh: {}, 'no name': {}}\n", ":1:21: \"no name\" is not a name"},
                  {"queues: {fresh: {}, other: {max_receives: 5, dead_letter: absent}}\n",
                   "there is no queue \"absent\""},
                  {"queues:\n  fresh: {}\n  a: {max_age: 1h, dead_letter: b}\n"
-                  "  b: {max_age: 1h, dead_letter: fresh}\n",
-                  ":3:3: queue \"b\" has a dead-letter queue itself"},
+                  "  b: {max_age: 1h, dead_letter: a}\n",
+                  ":3:3: the dead letters of queue \"a\" lead back to it"},
                  {"queues: {fresh: {}, other: {messages: ['']}}\n", "a message has 0 bytes"},
                  {"queues: {fresh: {}}\ntopics: {news: {subscriptions: {all: {to: 'queue:no'}}}}\n",
                   "there is no queue \"no\""},
@@ -117,8 +114,8 @@ TEST_SUITE("cli") {
                   "{binding_key: " +
                       std::string(65, 'a') + "}}}}\n",
                   "is not a binding key: 1 to 64 bytes"},
-                 {"queues:\n  fresh: {}" + seven_to_fresh + "\n",
-                  "\"fresh\" would take the dead letters of 7 queues, and may take those of 6"},
+                 {"queues: {fresh: {max_messages: 1, messages: [a, b]}}\n",
+                  "2 messages do not fit"},
                  {"queues: {fresh: {}, other: {fifo: []}}\n", ":1:35: fifo needs a value"},
                  {"queues: {fresh: {}, other: {fifo: yes}}\n", "\"yes\" is not true or false"},
                  {"fresh: {}\n", ":1:1: \"fresh\" is not queues or topics"},

@@ -105,7 +105,7 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"cancel", "taken", id}).status == 7);
     }
 
-    TEST_CASE("dead letters go to a queue that is there, takes no more than six, and has none") {
+    TEST_CASE("dead letters go to a queue that is there, may be shared, and does not lead back") {
         good({"queue", "create", "last"});
         good({"queue", "create", "middle", "--max-age", "5m", "--dead-letter", "last"});
         const auto refusal = [](const Words& words) {
@@ -124,16 +124,16 @@ TEST_SUITE("cli") {
         };
         CHECK(has(refusal(create), "--dead-letter"));
         CHECK(has(to("nowhere"), "Create it: cmq queue create nowhere"));
-        CHECK(has(to("middle"), "has a dead-letter queue itself"));
         CHECK(has(to("first"), "cannot take its own"));
         CHECK(
             has(refusal({"queue", "set", "last", "--max-receives", "3", "--dead-letter", "middle"}),
-                "has a dead-letter queue itself"));
+                "no cycles"));
         CHECK(has(refusal({"queue", "set", "middle", "--retention", "5m"}), "--max-age"));
-        for (int number = 1; number <= 5; ++number)
+        for (int number = 1; number <= 7; ++number)
             good({"queue", "create", "source" + std::to_string(number), "--max-receives", "3",
                   "--dead-letter", "last"});
-        CHECK(has(to("last"), "6 queues already"));
+        const auto shown = Json::parse(good({"queue", "show", "last", "-o", "json"}).out);
+        CHECK(shown["dead_letter_sources"].size() == 8);
     }
 
     TEST_CASE("what is given back waits as long as its queue says, or its consumer") {

@@ -54,10 +54,10 @@ TEST_SUITE("cli") {
             std::string said;
         };
         for (const auto& [words, said] : std::vector<Case>{
-                 {{"queue", "set", "ranges", "--max-messages", "10"},
-                  "--max-messages: 10 is not within 1000000 to 1000000000"},
+                 {{"queue", "set", "ranges", "--max-messages", "0"},
+                  "--max-messages: 0 is not within 1 to 1000000000"},
                  {{"queue", "set", "ranges", "--retention", "10s"},
-                  "--retention: 10s is not within 1m to 15d"},
+                  "--retention: 10s is not within 1m to 3650d, or forever"},
                  {{"queue", "create", "other", "--max-message-size", "2MiB"},
                   "--max-message-size: 2MiB is not within 1KiB to 1MiB"},
                  {{"queue", "create", "other", "--rewind", "5d"},
@@ -71,8 +71,8 @@ TEST_SUITE("cli") {
                  {{"cluster", "token", "--ttl", "5s"}, "--ttl: 5s is not within 1m to 1d"},
                  {{"extend", "ranges", "1", "--for", "13h"}, "--for: 13h is not within 1s to 12h"},
                  {{"extend", "ranges", "1", "--for", "0"}, "--for: 0 is not within 1s to 12h"},
-                 {{"send", "ranges", "x", "--delay", "2h"},
-                  "--delay: 2h is not within 0s to 1h"}}) {
+                 {{"send", "ranges", "x", "--delay", "366d"},
+                  "--delay: 366d is not within 0s to 365d"}}) {
             CAPTURE(said);
             const auto wrong = broker().cmq(words);
             CHECK(wrong.status == 2);

@@ -224,6 +224,8 @@ private:
         if (random_.below(2) == 0) changes.retention = 60 + random_.pick({0, 10, 60, 600});
         if (random_.below(2) == 0) changes.rewind = random_.pick({0, 20, 60, 120, 400});
         if (random_.below(3) == 0) changes.visibility_timeout = random_.pick({1, 5, 30, 100});
+        changes.any_range = has_more_ && changes.retention == 660 && index_ % 2 == 0;
+        if (changes.any_range) changes.retention = forever;
         return changes;
     }
     Stamp some_past() {

@@ -74,8 +74,8 @@ TEST_SUITE("unit/broker") {
         CHECK(field(broker.send("")) == "msgBody");
         CHECK(refused(broker.send(too_large)) == Reason::body_too_large);
         CHECK(refused(broker.send("b", -1)) == Reason::delay_out_of_range);
-        CHECK(refused(broker.send("b", 3601)) == Reason::delay_out_of_range);
-        CHECK(field(broker.send("b", 3601)) == "delaySeconds");
+        CHECK(refused(broker.send("b", delay.most + 1)) == Reason::delay_out_of_range);
+        CHECK(field(broker.send("b", delay.most + 1)) == "delaySeconds");
         CHECK(refused(broker.send("b", 0, std::string(129, 'd'))) == Reason::out_of_range);
         CHECK(refused(broker.send_many(0)) == Reason::batch_size);
         CHECK(refused(broker.send_many(17)) == Reason::batch_size);

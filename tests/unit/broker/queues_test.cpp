@@ -76,17 +76,17 @@ TEST_SUITE("unit/broker") {
             Range range;
         };
         for (const auto& one : {
-                 Case{"maxMsgHeapNum", &AttributeChanges::max_messages, max_messages},
+                 Case{"maxMsgHeapNum", &AttributeChanges::max_messages, cmq_max_messages},
                  Case{"pollingWaitSeconds", &AttributeChanges::polling_wait, polling_wait},
                  Case{"visibilityTimeout", &AttributeChanges::visibility_timeout,
                       visibility_timeout},
                  Case{"maxMsgSize", &AttributeChanges::max_message_bytes, max_message_bytes},
-                 Case{"msgRetentionSeconds", &AttributeChanges::retention, retention},
+                 Case{"msgRetentionSeconds", &AttributeChanges::retention, cmq_retention},
                  Case{"rewindSeconds", &AttributeChanges::rewind, rewind},
              }) {
             CAPTURE(one.field);
             Broker broker;
-            broker.create(AttributeChanges{.retention = retention.most});
+            broker.create(AttributeChanges{.retention = cmq_retention.most});
             const auto before = broker.view().attributes;
             for (const auto value : {one.range.least - 1, one.range.most + 1}) {
                 AttributeChanges changes;

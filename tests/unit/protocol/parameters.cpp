@@ -385,7 +385,7 @@ const std::vector<Case> ours = {
     {"cancel: no message", cancel, 4000, 10390},
     {"cancel: one that is not there", cancel + "msgId=5", 4000, 11070},
     {"cancel: an empty delay", cancel + "msgId=5&delaySeconds=", 4000, 10390},
-    {"cancel: a delay out of range", cancel + "msgId=5&delaySeconds=3601", 4000, 10692},
+    {"cancel: a delay out of range", cancel + "msgId=5&delaySeconds=31536001", 4000, 10692},
     {"move: nothing there", move, 0, 0},
     {"move: too many", move + "numOfMsg=1001", 4000, 10350},
     {"move: to nowhere", move + "targetQueueName=nowhere", 4440, 10100},

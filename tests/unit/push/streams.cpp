@@ -77,6 +77,18 @@ TEST_SUITE("unit/push") {
         CHECK(stream.show().dropped == 0);
     }
 
+    SCENARIO("a queue that is smaller than a batch gets all messages, as it has room") {
+        Stream stream;
+        REQUIRE(stream.far.set({.max_messages = 3, .any_range = true}));
+        stream.endpoint = [&](const push::Letter& letter) { return stream.far.answer(letter); };
+        const auto published = stream.publish_many(6);
+        stream.live(1min);
+        CHECK(stream.far.kept.size() == 3);
+        CHECK(stream.far.consume(3) == 3);
+        stream.live(2min);
+        CHECK(stream.far.kept == published);
+    }
+
     SCENARIO("answers that get lost repeat nothing") {
         Stream stream;
         int calls = 0;
