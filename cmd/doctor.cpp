@@ -472,7 +472,7 @@ void check_queues(const std::vector<client::QueueName>& queues, Stamp now, secon
             unattended.push_back({"no-consumer",
                                   "nobody receives from \"" + queue.name + "\": " + ready +
                                       ", the oldest " + text_of(age) + " old",
-                                  "they are deleted when their retention time is over",
+                                  "they take up space, and expire unless the retention is forever",
                                   "cmq queue peek " + queue.name});
         }
     }
