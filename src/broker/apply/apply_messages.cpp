@@ -11,11 +11,16 @@ using std::chrono::seconds;
 
 Delivery delivery(Store& store, const Queue& queue, const Held& held) {
     const auto sequence = held.sequence();
-    return Delivery{
-        held.stored.id,   queue.handles->handle(held.lease),
-        held.stored.body, held.stored.born,
-        held.until,       *held.first_received,
-        held.receives,    store.blocks.get(queue.id(), sequence / block_messages).origin(sequence)};
+    const auto& block = store.blocks.get(queue.id(), sequence / block_messages);
+    return Delivery{held.stored.id,
+                    queue.handles->handle(held.lease),
+                    held.stored.body,
+                    held.stored.born,
+                    held.until,
+                    *held.first_received,
+                    held.receives,
+                    block.origin(sequence),
+                    block.extent(sequence)->earlier};
 }
 
 /// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as
@@ -102,6 +107,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
         } else {
             core.track(queue, held->stored.id, Happening::deleted);
             finish(core.store, queue, *held);
+            count_delivered(core, queue);
         }
     }
     if (queue.in_order || queue.attributes.fifo) core.wake(queue);  // these may have held up others

@@ -59,6 +59,10 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
     if (!to || !takes(*to, group_of(core.store, queue, held.sequence()))) return false;
     const bool was_full = !has_room(queue, 1);
     ++core.dead_letters;
+    if (auto* subscription = core.topics.subscription(queue.id())) {
+        core.topics.count_dead_letter(*subscription);
+        core.wake(queue);  // It may have held up others.
+    }
     core.track(queue, held.stored.id, Happening::dead, "to ", to->name, ": ", why);
     Origin origin{queue.name, held.stored.born, held.receives};
     if (held.reason)
@@ -181,6 +185,10 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
          group_of(store, from, sequence),
          std::move(origin)});
     finish(store, from, held, Fate::gone);
+    auto* subscription = topics.subscription(to.id());
+    if (!subscription || subscription->protocol != Protocol::queue) return;
+    topics.move_at(*subscription, now);  // A dead letter has come back, and goes on to the queue.
+    attend_later(*subscription);
 }
 
 void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,

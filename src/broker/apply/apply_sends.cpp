@@ -327,6 +327,7 @@ void deliver(Core& core, Subscription& subscription, const Arrival& message, std
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
             core.track(waiting, message.first.id, Happening::moved, "to ", target->name);
+        count_delivered(core, waiting);
         const bool may_wait = may_hold(core.store, target->tally.delayed, 1);
         return put_later(core, *target, message, seconds(may_wait ? target->attributes.delay : 0));
     }

@@ -82,14 +82,43 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
                                                       const SubscriptionChanges& changes,
                                                       Protocol protocol) {
     if (!is_webhook(protocol)) attributes = without_webhook_settings(std::move(attributes));
-    if (auto refusal = change(subscription_table, attributes, changes))
-        return tl::unexpected(std::move(*refusal));
-    if (protocol == Protocol::stream && attributes.parallel != 1)
+    auto result = broker::changed(std::move(attributes), changes);
+    if (!result) return result;
+    if (protocol == Protocol::stream && result->parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
-    if (const auto problem = find_webhook_problem(attributes, protocol))
+    if (const auto problem = find_webhook_problem(*result, protocol))
         return refuse(Reason::out_of_range,
                       std::string(problem->attribute) + ": " + problem->cause);
-    return attributes;
+    return result;
+}
+
+/// Nothing: the settings for failed messages suit a subscription of `protocol` in `space`.
+std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttributes& attributes,
+                             Protocol protocol) {
+    if (attributes.final_4xx && (protocol == Protocol::pull || protocol == Protocol::queue))
+        return Refusal{Reason::dead_letters,
+                       "final4xx is for a subscription that pushes to an endpoint"};
+    const auto& to = attributes.dead_letters;
+    if (to.empty()) return std::nullopt;
+    if (protocol == Protocol::queue)
+        return Refusal{Reason::dead_letters,
+                       "deadLetterQueueName is not for a subscription that delivers to a queue: "
+                       "set it on that queue"};
+    if (core.find(space_of(space, Kind::queue), to)) return std::nullopt;
+    return Refusal{Reason::dead_letters, "there is no queue \"" + to + "\" to take them"};
+}
+
+/// Calls `adapt`, and lets the state know if the rule for dead letters changes.
+void adapt_in(Core& core, Queue& waiting, const Subscription& subscription) {
+    auto its = waiting.attributes;
+    its.dead_letters = subscription.attributes.dead_letters;
+    its.max_receives = subscription.attributes.max_receives;
+    if (its != waiting.attributes) core.set_attributes(waiting, its);
+    adapt(waiting, subscription);
+    // The message that holds up the others may have failed before there was a dead-letter queue.
+    auto* first = waiting.in_order ? waiting.held.first() : nullptr;
+    if (first && first->receives > 0 && !first->reason && !subscription.failure.empty())
+        note_failure(core, waiting, *first, subscription.failure);
 }
 
 /// Checks a new secret. Earlier formats accepted any.
@@ -153,6 +182,7 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
         if (!target->attributes.trace)  // else the track of `target` says it
             core.track(waiting, message->stored.id, Happening::moved, "to ", target->name);
         core.move(waiting, *message, *target, now);
+        count_delivered(core, waiting);
     }
     const bool goes_on = budget == 0 && target;
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
@@ -161,12 +191,37 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
     return budget;
 }
 
+/// The message that was not taken waits for its next attempt, becomes a dead letter, or is dropped.
+/// While the dead-letter queue is full, attempts go on.
+void fail_push(Core& core, Subscription& subscription, Held& held, const Settle& settle,
+               Stamp now) {
+    auto& waiting = core.waiting_for(subscription);
+    const bool is_final = settle.retry_after < 0;
+    const bool is_dropped = is_final && waiting.attributes.dead_letters.empty();
+    core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,
+               subscription.address, ": ", settle.failure);
+    if (is_dropped) {
+        finish(core.store, waiting, held);
+        return core.topics.count_dropped(subscription, 1);
+    }
+    note_failure(core, waiting, held, settle.reason.empty() ? settle.failure : settle.reason);
+    if (is_final || is_spent(waiting, held)) {
+        if (dead_letter(core, waiting, held, now)) return;
+        core.store.flush.touch(waiting);
+        waiting.due.age = std::min(waiting.due.age, now + move_pause);
+    }
+    retry_at(core.store, waiting, held,
+             is_final ? now + move_pause : now + std::chrono::milliseconds(settle.retry_after));
+}
+
 }  // namespace
 
 void adapt(Queue& waiting, const Subscription& subscription) {
     const bool is_pushed = subscription.is_pushed();
     waiting.in_order = is_pushed && subscription.attributes.parallel == 1;
     waiting.attributes.max_messages = subscription.attributes.max_messages;
+    waiting.attributes.dead_letters = subscription.attributes.dead_letters;
+    waiting.attributes.max_receives = subscription.attributes.max_receives;
     waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
 }
 
@@ -236,6 +291,8 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return tl::unexpected(std::move(*refusal));
     const auto attributes = changed({}, command.attributes, command.to.protocol);
     if (!attributes) return tl::unexpected(attributes.error());
+    if (auto refusal = check(core, context.space, *attributes, command.to.protocol))
+        return tl::unexpected(std::move(*refusal));
     auto its = queue.attributes;
     its.labels.reset();
     auto& waiting = create(core, space, name, its, context.now);
@@ -247,7 +304,7 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     subscription.renewed = context.now;
     subscription.retry = command.retry;
     subscription.content = command.content;
-    adapt(waiting, subscription);
+    adapt_in(core, waiting, subscription);
     core.attend_later(subscription);
     return QueueCreated{waiting.id()};
 }
@@ -280,6 +337,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
             return tl::unexpected(std::move(*refusal));
     const auto attributes = changed(subscription.attributes, command.attributes, protocol);
     if (!attributes) return tl::unexpected(attributes.error());
+    if (auto refusal = check(core, context.space, *attributes, protocol))
+        return tl::unexpected(std::move(*refusal));
     const bool changes = command.tags || command.bindings || command.to || command.retry ||
                          command.content || command.secret || command.policy ||
                          command.policy_of_body ||
@@ -295,7 +354,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         const auto& named = command.attributes;
         if (to || command.secret || named.headers || named.basic_auth || named.content_type)
             begin_anew(core, **found, subscription, context.now);
-        adapt(**found, subscription);
+        adapt_in(core, **found, subscription);
         core.wake(**found);
         (*found)->modified = context.now;
     }
@@ -324,19 +383,10 @@ Outcome on(Core& core, const Context& context, const Settle& settle) {
         if (auto* held = find_leased(waiting, handle, context.now)) {
             core.track(waiting, held->stored.id, Happening::taken, "by ", address);
             finish(core.store, waiting, *held);
+            count_delivered(core, waiting);
         }
-    if (auto* held = find_leased(waiting, settle.failed, context.now)) {
-        const bool is_over = settle.retry_after < 0;
-        core.track(waiting, held->stored.id, is_over ? Happening::given_up : Happening::not_taken,
-                   address, ": ", settle.failure);
-        if (is_over) {
-            finish(core.store, waiting, *held);
-            core.topics.count_dropped(*subscription, 1);
-        } else {
-            retry_at(core.store, waiting, *held,
-                     context.now + std::chrono::milliseconds(settle.retry_after));
-        }
-    }
+    if (auto* held = find_leased(waiting, settle.failed, context.now))
+        fail_push(core, *subscription, *held, settle, context.now);
     for (const auto handle : settle.untried)
         if (auto* held = find_leased(waiting, handle, context.now))
             take_back(core.store, waiting, *held);

@@ -84,6 +84,16 @@ std::size_t QueueNameHash::operator()(const QueueName& name) const {
     return static_cast<std::size_t>(hash);
 }
 
+namespace {
+
+/// Returns the space in which `source` is listed as a source of dead letters.
+Namespace listed_in(const Queue& source) {
+    const bool is_subscription = kind_of(source.space) == Kind::subscription;
+    return is_subscription ? space_of(source.space, Kind::queue) : source.space;
+}
+
+}  // namespace
+
 const std::set<QueueId>& DeadLetterSources::of(const Queue& target) const {
     static const std::set<QueueId> none;
     const auto found = by_target_.find({target.space, target.name});
@@ -92,11 +102,11 @@ const std::set<QueueId>& DeadLetterSources::of(const Queue& target) const {
 
 void DeadLetterSources::add(const Queue& source) {
     const auto& to = source.attributes.dead_letters;
-    if (!to.empty()) by_target_[{source.space, to}].insert(source.id());
+    if (!to.empty()) by_target_[{listed_in(source), to}].insert(source.id());
 }
 
 void DeadLetterSources::remove(const Queue& source) {
-    const auto found = by_target_.find({source.space, source.attributes.dead_letters});
+    const auto found = by_target_.find({listed_in(source), source.attributes.dead_letters});
     if (found == by_target_.end()) return;
     found->second.erase(source.id());
     if (found->second.empty()) by_target_.erase(found);

@@ -192,7 +192,9 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
                           {},
                           0,
                           subscription.filter.policy,
-                          subscription.filter.policy_of_body};
+                          subscription.filter.policy_of_body,
+                          subscription.delivered,
+                          subscription.dead_lettered};
     if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
     if (view.protocol == Protocol::queue && view.failure.empty() &&
@@ -218,7 +220,8 @@ Outcome on(Core& core, Namespace space, Stamp now, const GetSubscription& questi
     return look_at(core, *core.topics.subscription((*found)->id()), now);
 }
 
-Outcome on(Core& core, Namespace space, Stamp, const ListSubscriptions& question) {
+/// Leaves out the counts.
+Outcome list_of_topic(Core& core, Namespace space, const ListSubscriptions& question) {
     const auto topic = look_up_topic(core, space, question.topic);
     if (!topic) return tl::unexpected(topic.error());
     SubscriptionList list;
@@ -229,6 +232,32 @@ Outcome on(Core& core, Namespace space, Stamp, const ListSubscriptions& question
         if (list.total++ < question.offset || list.subscriptions.size() >= most) continue;
         list.subscriptions.push_back(
             {id, std::move(name), subscription.protocol, subscription.address});
+    }
+    return list;
+}
+
+/// The same for all topics.
+SubscriptionList list_of_all_topics(Core& core, Namespace space,
+                                    const ListSubscriptions& question) {
+    const auto& found = find_all(core, space_of(space, Kind::subscription), question.search);
+    SubscriptionList list;
+    list.total = found.size();
+    const auto most = std::min<std::uint64_t>(question.limit, queue_counts_max);
+    for (auto at = question.offset; at < found.size() && list.subscriptions.size() < most; ++at)
+        if (const auto* one = core.topics.subscription(found[at]->id()))
+            list.subscriptions.push_back({one->id(), found[at]->name, one->protocol, one->address});
+    return list;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const ListSubscriptions& question) {
+    auto list = question.topic.empty() ? Outcome{list_of_all_topics(core, space, question)}
+                                       : list_of_topic(core, space, question);
+    if (!list) return list;
+    for (auto& item : std::get<SubscriptionList>(*list).subscriptions) {
+        auto view = look_at(core, *core.topics.subscription(item.id), now);
+        item.counts = SubscriptionCounts{
+            view.queue.ready + view.queue.in_flight + view.queue.delayed, view.delivered,
+            view.dead_lettered, view.dropped, std::move(view.failure)};
     }
     return list;
 }
@@ -255,7 +284,7 @@ tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& 
     const auto& [kind, topic, search, names, offset, limit] = question;
     Page page;
     if (kind == Kind::subscription) {
-        const auto list = on(core, space, {}, ListSubscriptions{topic, search, offset, limit});
+        const auto list = list_of_topic(core, space, {topic, search, offset, limit});
         if (!list) return tl::unexpected(list.error());
         const auto& found = std::get<SubscriptionList>(*list);
         page.total = found.total;

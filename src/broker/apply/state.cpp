@@ -84,6 +84,8 @@ PushTarget push_target(Core& core, QueueId id) {
               subscription->retry,
               subscription->content,
               waiting.tally.leased > 0};
+    target.has_dead_letters = !subscription->attributes.dead_letters.empty();
+    target.final_4xx = subscription->attributes.final_4xx;
     target.headers = subscription->attributes.headers;
     target.basic_auth = subscription->attributes.basic_auth;
     target.content_type = subscription->attributes.content_type;
