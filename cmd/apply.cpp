@@ -289,6 +289,18 @@ private:
         return {};
     }
 
+    /// Refuses to change the order of delivery. A name can make a new queue a FIFO queue.
+    Status check_order(const QueueWish& queue, const broker::Attributes& before,
+                       bool is_new) const {
+        const auto of_queue = " of \"" + queue.name + '"';
+        if (!is_new || before.fifo)
+            CMQ_TRY(check_fixed(queue.place, "fifo" + of_queue, queue.fifo, before.fifo));
+        if (is_new) return {};
+        CMQ_TRY(
+            check_fixed(queue.place, "priorities" + of_queue, queue.priorities, before.priorities));
+        return check_fixed(queue.place, "fair" + of_queue, queue.fair, before.fair);
+    }
+
     Status add(const QueueWish& queue) {
         const auto present = CMQ_TRY(if_there(client_.queue(queue.name)));
         const bool is_new = !present;
@@ -297,14 +309,15 @@ private:
         if (!given) return wanted_.wrong(queue.place, given.error());
         auto before = is_new ? new_queue(given->retention.value_or(usual)) : present->attributes;
         before.fifo |= broker::is_fifo_name(queue.name);
-        if (!is_new || before.fifo)
-            CMQ_TRY(
-                check_fixed(queue.place, "fifo of \"" + queue.name + '"', queue.fifo, before.fifo));
+        CMQ_TRY(check_order(queue, before, is_new));
         *given = fitted(*given, before);
         if (is_new && !given->rewind) given->rewind = before.rewind;
         const auto policy = present ? present->transactions : std::nullopt;
         const auto shown = settings_of(before, policy);
         before.fifo = queue.fifo.value_or(before.fifo);
+        // Only what is on is named: a cluster that is being upgraded knows neither.
+        if (queue.priorities.value_or(false)) given->priorities = before.priorities = true;
+        if (queue.fair.value_or(false)) given->fair = before.fair = true;
         const auto after = broker::changed(before, *given);
         if (!after) {
             const auto refused = protocol::wire_error(after.error());

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <limits>
 #include <string>
+#include <tuple>
 
 #include "base/clock.h"
 #include "base/text.h"
@@ -32,13 +33,17 @@ struct QueueCreate final : Command {
     QueueCreate() : Command("queue create", "Create a queue") {}
     std::string queue;
     QueueAttributes attributes;
-    bool is_fifo = false;
+    bool is_fifo = false, has_priorities = false, is_fair = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "With --fifo, messages in the same group (cmq send --group) are delivered one at a "
             "time, in the order in which they were sent: each becomes available once the previous "
             "one is deleted. Groups do not block each other.");
+        arguments.about(
+            "With --priorities, messages are delivered by their priority (cmq send --priority), "
+            "the highest first. With --fair, the next message comes from the group that has the "
+            "fewest messages in flight. The two can be combined, but not with --fifo.");
         arguments.about(
             "If the queue already exists with these attributes, nothing changes; if its attributes "
             "differ, the exit status is 7. By default, cmq rewind can restore deleted messages for "
@@ -49,6 +54,10 @@ struct QueueCreate final : Command {
         arguments.flag("--fifo", is_fifo,
                        "deliver each group in strict order; implied by a name that ends in .fifo; "
                        "cannot be changed later");
+        arguments.flag("--priorities", has_priorities,
+                       "deliver messages of higher priority first; cannot be changed later");
+        arguments.flag("--fair", is_fair,
+                       "share consumers fairly between groups; cannot be changed later");
         arguments.output({Format::plain, Format::json}, keys_of(queue_record({}, std::string())));
         arguments.connects();
         arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 1h",
@@ -61,8 +70,13 @@ struct QueueCreate final : Command {
     Status run(Context& context) override {
         auto given = CMQ_TRY(attributes.changes(broker::retention.usual));
         if (is_fifo) given.fifo = true;
-        auto kind = broker::usual_attributes();
-        kind.fifo = is_fifo || broker::is_fifo_name(queue);
+        if (has_priorities) given.priorities = true;
+        if (is_fair) given.fair = true;
+        const auto kind = broker::usual_attributes(queue, given);
+        if (kind.fifo && broker::is_ranked(kind))
+            return fail(
+                Code::invalid,
+                "a FIFO queue keeps strict order, so it cannot have --priorities or --fair");
         CMQ_TRY(check_transactions(kind, given));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
@@ -82,11 +96,14 @@ struct QueueCreate final : Command {
                    const broker::AttributeChanges& given, const Form& form) const {
         auto wanted = present.attributes;
         (void)change(broker::queue_table, wanted, given);  // as parsed, all are in range
+        const auto order = [](const broker::Attributes& of) {
+            return std::tuple(of.fifo, of.priorities, of.fair);
+        };
         CMQ_TRY(check_same(
             "queue \"" + queue + '"', settings_of(present.attributes, present.transactions),
             settings_of(wanted, changed(present.transactions, given)),
-            wanted.fifo != present.attributes.fifo ? "That cannot be changed; take another name"
-                                                   : "To change it: cmq queue set " + queue));
+            order(wanted) != order(present.attributes) ? "That cannot be changed; take another name"
+                                                       : "To change it: cmq queue set " + queue));
         print(context.out, "unchanged " + queue, queue_record(queue, present.id), form);
         return {};
     }
@@ -201,6 +218,8 @@ Record queue_record(const client::QueueDetails& queue) {
     add("dead_letter", "dead letters go to", or_none(attributes.dead_letters));
     add("dead_letter_sources", "dead-letter queue for", or_none(queue.dead_letter_sources));
     add("fifo", "FIFO", attributes.fifo);
+    add("priorities", "priorities", attributes.priorities);
+    add("fair", "fair", attributes.fair);
     add("dedup_by_content", "deduplication by content", attributes.dedup_by_content);
     add("dedup_by_group", "deduplication by group", attributes.dedup_by_group);
     add("trace", "tracing", attributes.trace);

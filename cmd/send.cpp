@@ -123,7 +123,11 @@ struct Putting : Command {
             "--dedup-id", common.dedup_id,
             "deduplication id; another message with the same id is not stored within 5 minutes");
         arguments.option("--group", common.group,
-                         "message group; a FIFO queue delivers each group in order");
+                         "message group; a FIFO queue delivers each group in order, a fair queue "
+                         "serves the groups evenly");
+        arguments.option("--priority", common.priority,
+                         "message priority; a queue with priorities delivers the highest first",
+                         count_within(broker::priority_range));
         arguments.option("--attribute", common.attributes,
                          "message attribute; repeat for up to 10; names consist of letters, "
                          "digits, '-', '_' and '.'");
@@ -344,7 +348,7 @@ struct Send : Putting {
     using Putting::Putting;
     Send()
         : Putting("send", "Send messages to a queue and print their ids",
-                  R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., )"
+                  R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., "priority":5, )"
                   R"("attributes":{"name":"value"}})") {}
 
     void describe(Arguments& arguments) override {
@@ -370,15 +374,19 @@ struct Send : Putting {
                           "send 100 messages, to be delivered in five seconds");
     }
 
-    /// A FIFO queue gets one batch at a time. Warns when the queue ignores groups.
+    /// A FIFO queue gets one batch at a time. Warns when the queue ignores groups or priorities.
     Outbox::Pace pace(Context& context, client::Client& client) const override {
         const bool is_one = !has_lines && !has_nuls && !has_objects;
-        if (is_one && common.group.empty()) return Outbox::Pace::single;
+        if (is_one && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
         const auto queue = client.queue(target);  // an error comes again with the first message
         const bool is_fifo = queue && queue->attributes.fifo;
-        if (queue && !is_fifo && !common.group.empty())
+        if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
             context.err << "cmq: \"" << printable(target)
                         << "\" keeps no order by group; only a queue made with --fifo does\n";
+        if (queue && !queue->attributes.priorities && common.priority != 0)
+            context.err
+                << "cmq: \"" << printable(target)
+                << "\" does not deliver by priority; only a queue made with --priorities does\n";
         return is_fifo || !queue ? Outbox::Pace::single : Outbox::Pace::ahead;
     }
 
@@ -407,7 +415,8 @@ struct Import final : Send {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Reads one JSON object per line from standard input, like cmq send --ndjson. Body, "
-            "group, tags, attributes and remaining delay are preserved; ids and timestamps are "
+            "group, priority, tags, attributes and remaining delay are preserved; ids and "
+            "timestamps are "
             "new. If some messages fail, the rest are sent, the failed lines are listed, and the "
             "exit status is 10.");
         arguments.about(

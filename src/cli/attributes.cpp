@@ -261,6 +261,8 @@ Pairs settings_of(const broker::Attributes& queue,
         settings.emplace_back("dead_letter",
                               to == none ? config::yaml_quoted(to) : config::yaml_text(to));
     settings.emplace_back("fifo", queue.fifo ? "true" : "false");
+    if (queue.priorities) settings.emplace_back("priorities", "true");
+    if (queue.fair) settings.emplace_back("fair", "true");
     add_texts_and_booleans(settings, broker::queue_table, queue);
     if (!transactions || queue.fifo) return settings;
     settings.emplace_back("query_interval",

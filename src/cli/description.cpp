@@ -166,6 +166,8 @@ private:
 void QueueWish::describe(Arguments& arguments) {
     given.describe(arguments);
     describe_choice(arguments, "--fifo", fifo);
+    describe_choice(arguments, "--priorities", priorities);
+    describe_choice(arguments, "--fair", fair);
 }
 
 void TopicWish::describe(Arguments& arguments) {

@@ -40,6 +40,7 @@ void add_properties(Record& record, const client::KnownMessage& message) {
     add("attributes", "ATTRIBUTES", message.attributes);
     add("dead_letter_from", "DEAD LETTER FROM",
         message.origin ? message.origin->queue : std::string());
+    record.fields.push_back({{"priority", "PRIORITY", 0, true}, message.priority});
 }
 
 bool MessagePrinter::print(const Record& fields, const std::string& body) {

@@ -51,6 +51,15 @@ Result<std::string> decoded_body(const std::string& key, const std::string& text
     return bytes;
 }
 
+Status take_priority(OutgoingMessage& message, const nlohmann::json& value) {
+    const auto number = value.is_number() ? value.get<double>() : -1;
+    if (number < 0 || number > broker::priority_max || number != std::floor(number))
+        return fail(Code::invalid, "priority must be a whole number from 0 to " +
+                                       std::to_string(broker::priority_max));
+    message.options.priority = static_cast<std::int64_t>(number);
+    return {};
+}
+
 Status take_tags(OutgoingMessage& message, const nlohmann::json& value) {
     if (!value.is_array()) return fail(Code::invalid, "tags must be a list of texts");
     message.options.tags.clear();
@@ -76,6 +85,7 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
                                                     {"group", &options.group},
                                                     {"routing_key", &options.routing_key}};
     if (is_from_receive(key) || (value.is_null() && key != "body")) return {};
+    if (key == "priority") return take_priority(message, value);
     if (key == "tags") return take_tags(message, value);
     if (key == "attributes") return take_attributes(message, value);
     if (key == "delay") {
@@ -91,7 +101,7 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
     const auto text = texts.find(key);
     if (text == texts.end())
         return fail(Code::invalid, in_quotes(shortened(key, line_width)) +
-                                       " is not body, delay, dedup_id, group, tags, "
+                                       " is not body, delay, dedup_id, group, priority, tags, "
                                        "routing_key or attributes");
     *text->second = CMQ_TRY(text_of(key, value));
     return {};

@@ -35,10 +35,10 @@ struct OutgoingMessage {
 inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
 
 /// {"body": "..." or "body_base64": "...", "delay": "5s" or seconds, "dedup_id": "...", "group":
-/// "...", "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The other keys
-/// that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be sent again.
-/// The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the message.
-/// What it lacks is as in `others`. errors  invalid: names the key.
+/// "...", "priority": 5, "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The
+/// other keys that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be
+/// sent again. The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the
+/// message. What it lacks is as in `others`. errors  invalid: names the key.
 Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
 
 /// errors  invalid: an input with this first line is one JSON document, not an object on each line.

@@ -45,6 +45,7 @@ Status check_sizes(const client::QueueDetails& queue, const std::string& context
 OutgoingMessage outgoing(const client::KnownMessage& message) {
     OutgoingMessage made{message.body, {}, parse_digits(message.id).value_or(0)};
     made.options.group = message.group;
+    made.options.priority = message.priority;
     made.options.attributes = message.attributes;
     made.options.tags = message.tags;
     made.options.routing_key = message.routing_key;

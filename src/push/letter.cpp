@@ -128,6 +128,8 @@ Letter stream_letter(const broker::PushTarget& target, const Url& url,
                           {"Nonce", std::to_string(parcels.front().message.handle.value)},
                           {"Timestamp", std::to_string(milliseconds_of(now) / 1'000)}};
     if (!properties.group.empty()) form.emplace_back("msgGroup", properties.group);
+    if (properties.priority != 0)
+        form.emplace_back("msgPriority", std::to_string(properties.priority));
     std::vector<std::string_view> bodies;
     for (const auto& [message, body] : parcels) {
         form.emplace_back("streamPosition." + std::to_string(bodies.size()),
@@ -174,7 +176,8 @@ Verdict verdict_on_stream(const std::string& answer) {
 std::size_t fit_together(std::span<const Parcel> parcels) {
     const auto of = [](const Parcel& parcel) {
         auto all = broker::decode_properties(parcel.body.properties).value_or(broker::Properties{});
-        return std::tuple{is_utf8(parcel.body.text), all.group, std::move(all.attributes)};
+        return std::tuple{is_utf8(parcel.body.text), all.group, all.priority,
+                          std::move(all.attributes)};
     };
     const auto first = of(parcels.front());
     const auto other =
