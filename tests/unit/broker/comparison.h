@@ -32,24 +32,27 @@ private:
     std::uint64_t state_;
 };
 
+/// `ranked`: the queues have priorities, fairness or both. It needs a seed that 3 does not divide.
+enum class Order : std::uint8_t { plain, ranked };
+
 class Comparison {
 public:
-    Comparison(std::uint64_t seed, Planted planted) : random_(seed), model_(options_of(seed)) {
+    Comparison(std::uint64_t seed, Planted planted, Order order = Order::plain)
+        : random_(seed), model_(options_of(seed)), order_(order) {
         options_ = options_of(seed);
         options_.planted = planted;
         state_ = std::make_unique<State>(7, rows_, options_);
         run(FoundCluster{secret});
         if (seed % 3 != 0) run(RaiseFormat{latest_format, {}});
-        for (const auto* name : names) run(CreateQueue{name, {}});
+        for (const auto* name : names) run(CreateQueue{name, ordered(name, {})});
         if (seed % 3 != 0) {
             has_more_ = true;
             run(CreateQueue{in_groups, {.fifo = true}});
-            run(CreateQueue{retried,
-                            {.visibility_timeout = 5,
-                             .retry_delay = 2,
-                             .max_retry_delay = 20,
-                             .max_receives = 3,
-                             .dead_letters = names[2]}});
+            run(CreateQueue{retried, ordered(retried, {.visibility_timeout = 5,
+                                                       .retry_delay = 2,
+                                                       .max_retry_delay = 20,
+                                                       .max_receives = 3,
+                                                       .dead_letters = names[2]})});
             run(AddSchedule{"now-and-then", names[0], "body", 60});
         }
         // Half of the runs work around the end of a chunk of 65,536.
@@ -96,6 +99,13 @@ private:
         return options;
     }
 
+    AttributeChanges ordered(std::string_view name, AttributeChanges attributes) const {
+        if (order_ == Order::plain || name == in_groups) return attributes;
+        if (name != names[1]) attributes.priorities = true;
+        if (name == names[1] || name == retried) attributes.fair = true;
+        return attributes;
+    }
+
     void skip_to(std::uint64_t sequence) {
         const std::vector<std::string_view> bodies(16, "body");
         for (std::uint64_t at = 0; at + 16 <= sequence; at += 16) {
@@ -131,8 +141,8 @@ private:
             case 3:
                 if (random_.below(3) == 0 && has_more_) return run_schedule();
                 if (random_.below(3) == 0 && has_more_) return cancel(name);
-                if (random_.below(2) == 0 && has_more_) return MoveMessages{names[2], {}, 0, 100};
-                return CreateQueue{name, {}};
+                if (random_.below(2) == 0 && has_more_) return redrive_all();
+                return CreateQueue{name, ordered(name, {})};
             case 4:
                 if (random_.below(6) == 0) return ClearQueue{name};
                 if (random_.below(6) == 0 && name != retried && name != names[2])
@@ -156,6 +166,12 @@ private:
             default:
                 return DeleteMessages{name, some_handles()};
         }
+    }
+
+    MoveMessages redrive_all() {
+        // A redrive does not expire messages of its target, and turns depend on which groups exist.
+        if (order_ == Order::ranked) run(Unreceive{retried, {}});
+        return {names[2], {}, 0, 100};
     }
 
     CancelMessage cancel(const char* name) {
@@ -212,6 +228,8 @@ private:
         Send command{name, name == in_groups ? 0 : wait, {}, bodies};
         if (has_more_ && random_.below(4) != 0)
             command.properties.group = random_.pick({"a", "b", "c", "d", "e"});
+        if (order_ == Order::ranked)
+            command.properties.priority = random_.pick<std::uint8_t>({0, 0, 1, 5, 9});
         run(command);
     }
     void send_again(const char* name) {
@@ -420,6 +438,7 @@ private:
     Random random_;
     Options options_;
     Model model_;
+    Order order_;
     MapRows rows_;
     std::unique_ptr<State> state_;
     Stamp now_ = stamp_of(1'700'000'000'000);

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <deque>
 #include <set>
+#include <tuple>
 
 namespace cmq::broker::test {
 namespace {
@@ -118,8 +119,8 @@ std::size_t ModelQueue::count(Phase phase) const {
 }
 
 std::size_t ModelQueue::ready() const {
-    if (!attributes.fifo) return count(Phase::fresh) + count(Phase::returned);
     if (is_regrouping) return 0;
+    if (!attributes.fifo) return count(Phase::fresh) + count(Phase::returned);
     std::set<std::string> free;
     for (const auto& message : messages)
         if (message.ready() && !is_busy(message.group)) free.insert(message.group);
@@ -211,11 +212,52 @@ std::vector<ModelMessage*> ModelQueue::next_in_groups(std::size_t most, std::siz
     return taken;
 }
 
+ModelQueue::Lane ModelQueue::lane_of(const ModelMessage& message) const {
+    return {attributes.priorities ? message.priority : 0, attributes.fair ? message.group : ""};
+}
+
+/// A new lane takes its turn before the one that was served last.
+void ModelQueue::add(const ModelMessage& message) {
+    const auto is_alike = [&](const auto& other) { return lane_of(other) == lane_of(message); };
+    if (attributes.fair && std::ranges::none_of(messages, is_alike))
+        turns[lane_of(message)] = leases;
+    messages.push_back(message);
+}
+
+void ModelQueue::add_moved(const ModelMessage& message, const std::string& origin, Stamp now) {
+    ModelMessage moved{next++, message.id, message.body, now, now};
+    moved.group = message.group;
+    moved.priority = message.priority;
+    moved.origin = origin;
+    moved.is_moved = true;
+    add(moved);
+}
+
+std::optional<ModelQueue::Lane> ModelQueue::next_lane() const {
+    std::map<std::string, std::size_t> in_flight;
+    std::map<std::pair<Lane, Phase>, const ModelMessage*> offers;  // a fresh and a returned one
+    for (const auto& message : messages) {
+        if (message.phase == Phase::leased && attributes.fair) ++in_flight[message.group];
+        if (!message.ready()) continue;
+        auto& offer = offers[{lane_of(message), message.phase}];
+        if (!offer || message.eligible < offer->eligible) offer = &message;
+    }
+    std::set<std::tuple<int, std::size_t, std::uint64_t, std::uint64_t, Lane>> ranks;
+    for (const auto& [key, offer] : offers) {
+        const auto& lane = key.first;
+        ranks.emplace(-lane.first, in_flight[lane.second], attributes.fair ? turns.at(lane) : 0,
+                      offer->sequence, lane);
+    }
+    if (ranks.empty()) return std::nullopt;
+    return std::get<Lane>(*ranks.begin());
+}
+
 ModelMessage* ModelQueue::next_ready(std::size_t leased_max) {
-    if (count(Phase::leased) >= leased_max) return nullptr;
+    if (count(Phase::leased) >= leased_max || is_regrouping) return nullptr;
+    const auto lane = is_ranked(attributes) ? next_lane() : std::nullopt;
     ModelMessage* best = nullptr;
     for (auto& message : messages) {
-        if (!message.ready()) continue;
+        if (!message.ready() || (lane && lane_of(message) != *lane)) continue;
         if (best == nullptr || std::pair{message.eligible, message.sequence} <
                                    std::pair{best->eligible, best->sequence}) {
             best = &message;
@@ -285,8 +327,7 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
 
 Outcome Model::on(const CreateQueue& command, Stamp now) {
     if (queues_.contains(std::string(command.queue))) return refusal(Reason::queue_exists);
-    auto usual = usual_attributes();
-    usual.fifo = command.attributes.fifo.value_or(false);
+    const auto usual = usual_attributes(command.queue, command.attributes);
     const auto attributes = changed(usual, command.attributes);
     if (!attributes) return tl::unexpected(attributes.error());
     auto& queue = queues_[std::string(command.queue)];
@@ -345,7 +386,8 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
         if (send.delay > 0) message.phase = ModelMessage::Phase::delayed;
         message.group = send.properties.group;
         message.until = message.eligible;
-        queue.messages.push_back(message);
+        message.priority = send.properties.priority;
+        queue.add(message);
     }
     if (format_ < FormatVersion{2}) content.clear();
     if (!dedup_id.empty()) queue.dedup[dedup_id] = {sent, now + seconds(dedup_seconds), content};
@@ -370,6 +412,7 @@ Outcome Model::on(ModelQueue& queue, const Receive& receive, Stamp now, const Ou
         message->phase = ModelMessage::Phase::leased;
         message->until = now + seconds(queue.attributes.visibility_timeout);
         ++message->receives;
+        queue.turns[queue.lane_of(*message)] = ++queue.leases + 1;
         if (!message->first_received) message->first_received = now;
         received.deliveries.push_back(Delivery{message->id, Handle{message->handle}, message->body,
                                                message->born, message->until,
@@ -442,10 +485,7 @@ void Model::bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now) {
     for (auto& message : dead) {
         auto& target = queues_.at(queue.attributes.dead_letters);
         ++next_message_;
-        target.messages.push_back({target.next++, message.id, message.body, now, now});
-        target.messages.back().group = message.group;
-        target.messages.back().origin = queue.name;
-        target.messages.back().is_moved = true;
+        target.add_moved(message, queue.name, now);
     }
 }
 
@@ -478,9 +518,7 @@ Outcome Model::on(ModelQueue& queue, const MoveMessages& command, Stamp now) {
         auto& target = queues_.at(at->origin);
         ++next_message_;
         ++moved;
-        target.messages.push_back({target.next++, at->id, at->body, now, now});
-        target.messages.back().group = at->group;
-        target.messages.back().is_moved = true;
+        target.add_moved(*at, {}, now);
         at = queue.messages.erase(at);
     }
     return Moved{moved, 0, {}, {}};
@@ -496,7 +534,7 @@ Outcome Model::on(ModelQueue& queue, const RewindQueue& command, Stamp now) {
         message.phase = ModelMessage::Phase::fresh;
         message.eligible = message.born;
         message.first_received.reset();
-        queue.is_regrouping = queue.attributes.fifo;
+        queue.is_regrouping = queue.attributes.fifo || is_ranked(queue.attributes);
     }
     return Done{};
 }

@@ -30,6 +30,7 @@ struct ModelMessage {
     std::string group{};
     std::string origin{};
     bool is_moved = false;  // not found by its id any more
+    std::uint8_t priority = 0;
 
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
     bool held() const { return phase != Phase::fresh && phase != Phase::done; }
@@ -50,8 +51,15 @@ struct ModelQueue {
         std::string content;  // empty: it was sent under version 1
     };
     std::map<std::string, Earlier> dedup;
-    bool is_regrouping = false;  // after a rewind, until the next Tick
+    bool is_regrouping = false;                // after a rewind, until the next Tick
+    using Lane = std::pair<int, std::string>;  // a priority and a group, as far as they count here
+    std::map<Lane, std::uint64_t> turns;       // of a fair queue: the lowest goes first
+    std::uint64_t leases = 0;
 
+    Lane lane_of(const ModelMessage& message) const;
+    void add(const ModelMessage& message);
+    void add_moved(const ModelMessage& message, const std::string& origin, Stamp now);
+    std::optional<Lane> next_lane() const;
     std::size_t count(Phase phase) const;
     std::size_t ready() const;
     /// Time. Returns dead letters, in the order in which they became that.

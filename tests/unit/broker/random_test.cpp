@@ -13,6 +13,13 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    TEST_CASE("random commands give what the model gives with priorities and fairness") {
+        for (const std::uint64_t seed : {1U, 2U, 4U, 5U, 7U, 11U}) {
+            CAPTURE(seed);
+            CHECK(Comparison(seed, Planted::none, Order::ranked).differs(2'500) == "");
+        }
+    }
+
     TEST_CASE("remembering only the last rewind would be noticed") {
         // Messages that a first rewind, further back, brought back are lost at the second.
         CHECK(Comparison(1, Planted::none).differs_after_two_rewinds() == "");
