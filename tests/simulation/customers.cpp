@@ -25,6 +25,7 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
     lines_.emplace_back(Line::Kind{"repairs"}, seed += 7, *this);
     lines_.emplace_back(Line::Kind{"claims", "disputes"}, seed += 7, *this);
     timetables_.emplace_back("rounds", seed += 7, *this);
+    webhook_.emplace(seed + 3, *this);
 }
 
 Moment Customers::now() const { return std::chrono::duration_cast<Moment>(clock_.ticks - began_); }
@@ -76,6 +77,7 @@ void Customers::act() {
     if (draw(8) == 0) return clerks_[draw(clerks_.size())].act();
     if (!lines_.empty() && draw(5) == 0) return lines_[draw(lines_.size())].act();
     if (!timetables_.empty() && draw(16) == 0) return timetables_.front().act();
+    if (webhook_ && draw(16) == 0) return webhook_->act();
     auto& shop = shops_[draw(shops_.size())];
     shop.is_open() ? act_in(shop) : shop.open();
 }
@@ -105,6 +107,7 @@ bool Customers::drain() {
     for (auto& shop : shops_) all &= !shop.is_open() || shop.drain();
     for (auto& line : lines_) all &= line.drain();
     for (auto& timetable : timetables_) all &= timetable.drain();
+    if (webhook_) all &= webhook_->drain();
     return all;
 }
 
@@ -115,6 +118,8 @@ std::optional<std::string> Customers::verdict(bool drained) const {
         if (auto wrong = line.verdict(drained)) return wrong;
     for (const auto& timetable : timetables_)
         if (auto wrong = timetable.verdict(drained)) return wrong;
+    if (webhook_)
+        if (auto wrong = webhook_->verdict(drained)) return wrong;
     for (const auto& clerk : clerks_)
         if (clerk.problem()) return clerk.problem();
     return {};

@@ -8,6 +8,7 @@
 #include "tests/simulation/line.h"
 #include "tests/simulation/shop.h"
 #include "tests/simulation/timetable.h"
+#include "tests/simulation/webhook.h"
 
 namespace cmq::simulation {
 
@@ -64,6 +65,7 @@ private:
     std::deque<Clerk> clerks_;
     std::deque<Line> lines_;
     std::deque<Timetable> timetables_;
+    std::optional<Webhook> webhook_;
     bool spares_ = false;
     Steady wrong_from_, wrong_to_;  // the clocks
     Counts counts_;

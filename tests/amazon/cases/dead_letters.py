@@ -3,7 +3,7 @@
 import json
 import time
 
-from client import ARRIVAL_SECONDS, advance, arn_of, binary, bodies, fresh_name, only, string
+from client import ARRIVAL_SECONDS, advance, arn_of, binary, bodies, cmq, fresh_name, only, string
 from errors import refused
 
 
@@ -148,6 +148,14 @@ def the_sources_of_a_dead_letter_queue_are_listed_in_pages(aws):
     pages = aws.pages("sqs", "ListDeadLetterSourceQueues", "queueUrls", QueueUrl=dead.url, MaxResults=2)
     assert [len(page) for page in pages] == [2, 1]
     assert sorted(sum(pages, [])) == _sources(aws, dead) == sorted(source.url for source in sources)
+
+
+def a_subscription_is_not_listed_as_a_source_and_does_not_keep_its_dead_letter_queue(aws):
+    dead, topic = aws.queue(), aws.topic()
+    cmq("subscribe", topic.name, "jobs", "--dead-letter", dead.name, "--max-receives", "1")
+    assert _sources(aws, dead) == []
+    dead.call("DeleteQueue")
+    assert json.loads(cmq("subscription", "show", topic.name, "jobs", "-o", "json"))["dead_letter"] is None
 
 
 def a_queue_can_deny_or_allow_all_sources(aws):

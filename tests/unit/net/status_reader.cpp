@@ -49,6 +49,16 @@ std::vector<ResponseForm> response_forms() {
 }  // namespace
 
 TEST_SUITE("unit/net") {
+    TEST_CASE("Retry-After is that of the final response, once its line is complete") {
+        StatusReader reader(4, StatusReader::Connection::fresh);
+        REQUIRE(reader.feed("HTTP/1.1 103 Early Hints\r\nRetry-After: 7\r\n\r\n"));
+        REQUIRE(reader.feed("HTTP/1.1 429 Slow Down\r\nRETRY-AFTER:  12"));
+        CHECK(reader.status() == 429);
+        CHECK(reader.retry_after().empty());
+        REQUIRE(reader.feed("0 \r\n"));
+        CHECK(reader.retry_after() == "120");
+    }
+
     SCENARIO("the status is read whatever follows it, in pieces of any size") {
         for (const auto& form : response_forms())
             for (const std::size_t piece : {1U, 7U, 100'000U}) {

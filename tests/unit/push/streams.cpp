@@ -58,6 +58,24 @@ struct Stream : World {
 }  // namespace
 
 TEST_SUITE("unit/push") {
+    SCENARIO("a redriven dead letter is not mistaken for one that the other cluster has seen") {
+        Stream world;
+        REQUIRE(world.create());
+        broker::SetSubscription set{"news", "web"};
+        set.attributes = {.max_receives = 3, .dead_letters = "q"};
+        REQUIRE(world.apply(set));
+        const std::string large(2'000, 'x');
+        world.publish(large);
+        world.publish("small");
+        world.live(1s);
+        CHECK(world.far.kept == Bodies{"small"});
+        CHECK(world.view().ready == 1);
+        REQUIRE(world.far.set({.max_message_bytes = 4'096}));
+        REQUIRE(world.apply(broker::MoveMessages{"q"}));
+        world.live(2s);
+        CHECK(world.far.kept == Bodies{"small", large});
+    }
+
     SCENARIO("a queue of another cluster gets each message once, through an outage of an hour") {
         Stream stream;
         bool is_away = true;
