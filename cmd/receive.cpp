@@ -8,6 +8,7 @@
 #include "flow/consumer.h"
 #include "flow/delivery.h"
 #include "flow/observing.h"
+#include "flow/process_tree.h"
 
 namespace cmq::cmd {
 namespace {
@@ -15,6 +16,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr broker::Range programs_at_once{1, 256, 1};
+constexpr broker::Range failing_exit_statuses{1, 255, 1};
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
 struct Taking : Command {
@@ -24,6 +26,8 @@ struct Taking : Command {
     std::optional<milliseconds> wait;
     std::optional<std::chrono::seconds> hides_for;
     bool drains = false, follows = false, keeps = false, is_base64 = false, has_nuls = false;
+    bool empties = false;
+    JobRules rules;
     std::optional<std::string> program;
     std::uint32_t parallel = 1;
     std::vector<std::string> words;
@@ -91,6 +95,7 @@ private:
     Result<Consumer::Options> consumer_options(const Context& context) {
         Consumer::Options options{queue};
         options.until = drains ? Until::drained : follows ? Until::interrupted : Until::counted;
+        if (empties) options.until = Until::empty;
         options.count = count.value_or(1);
         options.wait = wait;
         options.hides_for = hides_for;
@@ -99,6 +104,7 @@ private:
         options.program = words;
         if (program) options.program.insert(options.program.begin(), *program);
         options.parallel = parallel;
+        options.rules = rules;
         options.broker = CMQ_TRY(context.client_options());
         options.timeout = CMQ_TRY(context.timeout());
         options.each_round = [this](client::Client& client) { each_round(client); };
@@ -108,10 +114,21 @@ private:
     Status check(const Context& context) const {
         if (int{drains} + int{follows} + int{count.has_value()} > 1)
             return fail(Code::invalid, "give one of --count, --drain and --follow only");
+        if (empties && (drains || follows || count || wait))
+            return fail(Code::invalid,
+                        "--until-empty decides when to stop; leave out --count, --drain, --follow "
+                        "and --wait");
+        if (empties && keeps)
+            return fail(
+                Code::invalid,
+                "with --no-ack the queue never gets empty; use --drain instead of --until-empty");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
         if (program) return check_program(context);
         if (parallel > 1) return fail(Code::invalid, "--parallel is for the programs of --exec");
+        if (rules.timeout || rules.dead_letter_exit)
+            return fail(Code::invalid,
+                        "--job-timeout and --dead-letter-exit need a program after --");
         return {};
     }
 
@@ -127,6 +144,12 @@ private:
             return fail(
                 Code::invalid,
                 "--exec neither prints messages nor keeps them: leave out -o, --null and --no-ack");
+        if (rules.timeout == milliseconds{0})
+            return fail(Code::invalid,
+                        "--job-timeout must be more than 0; for no limit, leave it out");
+        if (const auto listed = rules.timeout ? ProcessTree::check_available() : Status{}; !listed)
+            return fail(Code::invalid, "--job-timeout could not find a program's children: " +
+                                           listed.error().message);
         auto found = cmd::check_program(*program);
         if (!found && program->find(' ') != program->npos)
             found.error().message += "; there is no shell: give its arguments after --";
@@ -137,7 +160,7 @@ private:
 struct Receive final : Taking {
     Receive() : Taking("receive", "Receive, print and delete messages") {}
 
-    void describe(Arguments& arguments) override {
+    static void describe_rules(Arguments& arguments) {
         arguments.about(
             "A message is deleted only after it has been written to standard output without error "
             "and, if that is a pipe, read from it. Messages that were received but not printed or "
@@ -154,15 +177,38 @@ struct Receive final : Taking {
             "and waits for it to return; a broker that is unreachable at the start is an error. "
             "--follow and --drain also wait while the broker throttles receives.");
         arguments.about(
+            "--until-empty works until no message is ready, in flight at any consumer, or waiting "
+            "for a retry. It does not wait for messages that were sent with a delay. Failed "
+            "messages are retried as with --follow, and each counts once, by its last run. An "
+            "empty queue is a success.");
+        arguments.about(
+            "After --job-timeout, the program and all its descendants get SIGTERM, and five "
+            "seconds later SIGKILL. The run counts as a failure. A dead letter shows why its last "
+            "run failed: the exit status, the signal or the timeout.");
+        arguments.about(
             "Read the output while the command runs, or redirect it to a file. If nothing reads "
             "the pipe, --follow prints one message and waits; --drain and --count continue, and "
             "delete the printed messages when they finish.");
+    }
+
+    void describe(Arguments& arguments) override {
+        describe_rules(arguments);
         arguments.queue(queue);
         arguments.option("--count", count, "number of messages to receive (default: 1)");
         arguments.option("--wait", wait, "how long to wait for the next message");
         arguments.flag("--drain", drains, "receive as many messages as are ready at the start");
         arguments.flag("--follow", follows, "keep receiving until interrupted");
+        arguments.flag("--until-empty", empties,
+                       "keep receiving until nothing is ready, in flight or waiting for a retry");
         describe_output(arguments);
+        arguments.option(
+            "--job-timeout", rules.timeout,
+            "end a program that runs for longer, with its children, and count a failure");
+        arguments
+            .option("--dead-letter-exit", rules.dead_letter_exit,
+                    "exit status that sends the message to the dead-letter queue at once",
+                    count_within(failing_exit_statuses))
+            .placeholder("STATUS");
         arguments.option("--parallel", parallel,
                          "number of programs to run at once (one per group in a FIFO queue)",
                          count_within(programs_at_once));

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 
 #include "base/text.h"
 #include "cli/text.h"
+#include "flow/process_tree.h"
 
 namespace cmq::cmd {
 namespace {
@@ -77,9 +79,11 @@ public:
 
     bool is_watched() const { return ended_ >= 0; }
     std::optional<ChildEnd> wait_until(Steady until) override;
-    ChildEnd reap() const;
+    void signal(int number) override;
+    void reap();
 
 private:
+    void wait_for_program(Steady until);
     void feed_some();
     void close_feed();
 
@@ -88,6 +92,8 @@ private:
     int feed_;   // its input; -1: all is written, or it reads no more
     std::string input_;
     std::size_t written_ = 0;
+    std::optional<ChildEnd> end_;      // once it is reaped
+    std::optional<ProcessTree> tree_;  // once it was signalled
 };
 
 }  // namespace
@@ -156,13 +162,21 @@ std::string ChildEnd::text() const {
     return "ended, and the system does not say how";
 }
 
+std::string ChildEnd::reason() const {
+    if (how == How::unknown) return "unknown exit status";
+    return (how == How::exited ? "exit status " : "signal ") + std::to_string(number);
+}
+
 Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words,
                                            const std::map<std::string, std::string>& variables,
-                                           std::string input) {
+                                           std::string input, Descendants descendants) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-    const auto id = start_program(
-        words, variables, [from = ends[0]] { return ::dup2(from, STDIN_FILENO) == STDIN_FILENO; });
+    const auto id = start_program(words, variables, [from = ends[0], descendants] {
+        if (descendants == Descendants::tracked && ::prctl(PR_SET_CHILD_SUBREAPER, 1UL) != 0)
+            return false;
+        return ::dup2(from, STDIN_FILENO) == STDIN_FILENO;
+    });
     ::close(ends[0]);
     if (!id) {
         ::close(ends[1]);
@@ -180,9 +194,28 @@ Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words
 ChildProcess::~ChildProcess() {
     close_feed();
     if (ended_ >= 0) ::close(ended_);
+    // A program that outlasted SIGKILL must not stay a zombie when it finally ends.
+    if (!end_) std::thread([id = id_] { ::waitpid(id, nullptr, 0); }).detach();
 }
 
 std::optional<ChildEnd> ChildProcess::wait_until(Steady until) {
+    constexpr int between_scans_ms = 50;
+    if (!end_) wait_for_program(until);
+    while (end_ && tree_ && !tree_->has_ended()) {
+        if (SystemClock().steady() >= until) return {};
+        ::poll(nullptr, 0, between_scans_ms);
+    }
+    return end_;
+}
+
+void ChildProcess::signal(int number) {
+    if (!tree_) tree_.emplace(id_);
+    tree_->signal(number);
+    // The tree misses the program if /proc cannot be read, as when we are out of descriptors.
+    if (!end_ && number == SIGKILL) ::kill(id_, SIGKILL);
+}
+
+void ChildProcess::wait_for_program(Steady until) {
     using std::chrono::milliseconds;
     while (true) {
         const auto left = std::chrono::ceil<milliseconds>(until - SystemClock().steady());
@@ -190,7 +223,7 @@ std::optional<ChildEnd> ChildProcess::wait_until(Steady until) {
         ::poll(watched.data(), watched.size(), std::max(0, static_cast<int>(left.count())));
         if (watched[0].revents != 0) return reap();
         if (watched[1].revents != 0) feed_some();
-        if (left.count() <= 0) return {};
+        if (left.count() <= 0) return;
     }
 }
 
@@ -207,15 +240,19 @@ void ChildProcess::close_feed() {
     feed_ = -1;
 }
 
-ChildEnd ChildProcess::reap() const {
+void ChildProcess::reap() {
     int status = 0;
     pid_t ended = -1;
     do {
         ended = ::waitpid(id_, &status, 0);
     } while (ended < 0 && errno == EINTR);
-    if (ended != id_) return {};
-    if (WIFEXITED(status)) return {ChildEnd::How::exited, WEXITSTATUS(status)};
-    return {ChildEnd::How::killed, WTERMSIG(status)};
+    if (ended != id_) {
+        end_ = ChildEnd{};
+    } else if (WIFEXITED(status)) {
+        end_ = ChildEnd{ChildEnd::How::exited, WEXITSTATUS(status)};
+    } else {
+        end_ = ChildEnd{ChildEnd::How::killed, WTERMSIG(status)};
+    }
 }
 
 }  // namespace cmq::cmd

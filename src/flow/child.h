@@ -32,7 +32,8 @@ struct ChildEnd {
     How how = How::unknown;
     int number = 0;  // exit status, or the signal
     bool is_good() const { return how == How::exited && number == 0; }
-    std::string text() const;  // "exited with 3", "was killed by signal 9"
+    std::string text() const;    // "exited with 3", "was killed by signal 9"
+    std::string reason() const;  // for a dead letter: "exit status 3", "signal 9"
 };
 
 /// A program that gets one text as its input, and shares our output and errors. The caller waits
@@ -42,12 +43,18 @@ public:
     virtual ~Child() = default;
     /// Writes its input meanwhile. Nothing: it still runs at `until`.
     virtual std::optional<ChildEnd> wait_until(Steady until) = 0;
+    /// Sends a signal to the program and its descendants. From then on `wait_until` waits for all
+    /// of them. Call it only while that returns nothing, and with Descendants::tracked.
+    virtual void signal(int number) = 0;
 };
+
+/// Tracked: the program adopts its descendants when their parents exit (flow/process_tree.h).
+enum class Descendants : std::uint8_t { ignored, tracked };
 
 /// As start_program. SIGCHLD must not be ignored, or the system discards the exit status.
 Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words,
                                            const std::map<std::string, std::string>& variables,
-                                           std::string input);
+                                           std::string input, Descendants descendants);
 /// start_child, or what a test puts in its place.
 using StartChild = std::function<decltype(start_child)>;
 

@@ -4,10 +4,10 @@
 #include <atomic>
 #include <utility>
 
+#include "broker/attributes.h"
 #include "broker/limits.h"
 #include "cli/errors.h"
 #include "flow/delivery.h"
-#include "flow/execution.h"
 
 namespace cmq::cmd {
 
@@ -17,10 +17,28 @@ Result<Consumer> Consumer::open(Options options) {
     for (std::uint32_t at = 0; at < own.parallel; ++at)
         consumer.clients_.push_back(CMQ_TRY(own.connect(own.broker)));
     auto& client = consumer.clients_.front();
-    if (consumer.is_bulk() || !own.program.empty())
+    if (consumer.needs_details())
         consumer.details_ = CMQ_TRY(
             explain(client, "receive from", own.queue, client.queue(own.queue), Advice::create));
+    CMQ_TRY(consumer.check_details());
     return consumer;
+}
+
+Status Consumer::check_details() const {
+    const bool dead_letters = options_.rules.dead_letter_exit.has_value();
+    // Both came with the count of retries. An earlier release would ignore "dead-letter it".
+    if (!details_.retrying && (dead_letters || options_.until == Until::empty))
+        return fail(Code::exists,
+                    std::string(dead_letters ? "--dead-letter-exit" : "--until-empty") +
+                        " needs a newer broker; upgrade all its nodes");
+    if (!dead_letters || !details_.attributes.dead_letters.empty()) return {};
+    const auto parts = broker::subscription_in(options_.queue);
+    const auto command =
+        parts ? "subscription set " + std::string(parts->topic) + ' ' + std::string(parts->name)
+              : "queue set " + options_.queue;
+    return fail(Code::invalid, "--dead-letter-exit needs a dead-letter queue, and \"" +
+                                   options_.queue + "\" has none. Set one: cmq " + command +
+                                   " --dead-letter QUEUE --max-receives N");
 }
 
 void Consumer::cancel() {
@@ -29,7 +47,8 @@ void Consumer::cancel() {
 
 /// So many that it is worth asking for the next ones before these are dealt with.
 bool Consumer::is_bulk() const {
-    return options_.until == Until::drained || options_.count > 4 * broker::batch.most;
+    return options_.until == Until::drained || options_.until == Until::empty ||
+           options_.count > 4 * broker::batch.most;
 }
 
 /// In a queue that keeps the order, nothing of a group comes before the deletes are done.
@@ -43,12 +62,14 @@ std::chrono::seconds Consumer::lease(const client::QueueDetails& details) const 
 
 Receiving::Options Consumer::plan(const Clock& clock) {
     const bool drains = options_.until == Until::drained;
-    const bool follows = options_.until == Until::interrupted;
+    const bool empties = options_.until == Until::empty;
+    const bool is_unlimited = empties || options_.until == Until::interrupted;
     Receiving::Options receiving{options_.queue, options_.until};
-    receiving.target = drains ? details_.ready : options_.count;
-    receiving.quota =
-        std::make_shared<Quota>(clock, follows ? UINT64_MAX : receiving.target, options_.parallel);
+    receiving.target = drains || empties ? details_.ready : options_.count;
+    receiving.quota = std::make_shared<Quota>(clock, is_unlimited ? UINT64_MAX : receiving.target,
+                                              options_.parallel);
     receiving.each_round = [this] { options_.each_round(clients_.front()); };
+    receiving.was_reached = needs_details();
     receiving.wait = options_.wait;
     receiving.timeout = options_.timeout;
     receiving.deadline = options_.broker.deadline;
@@ -93,7 +114,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     const auto& attributes = details_.attributes;
     Execution::Options execution{options_.queue, options_.program};
     execution.pause_max = lease(details_);
-    execution.release = follows ? Execution::Release::at_failure : Execution::Release::at_end;
+    execution.until = options_.until;
     execution.dead_letters = attributes.dead_letters;
     // With --max-age or --follow nobody knows which failed messages became dead letters.
     if (attributes.max_age == 0 && !follows)
@@ -101,6 +122,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     execution.queue_retries = attributes.retry_delay > 0;
     execution.coding = options_.coding;
     execution.start = start;
+    execution.rules = options_.rules;
 
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));
     Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_));
@@ -120,7 +142,7 @@ Status Consumer::run(const Environment& environment, const Receiving::Options& r
         if (auto ended = sink->finish(); !ended) finished = std::move(ended);
     CMQ_TRY(received);
     CMQ_TRY(finished);
-    if (sinks.front()->taken() > 0) return {};
+    if (sinks.front()->taken() > 0 || options_.until == Until::empty) return {};
     return fail(Code::empty, "no message in \"" + options_.queue + '"');
 }
 

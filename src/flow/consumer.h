@@ -17,6 +17,7 @@
 #include "client/client.h"
 #include "flow/child.h"
 #include "flow/environment.h"
+#include "flow/execution.h"
 #include "flow/output_monitor.h"
 #include "flow/receiving.h"
 
@@ -39,13 +40,17 @@ public:
         /// Runs before each request, with the first client.
         std::function<void(client::Client&)> each_round = [](client::Client&) {};
         std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
+        JobRules rules{};
     };
 
-    /// Asks the broker about the queue, if that is needed. errors  of the broker, explained.
+    /// Asks the broker about the queue, if that is needed.
+    /// errors  of the broker, explained; invalid, exists: the queue or the broker does not allow an
+    /// option.
     static Result<Consumer> open(Options options);
 
     // Call one of these two, once: `execute` if there is a program. The outcome means nothing after
-    // a signal. errors  empty: no message came; those of Receiving and of the sink.
+    // a signal. errors  empty: no message came, except with Until::empty; those of Receiving and of
+    // the sink.
     Status print(const Environment& environment, OutputMonitor& output, MessagePrinter printer);
     Status execute(const Environment& environment, const StartChild& start = start_child);
 
@@ -56,6 +61,8 @@ private:
     using Sinks = std::vector<std::unique_ptr<Sink>>;
 
     explicit Consumer(Options options) : options_(std::move(options)) {}
+    bool needs_details() const { return is_bulk() || !options_.program.empty(); }
+    Status check_details() const;
     bool is_bulk() const;
     bool goes_ahead() const;
     std::chrono::seconds lease(const client::QueueDetails& details) const;

@@ -124,7 +124,8 @@ Status Delivery::take(const std::vector<client::Message>& messages) {
         delivered = deliver_step(left_.first(std::min(step(), left_.size())));
         // A message that cannot be decoded was looked at: its receive counts.
         if (!delivered && delivered.error().code == Code::invalid && !left_.empty()) {
-            (void)client_.release(options_.queue, left_.front().handle, {});
+            (void)client_.release(options_.queue, left_.front().handle, {},
+                                  {std::string(not_base64)});
             left_ = left_.subspan(1);
         }
     }

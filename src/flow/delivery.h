@@ -65,6 +65,7 @@ public:
     /// errors  io: the output is closed; what was not printed is released.
     Status take(const std::vector<client::Message>& messages) override;
     std::uint64_t taken() const override { return printed_; }
+    std::uint64_t held() const override { return in_pipe_.size(); }
     void settle() override;
     /// errors  partial: messages were printed but not deleted, and will be delivered again.
     Status finish() override;

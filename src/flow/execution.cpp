@@ -1,6 +1,7 @@
 #include "flow/execution.h"
 
 #include <algorithm>
+#include <csignal>
 #include <map>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "config/values.h"
 
 namespace cmq::cmd {
 namespace {
@@ -51,39 +53,90 @@ seconds pause_after(std::uint64_t receives, seconds most) {
 
 }  // namespace
 
+void ExecutionAccount::note_failure(const std::string& id) {
+    const std::lock_guard lock(mutex_);
+    failed_ids_.insert(id);
+}
+
+bool ExecutionAccount::forget_failure(const std::string& id) {
+    const std::lock_guard lock(mutex_);
+    return failed_ids_.erase(id) > 0;
+}
+
 Status Execution::take(const std::vector<client::Message>& messages) {
     for (const auto& message : messages) {
         leases_.hold(message);
-        const auto end = run(message);
-        if (!end && end.error().code == Code::io) {
+        const auto ran = run(message);
+        if (!ran) {
             (void)cmd::give_back(client_, options_.queue, {&message.handle, 1}, Returned::unseen,
                                  &leases_);
-            return tl::unexpected(end.error());
+            return tl::unexpected(ran.error());
         }
-        ++account_.taken;
-        if (end && end->is_good()) {
+        count_run(message);
+        if (const auto& failure = *ran) {
+            count_failure(message, failure->reported);
+            progress_.say("message " + message.id + ": " + failure->text);
+            give_back(message, failure->reported);
+        } else {
             remove(message);
-            continue;
         }
-        ++account_.failed;
-        if (options_.max_receives > 0 && message.receives >= options_.max_receives)
-            spent_.insert(message.id);
-        progress_.say("message " + message.id + ": " +
-                      (end ? options_.words[0] + ' ' + end->text() : end.error().message));
-        give_back(message);
     }
     return {};
 }
 
-/// A lost lease does not stop the program; the delete reports it later.
-Result<ChildEnd> Execution::run(const client::Message& message) const {
-    auto body = message.body;
-    if (options_.coding == Coding::base64) body = CMQ_TRY(base64_decode(message.body));
+/// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
+/// later. errors  io: it cannot be started.
+Result<std::optional<Execution::Failure>> Execution::run(const client::Message& message) const {
+    using Outcome = std::optional<Failure>;
+    const auto& rules = options_.rules;
+    auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
+                                                  : Result<std::string>(message.body);
+    if (!body) return Outcome(Failure{{std::string(not_base64)}, body.error().message});
     auto child = CMQ_TRY(
-        options_.start(options_.words, variables_of(options_.queue, message), std::move(body)));
-    while (true)
-        if (const auto end = child->wait_until(clock_.steady() + std::chrono::hours{1}))
-            return *end;
+        options_.start(options_.words, variables_of(options_.queue, message), *std::move(body),
+                       rules.timeout ? Descendants::tracked : Descendants::ignored));
+    const Steady limit = rules.timeout ? clock_.steady() + *rules.timeout : Steady::max();
+    while (clock_.steady() < limit) {
+        const auto end =
+            child->wait_until(std::min<Steady>(limit, clock_.steady() + std::chrono::hours{1}));
+        if (!end) continue;
+        if (end->is_good()) return Outcome();
+        const bool is_final =
+            end->how == ChildEnd::How::exited && end->number == rules.dead_letter_exit;
+        return Outcome(Failure{{end->reason(), is_final}, options_.words[0] + ' ' + end->text()});
+    }
+    return Outcome(stop(*child));
+}
+
+/// Ends a program whose time is up. It has failed, however it then exits.
+Execution::Failure Execution::stop(Child& child) const {
+    const auto ends_on = [&](int signal) {
+        child.signal(signal);
+        return child.wait_until(clock_.steady() + JobRules::grace_period).has_value();
+    };
+    const auto time = config::format_duration(options_.rules.timeout.value_or(seconds{0}));
+    Failure failure{{"timeout after " + time}, options_.words[0] + " timed out after " + time};
+    if (ends_on(SIGTERM)) return failure;
+    failure.text += ends_on(SIGKILL) ? ", and was killed"
+                                     : "; it or one of its children still runs after SIGKILL";
+    return failure;
+}
+
+void Execution::count_run(const client::Message& message) {
+    spent_.erase(message.id);
+    if (account_.forget_failure(message.id)) {
+        --account_.failed;
+    } else {
+        ++account_.taken;
+    }
+}
+
+void Execution::count_failure(const client::Message& message, const client::Failure& failure) {
+    ++account_.failed;
+    if (options_.until == Until::interrupted) return;  // the ids would pile up for ever
+    if (options_.until == Until::empty) account_.note_failure(message.id);
+    const bool was_last = options_.max_receives > 0 && message.receives >= options_.max_receives;
+    if (was_last || failure.dead_letter) spent_.insert(message.id);
 }
 
 /// A program may delete or release its message itself.
@@ -117,22 +170,30 @@ bool Execution::comes_again(const client::Message& message) const {
 }
 
 /// A message that is released at the end stays hidden until then, or we would receive it again.
-void Execution::give_back(const client::Message& message) {
-    if (options_.release == Release::at_end) {
+void Execution::give_back(const client::Message& message, client::Failure failure) {
+    if (!retries() && !failure.dead_letter) {
         to_release_.push_back(message.handle);
+        reasons_.push_back(std::move(failure.reason));
         return;
     }
     leases_.let_go(message.handle);
-    leases_.await_renewal(message.handle);
     const auto pause = pause_after(message.receives, options_.pause_max);
+    std::optional<seconds> delay;
+    if (!options_.queue_retries && pause > seconds{0}) delay = pause;
     // If this fails, the message becomes visible anyway when its lease ends.
-    (void)client_.change_visibility(options_.queue, message.handle,
-                                    options_.queue_retries ? seconds{0} : pause);
+    const auto released = client_.release(options_.queue, message.handle, delay, failure);
+    if (released || !failure.dead_letter) return;
+    progress_.say("message " + message.id +
+                  " could not be moved to the dead-letter queue: " + released.error().message);
+    if (is_silence(released.error().code)) return;
+    (void)client_.release(options_.queue, message.handle, delay, {failure.reason});
 }
 
 Status Execution::finish() {
-    (void)cmd::give_back(client_, options_.queue, to_release_, Returned::failed, &leases_);
+    (void)cmd::give_back(client_, options_.queue, to_release_, Returned::failed, &leases_,
+                         reasons_);
     to_release_.clear();
+    reasons_.clear();
     count_dead();
     const std::uint64_t bad = account_.failed + account_.undeleted;
     if (bad == 0) return {};
@@ -151,14 +212,17 @@ void Execution::count_dead() {
 
 /// Says what happens to messages that were not deleted.
 std::string Execution::future() const {
-    const std::string again = "messages that were not deleted will be delivered again";
+    const bool is_emptied = options_.until == Until::empty;
+    const std::string fate =
+        is_emptied ? "expired or went to other consumers" : "will be delivered again";
+    auto again = "messages that were not deleted " + fate;
     const auto there = " to \"" + options_.dead_letters + '"';
-    if (options_.dead_letters.empty()) return again;
-    if (options_.max_receives == 0) return again + ", or were moved" + there;
     const std::uint64_t dead = account_.dead;
+    if (options_.dead_letters.empty()) return again;
+    if (dead >= account_.failed + account_.undeleted) return "all of them moved" + there;
+    if (options_.max_receives == 0) return again + ", or were moved" + there;
     if (dead == 0) return again;
-    if (dead == account_.failed + account_.undeleted) return "all of them moved" + there;
-    return std::to_string(dead) + " moved" + there + ", the others will be delivered again";
+    return std::to_string(dead) + " moved" + there + ", the others " + fate;
 }
 
 }  // namespace cmq::cmd

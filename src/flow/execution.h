@@ -3,7 +3,10 @@
 //
 //     received --starts, body on its input--> runs --exit 0--------> deleted
 //                                          ^       |
-//                          lease extended -+       +--anything else-> released
+//                          lease extended -+       +--anything else-> released, with the reason
+//
+// One exit status may stand for "no retry", and makes the message a dead letter. A program that
+// runs for too long gets SIGTERM, and SIGKILL after a grace period; so do its descendants.
 //
 // A program may also delete or release its message itself. Programs run one after the other, or
 // several at once: then each has an Execution with a client of its own, and they share the account.
@@ -15,6 +18,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -31,21 +36,38 @@ namespace cmq::cmd {
 struct ExecutionAccount {
     std::atomic<std::uint64_t> taken = 0, failed = 0, undeleted = 0;
     std::atomic<std::uint64_t> dead = 0;  // failed messages that became dead letters
+
+    /// With Until::empty a message that is tried again counts once, by its last run. These two keep
+    /// the ids of the messages whose last run failed.
+    void note_failure(const std::string& id);
+    bool forget_failure(const std::string& id);  // false: none was noted
+
+private:
+    std::mutex mutex_;
+    std::set<std::string> failed_ids_;
+};
+
+/// What the user chose for the programs.
+struct JobRules {
+    static constexpr std::chrono::seconds grace_period{5};  // between SIGTERM and SIGKILL
+
+    std::optional<std::chrono::milliseconds> timeout{};  // of one run
+    std::optional<int> dead_letter_exit{};               // the exit status that means "no retry"
 };
 
 class Execution final : public Sink {
 public:
-    enum class Release { at_end, at_failure };
     struct Options {
         std::string queue;
         std::vector<std::string> words;  // program and its arguments
-        Release release = Release::at_end;
+        Until until = Until::counted;
         std::string dead_letters{};        // the dead-letter queue; empty: none
         std::uint64_t max_receives = 0;    // receives before a message goes there; 0: not known
         bool queue_retries = false;        // the queue has a retry delay
         std::chrono::seconds pause_max{};  // without one: longest pause after a failure
         Coding coding = Coding::none;
         StartChild start = start_child;
+        JobRules rules{};
     };
 
     /// All but the options outlive this.
@@ -64,13 +86,25 @@ public:
     Status finish() override;
 
 private:
-    Result<ChildEnd> run(const client::Message& message) const;
+    struct Failure {
+        client::Failure reported;  // to the broker
+        std::string text;          // for the user
+    };
+
+    /// Whether a message that failed may come back to us.
+    bool retries() const {
+        return options_.until == Until::empty || options_.until == Until::interrupted;
+    }
+    Result<std::optional<Failure>> run(const client::Message& message) const;
+    Failure stop(Child& child) const;
+    void count_run(const client::Message& message);
+    void count_failure(const client::Message& message, const client::Failure& failure);
     void remove(const client::Message& message);
     std::vector<client::PeekedMessage> head() const;
     bool comes_again(const client::Message& message) const;
     void count_dead();
     std::string future() const;
-    void give_back(const client::Message& message);
+    void give_back(const client::Message& message, client::Failure failure);
 
     client::Client& client_;
     const Clock& clock_;
@@ -79,7 +113,8 @@ private:
     ExecutionAccount& account_;
     Options options_;
     std::vector<std::string> to_release_;  // handles
-    std::set<std::string> spent_;          // ids: received as often as they may be
+    std::vector<std::string> reasons_;     // one for each of those
+    std::set<std::string> spent_;          // ids: they have no attempt left
 };
 
 }  // namespace cmq::cmd

@@ -67,11 +67,6 @@ bool Leases::let_go(const std::string& handle) {
     return lease.is_settled || since < 2 * renewed_after(lease.length);
 }
 
-void Leases::await_renewal(const std::string& handle) {
-    std::unique_lock lock(mutex_);
-    while (renewing_ == handle) scheduler_.wait(renewed_, lock, Steady::max());
-}
-
 void Leases::renew() {
     std::unique_lock lock(mutex_);
     while (!is_over_) {
@@ -88,13 +83,10 @@ void Leases::renew() {
 
 void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle) {
     const auto length = std::max(held_.at(handle).length, usual_);
-    renewing_ = handle;
     lock.unlock();
     const auto asked = scheduler_.steady();
     const auto renewed = client_.change_visibility(queue_, handle, length);
     lock.lock();
-    renewing_.clear();
-    scheduler_.notify(renewed_);
     const auto found = held_.find(handle);
     if (found == held_.end()) return;
     auto& lease = found->second;

@@ -34,9 +34,6 @@ public:
     /// Stops renewing the lease. True: it cannot have ended yet. So if the handle is no longer
     /// valid, somebody used it to delete or release the message.
     bool let_go(const std::string& handle);
-    /// Waits until no renewal of a lease that was let go is under way. Call it before the lease is
-    /// given another length, which a late renewal would replace.
-    void await_renewal(const std::string& handle);
 
 private:
     struct Lease {
@@ -56,8 +53,6 @@ private:
     std::condition_variable changed_;
     std::map<std::string, Lease> held_;  // by handle
     Steady wakes_at_ = Steady::min();    // when the thread wakes by itself
-    std::string renewing_;               // the handle whose renewal is under way; empty: none
-    std::condition_variable renewed_;
     bool is_over_ = false;
     std::unique_ptr<Scheduler::Thread> thread_;
 };

@@ -18,9 +18,12 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds poll_max = std::chrono::seconds{broker::polling_wait.most};
 constexpr milliseconds pause_first{100}, pause_most{3'000};
+constexpr milliseconds idle_poll{1'000};  // with Until::empty, between two looks at the counts
 
-client::Call releasing(const std::string& queue, const std::string& handle, Returned returned) {
+client::Call releasing(const std::string& queue, const std::string& handle, Returned returned,
+                       const std::string& reason) {
     auto call = client::hiding(queue, handle, std::chrono::seconds{0});
+    if (!reason.empty()) call.parameters.emplace_back("reason", reason);
     if (returned == Returned::unseen) {
         call.parameters.emplace_back("delaySeconds", "0");  // for a broker of an earlier release
         call.parameters.emplace_back("uncounted", "true");
@@ -29,9 +32,9 @@ client::Call releasing(const std::string& queue, const std::string& handle, Retu
 }
 
 Status release(client::Client& client, const std::string& queue, const std::string& handle,
-               Returned returned) {
+               Returned returned, const std::string& reason) {
     return returned == Returned::unseen ? client.unreceive(queue, handle)
-                                        : client.release(queue, handle, {});
+                                        : client.release(queue, handle, {}, {reason});
 }
 
 Status outcome_of(const Result<std::string>& answer) {
@@ -62,8 +65,12 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
 }  // namespace
 
 bool give_back(client::Client& client, const std::string& queue,
-               std::span<const std::string> handles, Returned returned, Leases* leases) {
+               std::span<const std::string> handles, Returned returned, Leases* leases,
+               std::span<const std::string> reasons) {
     constexpr std::size_t window = 32;
+    const auto reason = [reasons](std::size_t index) {
+        return reasons.empty() ? std::string() : reasons[index];
+    };
     std::unique_ptr<client::Pipeline> pipeline;
     if (handles.size() > 1)
         if (auto made = client.pipeline(client::Calls::settling)) pipeline = *std::move(made);
@@ -71,11 +78,12 @@ bool give_back(client::Client& client, const std::string& queue,
     std::size_t asked = 0;
     for (std::size_t at = 0; at < handles.size(); ++at) {
         for (; pipeline && answers && asked < std::min(handles.size(), at + window); ++asked)
-            pipeline->ask(releasing(queue, handles[asked], returned));
+            pipeline->ask(releasing(queue, handles[asked], returned, reason(asked)));
         Status done = fail(Code::unreachable, "not asked yet");
         if (at < asked) done = outcome_of(pipeline->next());
-        if (!done && may_pass(done.error().code) && answers)
-            done = release(client, queue, handles[at], returned);
+        // A cluster that is being upgraded refuses the reason; the client then leaves it out.
+        if (!done && (may_pass(done.error().code) || done.error().code == Code::exists) && answers)
+            done = release(client, queue, handles[at], returned, reason(at));
         answers = answers && (done || !is_silence(done.error().code));
         if (leases) leases->let_go(handles[at]);
     }
@@ -164,7 +172,15 @@ std::uint32_t Quota::take(std::uint32_t most) {
 
 void Quota::end_work() {
     idle_since_ = clock_.steady();
+    next_check_ = Time::min();
     --busy_;
+}
+
+bool Quota::claim_check() {
+    auto next = next_check_.load();
+    const auto now = clock_.steady();
+    return !is_busy() && now >= next &&
+           next_check_.compare_exchange_strong(next, now + idle_poll / 2);
 }
 
 Status Receiving::run(Sink& sink) {
@@ -184,6 +200,7 @@ Status Receiving::run(Sink& sink) {
 /// Messages in a lost answer stay in flight until their leases end. If none is in flight, nothing
 /// was lost: a proxy may have cut a connection that was idle.
 Status Receiving::check_lost(const Sink& sink) {
+    if (options_.until == Until::empty) return {};  // it has waited for them
     const bool is_short = options_.until == Until::drained && sink.taken() < options_.target;
     const auto lost = options_.quota->lost();
     if ((lost == 0 && !is_short) || is_over() || options_.quota->is_met()) return {};
@@ -279,6 +296,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     // quota. This is checked after we gave it back, so at least one of us asks again.
     asks_again_ = is_empty && !is_trial && options_.quota->idle_since() != idle_since;
     if (messages || is_empty) note_answer();
+    is_idle_ = is_empty;
     if (is_over()) {
         if (messages) give_back(*messages);
         return false;
@@ -287,14 +305,41 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
         CMQ_TRY(hand_over(sink, *messages));
         return true;
     }
+    if (is_empty && options_.until == Until::empty) CMQ_TRY(check_empty(sink));
     if (is_empty) return is_trial || asks_again_ || !is_wait_over();
     if (messages.error().code == Code::unknown_outcome) options_.quota->note_lost(wanted);
     CMQ_TRY(failed(messages.error(), sink));
     return true;
 }
 
+/// Ends all receivers if the queue has no more work for them.
+Status Receiving::check_empty(const Sink& sink) {
+    auto& quota = *options_.quota;
+    const auto idle_since = quota.idle_since();
+    if (!quota.claim_check()) return {};
+    const auto queue = client_.queue(options_.queue);
+    if (!queue) return is_over() ? Status{} : failed(queue.error(), sink);
+    // Another receiver may have got a message that arrived after the broker counted.
+    if (is_left_empty(*queue, sink.held()) && !quota.is_busy() && quota.idle_since() == idle_since)
+        quota.complete();
+    return {};
+}
+
+/// In a FIFO queue a message counts as ready although it is behind one that is delayed, or one of
+/// the `held` that wait for our own end. Such messages are recognised by counts that stay the same
+/// while a receive gets nothing.
+bool Receiving::is_left_empty(const client::QueueDetails& queue, std::uint64_t held) {
+    const auto before = std::exchange(blocked_, std::nullopt);
+    if (queue.in_flight > held || queue.retrying.value_or(queue.delayed) > 0) return false;
+    if (queue.ready == 0) return true;
+    if (!queue.attributes.fifo || queue.delayed + held == 0) return false;
+    blocked_ = std::pair{queue.ready, queue.oldest};
+    return blocked_ == before;
+}
+
 Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages) {
     options_.quota->begin_work();
+    blocked_.reset();
     hide(messages);
     auto taken = sink.take(messages);
     options_.quota->end_work();
@@ -374,8 +419,8 @@ Status Receiving::failed(const Error& error, const Sink& sink) {
 bool Receiving::is_awaited(const Error& error) const {
     using enum Code;
     const bool has_time = options_.until == Until::counted && (options_.wait || options_.deadline);
-    const bool was_there =
-        broker_ != Broker::unknown || (error.code == unknown_outcome && has_time);
+    const bool was_there = options_.was_reached || broker_ != Broker::unknown ||
+                           (error.code == unknown_outcome && has_time);
     return was_there && may_pass(error.code) && has_patience();
 }
 
@@ -386,7 +431,10 @@ bool Receiving::has_patience() const {
     if (options_.wait) return !is_wait_over();
     if (options_.deadline) return clock_.steady() < *options_.deadline;
     const auto longest = options_.until == Until::drained ? restart : poll_max;
-    return clock_.steady() < options_.quota->idle_since() + longest;
+    auto since = options_.quota->idle_since();
+    // It may have been waiting for a retry for hours.
+    if (options_.until == Until::empty) since = std::max(since, answered_at_);
+    return clock_.steady() < since + longest;
 }
 
 void Receiving::await_broker(const Error& error) {
@@ -411,6 +459,7 @@ void Receiving::await_rate_limit(const Error& error) {
 void Receiving::note_answer() {
     if (broker_ == Broker::gone) progress_.say_news("the broker is back");
     broker_ = Broker::there;
+    answered_at_ = clock_.steady();
 }
 
 /// How long the broker may hold the next request; nothing: the setting of the queue.
@@ -420,6 +469,8 @@ std::optional<milliseconds> Receiving::next_wait() const {
     auto longest = poll_max;
     if (options_.deadline) longest = std::min(longest, left_until(*options_.deadline));
     if (options_.until == Until::interrupted) return longest;
+    if (options_.until == Until::empty)
+        return is_idle_ ? std::min(longest, idle_poll) : milliseconds{0};
     if (options_.wait) longest = std::min(longest, rest_of_wait());
     if (options_.wait || options_.deadline) return longest;
     if (asks_again_) return milliseconds{0};  // the queue's own wait has passed already
@@ -438,7 +489,7 @@ milliseconds Receiving::rest_of_wait() const {
 
 bool Receiving::is_wait_over() const {
     if (options_.until == Until::drained) return true;
-    if (options_.until == Until::interrupted) return false;
+    if (options_.until != Until::counted) return false;
     if (options_.wait) return rest_of_wait() == milliseconds{0};
     return !options_.deadline;  // the queue's own wait is over, or the deadline decides
 }
@@ -446,7 +497,8 @@ bool Receiving::is_wait_over() const {
 void Receiving::show(const Sink& sink) {
     if (!progress_.is_due()) return;
     std::optional<double> share;
-    if (options_.until != Until::interrupted) share = share_of(sink.taken(), options_.target);
+    if (options_.until == Until::counted || options_.until == Until::drained)
+        share = share_of(sink.taken(), options_.target);
     progress_.show(sink.taken(), share);
 }
 

@@ -10,6 +10,8 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/client.h"
@@ -20,6 +22,8 @@ namespace cmq::cmd {
 
 /// How bodies were sent: --base64 carries any bytes.
 enum class Coding { none, base64 };
+/// The reason that a dead letter shows if its body could not be decoded.
+inline constexpr std::string_view not_base64 = "the body is not base64";
 
 /// Where received messages go.
 class Sink {
@@ -34,11 +38,18 @@ public:
     virtual void settle() {}
     /// Messages taken so far, whatever their outcome.
     virtual std::uint64_t taken() const = 0;
+    /// Those of them that stay in flight, perhaps until `finish`.
+    virtual std::uint64_t held() const { return 0; }
     /// errors  partial, internal: some or all messages failed.
     virtual Status finish() = 0;
 };
 
-enum class Until { counted, drained, interrupted };
+enum class Until {
+    counted,
+    drained,  // as many have come as were ready at the start
+    interrupted,
+    empty  // no message is ready, in flight or waiting for a retry
+};
 
 /// How many messages are still wanted, and how it has gone so far. Shared by all receivers of one
 /// command; any thread may use it.
@@ -55,6 +66,12 @@ public:
     /// One of the receivers cannot go on: the others end, too.
     void close() { is_closed_ = true; }
     bool is_closed() const { return is_closed_; }
+    /// The queue was found empty: the others end after their current request.
+    void complete() { is_complete_ = true; }
+    bool is_complete() const { return is_complete_; }
+    /// Whether it is the caller's turn to ask if the queue is empty. It is nobody's while a
+    /// receiver is busy, and idle receivers take turns, however many they are.
+    bool claim_check();
     bool leave() { return --receivers_ == 0; }  // true for the last receiver
 
     /// A receiver deals with messages between these two calls.
@@ -74,6 +91,8 @@ private:
     std::atomic<Time> idle_since_ = clock_.steady();
     std::atomic<std::uint64_t> lost_ = 0;
     std::atomic<bool> is_closed_ = false;
+    std::atomic<bool> is_complete_ = false;
+    std::atomic<Time> next_check_ = Time::min();
 };
 
 /// Deletes messages that were dealt with. Reports failures: those messages will be delivered again.
@@ -124,7 +143,7 @@ public:
     struct Options {
         std::string queue;
         Until until = Until::counted;
-        std::uint64_t target = 1;                         // not with Until::interrupted
+        std::uint64_t target = 1;                         // a limit if counted or drained
         std::shared_ptr<Quota> quota{};                   // shared by all receivers
         std::function<void()> each_round = [] {};         // before each request
         std::optional<std::chrono::milliseconds> wait{};  // for the next message
@@ -139,6 +158,8 @@ public:
         std::optional<std::chrono::milliseconds> comes_again{};
         /// Whether the reader of the output has closed it: then nothing more may be received.
         std::function<bool()> is_reader_gone = [] { return false; };
+        /// The broker has answered an earlier request of the command, so its address is right.
+        bool was_reached = false;
     };
 
     Receiving(client::Client& client, const Environment& environment, Options options)
@@ -163,7 +184,12 @@ private:
     Status hand_over(Sink& sink, std::vector<client::Message>& messages);
     void hide(std::vector<client::Message>& messages);
     void give_back(const std::vector<client::Message>& messages);
-    bool is_over() const { return interrupt_.happened() || options_.quota->is_closed(); }
+    bool is_over() const {
+        return interrupt_.happened() || options_.quota->is_closed() ||
+               options_.quota->is_complete();
+    }
+    Status check_empty(const Sink& sink);
+    bool is_left_empty(const client::QueueDetails& queue, std::uint64_t held);
     Status check_lost(const Sink& sink);
     Status check_time(const Sink& sink) const;
     Error out_of_time(const Sink& sink) const;
@@ -198,6 +224,10 @@ private:
     std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`
     Broker broker_ = Broker::unknown;
     std::chrono::milliseconds pause_{};  // before a broker that is gone is asked again
+    Time answered_at_ = begun_;
+    // With Until::empty.
+    bool is_idle_ = false;                                    // the last receive got nothing
+    std::optional<std::pair<std::uint64_t, Stamp>> blocked_;  // ready and oldest, at the last check
 };
 
 /// Whether the receive of a message that is given back counts towards the queue's --max-receives.
@@ -208,8 +238,10 @@ enum class Returned {
 /// Makes received messages visible to others, several at a time. Each is held in `leases`, if there
 /// are any, until the broker has answered. False: the broker does not answer any more, and the rest
 /// become visible when their leases end.
+/// reasons  with Returned::failed: none, or one for each handle.
 bool give_back(client::Client& client, const std::string& queue,
-               std::span<const std::string> handles, Returned returned, Leases* leases = nullptr);
+               std::span<const std::string> handles, Returned returned, Leases* leases = nullptr,
+               std::span<const std::string> reasons = {});
 std::vector<std::string> handles_of(std::span<const client::Message> messages);
 
 }  // namespace cmq::cmd

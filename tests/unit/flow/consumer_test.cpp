@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <sstream>
 
 #include "tests/simulation/settings.h"
@@ -76,28 +77,35 @@ private:
 struct Job {
     Duration takes{};
     int status = 0;
+    int ends_on = SIGTERM;  // with status 0; it ignores other signals
 };
 
 class SimulatedChild final : public cmd::Child {
 public:
-    SimulatedChild(VirtualTime& time, Job job, std::function<void()> on_end)
-        : time_(time),
-          end_(time.steady() + job.takes),
-          status_(job.status),
-          on_end_(std::move(on_end)) {}
+    /// on_end  is told whether the job did its work
+    SimulatedChild(VirtualTime& time, Job job, std::function<void(bool)> on_end)
+        : time_(time), end_(time.steady() + job.takes), job_(job), on_end_(std::move(on_end)) {}
 
     std::optional<cmd::ChildEnd> wait_until(Steady until) override {
         time_.pass(std::min(until, end_) - time_.steady());
         if (until < end_) return {};
-        on_end_();
-        return cmd::ChildEnd{cmd::ChildEnd::How::exited, status_};
+        on_end_(job_.status == 0 && !is_signalled_);
+        return cmd::ChildEnd{cmd::ChildEnd::How::exited, job_.status};
+    }
+
+    void signal(int number) override {
+        is_signalled_ = true;
+        if (number != job_.ends_on) return;
+        end_ = time_.steady();
+        job_.status = 0;
     }
 
 private:
     VirtualTime& time_;
     Steady end_;
-    int status_;
-    std::function<void()> on_end_;
+    Job job_;
+    bool is_signalled_ = false;
+    std::function<void(bool)> on_end_;
 };
 
 struct QueueSetup {
@@ -105,12 +113,15 @@ struct QueueSetup {
     bool fifo = false;
     std::int64_t lease = 6;  // s
     std::uint32_t groups = 3;
+    std::int64_t max_receives = 0;  // 0: it has no dead-letter queue
 };
 
 /// One run of a consumer. Whatever the test, it checks what must always hold.
 struct ConsumerRun {
     explicit ConsumerRun(QueueSetup setup, std::uint64_t seed = 1)
         : time(seed), broker(time, {.visibility_timeout = setup.lease, .fifo = setup.fifo}) {
+        if (setup.max_receives > 0)
+            broker.set({.max_receives = setup.max_receives, .dead_letters = "dead"});
         broker.put(numbered_bodies(setup.messages, setup.groups));
         broker.on_delete = [this](const std::string& body) {
             if (std::ranges::count(handled(), body) == 0) note(body + " was deleted too early");
@@ -164,7 +175,7 @@ private:
         if (options.program.empty())
             return consumer.print(environment, output, {out, {}, cmd::Separator::line});
         return consumer.execute(environment,
-                                [this](const auto&, const auto& variables, const auto& body) {
+                                [this](const auto&, const auto& variables, const auto& body, auto) {
                                     return start(body, variables.at("CMQ_MESSAGE_HANDLE"));
                                 });
     }
@@ -177,16 +188,21 @@ private:
         most_at_once = std::max(most_at_once, running.size());
         if (running.size() > options.parallel) note("too many programs ran at once");
         const auto job = job_for(body);
-        const auto on_end = [this, body, handle, place, job] {
+        const auto on_end = [this, body, handle, place](bool is_done) {
             running.erase(place);
             if (!broker.is_leased(handle)) note("the lease of " + body + " ended during its job");
-            if (job.status == 0) succeeded.push_back(body);
+            if (is_done) succeeded.push_back(body);
         };
         return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
     }
 
     void check_order() {
-        auto sent = by_group(broker.stored);
+        auto stored = broker.stored;
+        for (const auto& dead : broker.dead_letters())
+            if (const auto body = dead.substr(0, dead.find(':'));
+                std::ranges::count(handled(), body) == 0)
+                std::erase(stored, body);
+        auto sent = by_group(stored);
         for (const auto& [group, bodies] : by_group(handled()))
             if (!std::equal(bodies.begin(), bodies.end(), sent[group].begin()))
                 note("group " + group + " is out of order");
@@ -205,13 +221,15 @@ void run_at_random(std::uint64_t seed) {
     INFO("SEED=", seed);
     VirtualTime draw(~seed);
     const QueueSetup setup{draw.below(draw.one_in(5) ? 150 : 20), draw.one_in(2),
-                           draw.one_in(3) ? 30 : 6, 1 + draw.below(4)};
+                           draw.one_in(3) ? 30 : 6, 1 + draw.below(4), 3};
     ConsumerRun it(setup, seed);
     auto& options = it.options;
-    options.until = std::array{Until::counted, Until::drained, Until::interrupted}[draw.below(3)];
+    options.until =
+        std::array{Until::counted, Until::drained, Until::interrupted, Until::empty}[draw.below(4)];
     const bool follows = options.until == Until::interrupted;
+    const bool empties = options.until == Until::empty;
     if (options.until == Until::counted) options.count = 1 + draw.below(setup.messages + 3);
-    if (options.until != Until::drained && draw.one_in(2)) options.wait = 2s;
+    if (options.until != Until::drained && !empties && draw.one_in(2)) options.wait = 2s;
     if (draw.one_in(5)) options.hides_for = 9s;
 
     const bool has_programs = draw.one_in(2), has_failures = has_programs && draw.one_in(3);
@@ -219,8 +237,11 @@ void run_at_random(std::uint64_t seed) {
     const Duration longest = setup.messages > 20 || draw.one_in(2) ? 20ms : 15s;
     if (has_programs) {
         it.execute(1 + draw.below(4), [&](const std::string&) {
-            return Job{draw.up_to(longest), has_failures && draw.one_in(4) ? 1 : 0};
+            if (!has_failures || !draw.one_in(4)) return Job{draw.up_to(longest)};
+            if (draw.one_in(3)) return Job{24h, 0, draw.one_in(2) ? SIGTERM : SIGKILL};
+            return Job{draw.up_to(longest), draw.one_in(2) ? 1 : 65};
         });
+        options.rules = {.timeout = 16s, .dead_letter_exit = 65};
     } else if (loses_reader || draw.one_in(2)) {
         it.output.pipe_to_reader(5ms + draw.up_to(draw.one_in(4) ? 800ms : 10ms),
                                  loses_reader ? 1 + draw.below(setup.messages + 1) : SIZE_MAX);
@@ -233,14 +254,23 @@ void run_at_random(std::uint64_t seed) {
     const auto error = it.run();
     INFO(it.errors.str(), it.broker.history());
     const std::size_t wanted = options.until == Until::counted ? options.count : setup.messages;
-    if (!follows) CHECK(it.taken().size() <= wanted);
+    if (!follows && !empties) CHECK(it.taken().size() <= wanted);
+    const auto left = it.broker.view();
+    const auto dead = it.broker.dead_letters();
+    if (empties && !is_stopped && !loses_reader) {  // even if answers were lost
+        CHECK(left.ready + left.in_flight + left.delayed == 0);
+        CHECK(it.broker.deleted.size() + dead.size() == setup.messages);
+        if (!has_failover) CHECK(error.has_value() == !dead.empty());
+    }
     if (has_failover) return;  // answers may have been lost
     CHECK(sorted(it.broker.deleted) == sorted(it.handled()));
-    // With --follow a message that failed again stays hidden for a while.
-    if (!follows || !has_failures) CHECK(it.broker.view().in_flight == 0);
+    CHECK(left.in_flight == 0);
+    for (const auto& letter : dead)
+        CHECK((letter.ends_with(": timeout after 16s") || letter.ends_with(": exit status 1") ||
+               letter.ends_with(": exit status 65")));
     if (is_stopped || has_failures || loses_reader) return;
     CHECK(it.taken().size() == std::min<std::size_t>(wanted, setup.messages));
-    CHECK(error.has_value() == (setup.messages == 0));
+    CHECK(error.has_value() == (setup.messages == 0 && !empties));
 }
 
 }  // namespace
@@ -348,8 +378,7 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.view().ready == 3);
     }
 
-    /// A message that comes again is renewed at once. If that renewal overtook the request that
-    /// sets the pause after a quick failure, the pause would last a whole lease.
+    /// A message that comes again is renewed at once. That renewal must not replace the pause.
     SCENARIO("with --follow a message that keeps failing comes back ever more slowly") {
         simulation::for_seeds(20, [](std::uint64_t seed) {
             INFO("SEED=", seed);
@@ -436,6 +465,145 @@ TEST_SUITE("unit/flow") {
             CHECK(it.has_said("answers were lost"));
             CHECK(it.broker.deleted.size() == 19);
             CHECK(it.broker.view().in_flight == 1);
+        }
+        WHEN("the answer to the first receive is lost") {
+            it.broker.fail_over_after("BatchReceiveMessage", 1s);
+            CHECK((it.run() == Code::partial));
+            CHECK(it.broker.deleted.size() == 19);
+        }
+    }
+
+    SCENARIO("--until-empty waits for retries, but not for a message that was sent with a delay") {
+        ConsumerRun it({3});
+        it.broker.set({.retry_delay = 60, .max_retry_delay = 600});
+        it.broker.put({"delayed"}, 1h);
+        it.options.until = Until::empty;
+        it.execute(2, [&](const std::string& body) {
+            return Job{1s, body == "b1" && std::ranges::count(it.started, body) < 3 ? 1 : 0};
+        });
+        CHECK(!it.run());  // a message counts by its last run
+        CHECK(sorted(it.broker.deleted) == numbered_bodies(3));
+        CHECK(it.time.elapsed() > 180s);
+        CHECK(it.time.elapsed() < 190s);
+        CHECK(it.broker.view().delayed == 1);
+    }
+
+    SCENARIO("--until-empty waits for a message that another consumer has") {
+        ConsumerRun it({.messages = 2, .lease = 100});
+        it.options.until = Until::empty;
+        auto other = it.broker.connect();
+        const auto taken = other.receive("q", {});
+        REQUIRE(taken);
+        WHEN("that one dies") {
+            CHECK(!it.run());
+            CHECK(it.output.lines == Bodies{"b1", "a0"});
+        }
+        WHEN("the broker is away for a while, long after the last message") {
+            it.time.after(50s, [&] { it.broker.fail_over(20s); });
+            CHECK(!it.run());
+            CHECK(it.output.lines == Bodies{"b1", "a0"});
+        }
+        WHEN("the broker stays away") {
+            it.time.after(50s, [&] { it.broker.fail_over(1h); });
+            CHECK((it.run() == Code::unreachable));
+            CHECK(it.time.elapsed() < 100s);
+        }
+        WHEN("--timeout comes first") {
+            it.options.timeout = 50s;
+            it.options.broker.deadline = it.time.steady() + 50s;
+            CHECK((it.run() == Code::timed_out));
+        }
+        WHEN("that one deletes it") {
+            it.broker.on_delete = [](const std::string&) {};
+            const auto consumer = it.time.start([&] {
+                it.time.pass(50s);
+                (void)other.delete_messages("q", cmd::handles_of(*taken));
+            });
+            CHECK(!it.run());
+            CHECK(it.broker.deleted == Bodies{"b1", "a0"});
+            CHECK(it.output.lines == Bodies{"b1"});
+            CHECK(it.time.elapsed() < 52s);
+        }
+    }
+
+    SCENARIO("--until-empty keeps all its workers for the messages that jobs send") {
+        ConsumerRun it({1});
+        it.options.until = Until::empty;
+        it.execute(3, 20s);
+        it.time.after(10s, [&] { it.broker.put({"b1", "c2"}); });
+        CHECK(!it.run());
+        CHECK(it.most_at_once == 3);
+    }
+
+    SCENARIO("--until-empty does not wait for FIFO messages behind a delayed one") {
+        ConsumerRun it({.fifo = true});
+        it.broker.set({.delay = 900});
+        it.broker.put({"a0"});
+        it.broker.set({.delay = 0});
+        it.broker.put({"a1", "b2"});
+        it.options.until = Until::empty;
+        CHECK(!it.run());
+        CHECK(it.output.lines == Bodies{"b2"});
+        CHECK(it.time.elapsed() < 5s);
+    }
+
+    SCENARIO("--until-empty does not wait for messages whose reader waits for its end") {
+        ConsumerRun it({5});
+        it.options.until = Until::empty;
+        it.output.pipe_to_reader(1h);
+        it.broker.on_delete = [](const std::string&) {};
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == numbered_bodies(5));
+        CHECK(it.time.elapsed() < 10s);
+    }
+
+    SCENARIO("--job-timeout ends a program that hangs, and counts a failure") {
+        ConsumerRun it({.messages = 2, .max_receives = 1});
+        it.options.until = Until::drained;
+        it.options.rules.timeout = 2h;
+        const auto hangs_until = [&](int signal, Duration took, const char* said) {
+            it.execute(1, [signal](const std::string& body) {
+                return body == "a0" ? Job{24h, 0, signal} : Job{2h - 1s};
+            });
+            CHECK((it.run() == Code::partial));
+            CHECK(it.broker.deleted == Bodies{"b1"});
+            CHECK(it.broker.dead_letters() == Bodies{"a0: timeout after 2h"});
+            CHECK(std::chrono::floor<std::chrono::seconds>(it.time.elapsed()) == 4h - 1s + took);
+            CHECK(it.has_said(said));
+        };
+        it.options.hides_for = 1h;  // few renewals
+        WHEN("it exits with 0 on SIGTERM") { hangs_until(SIGTERM, 0s, "job timed out after 2h\n"); }
+        WHEN("it ignores SIGTERM") { hangs_until(SIGKILL, 5s, "after 2h, and was killed\n"); }
+    }
+
+    SCENARIO("a program that outlasts SIGKILL does not hold up its worker") {
+        ConsumerRun it({1});
+        it.options.rules.timeout = 1s;
+        it.execute(1, [](const std::string&) { return Job{24h, 0, 0}; });
+        CHECK((it.run() == Code::internal));
+        CHECK(it.has_said("still runs after SIGKILL"));
+        CHECK(it.broker.view().ready == 1);
+    }
+
+    SCENARIO("--dead-letter-exit skips the remaining attempts, and frees the FIFO group") {
+        ConsumerRun it({.messages = 3, .fifo = true, .groups = 1, .max_receives = 3});
+        it.options.rules.dead_letter_exit = 65;
+        it.execute(1, [](const std::string& body) {
+            return Job{1s, body == "a0" ? 65 : body == "a1" ? 1 : 0};
+        });
+        WHEN("each message is tried once") {
+            it.options.until = Until::drained;
+            CHECK((it.run() == Code::internal));
+            CHECK(it.started == Bodies{"a0", "a1"});
+            CHECK(it.broker.dead_letters() == Bodies{"a0: exit status 65"});
+            CHECK(it.has_said("1 moved to \"dead\", the others will be delivered again"));
+        }
+        WHEN("it works until the queue is empty") {
+            it.options.until = Until::empty;
+            CHECK((it.run() == Code::partial));
+            CHECK(it.started == Bodies{"a0", "a1", "a1", "a1", "a2"});
+            CHECK(it.broker.dead_letters() == Bodies{"a0: exit status 65", "a1: exit status 1"});
+            CHECK(it.has_said("2 of 3 messages failed; all of them moved to \"dead\""));
         }
     }
 

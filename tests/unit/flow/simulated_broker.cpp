@@ -173,6 +173,8 @@ private:
 
 SimulatedBroker::SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes)
     : time_(time) {
+    CMQ_CHECK(state_.apply(broker::RaiseFormat{broker::latest_format, {}}).has_value());
+    CMQ_CHECK(state_.apply(broker::CreateQueue{"dead", {}}).has_value());
     CMQ_CHECK(state_.create(attributes).has_value());
 }
 
@@ -180,10 +182,12 @@ client::Client SimulatedBroker::connect(client::Options options) {
     return client::Client(std::make_unique<Link>(*this, std::move(options)));
 }
 
-void SimulatedBroker::put(const Bodies& bodies) {
+void SimulatedBroker::put(const Bodies& bodies, std::chrono::seconds delay) {
     const bool is_fifo = view().attributes.fifo;
     for (const auto& body : bodies)
-        serve("SendMessage", {{"msgBody", body}, {"msgGroup", is_fifo ? group_of(body) : ""}});
+        serve("SendMessage", {{"msgBody", body},
+                              {"msgGroup", is_fifo ? group_of(body) : ""},
+                              {"delaySeconds", std::to_string(delay.count())}});
 }
 
 void SimulatedBroker::fail_over(Duration outage) {
@@ -198,6 +202,24 @@ void SimulatedBroker::fail_over_after(std::string action, Duration outage) {
 broker::QueueView SimulatedBroker::view() {
     catch_up();
     return state_.view();
+}
+
+Bodies SimulatedBroker::dead_letters() {
+    catch_up();
+    Bodies found;
+    for (std::optional<std::uint64_t> from = 0; from;) {
+        const broker::Peek question{"dead", std::nullopt, *from, 100, false};
+        const auto page = std::get<broker::Peeked>(
+            *state_.state->ask(broker::Query{state_.space, question}, state_.now));
+        for (const auto& one : page.items)
+            found.push_back(contents_.at(one.id.value).first + ": " + one.origin->reason);
+        from = page.next;
+    }
+    return found;
+}
+
+void SimulatedBroker::set(const broker::AttributeChanges& attributes) {
+    CMQ_CHECK(state_.set(attributes).has_value());
 }
 
 bool SimulatedBroker::is_leased(const std::string& handle) const {
@@ -244,7 +266,10 @@ std::string SimulatedBroker::carry_out(std::string_view action,
 std::string SimulatedBroker::send(const auth::Parameters& parameters) {
     const auto bodies = values_of(parameters, "msgBody");
     const auto dedup_id = value_of(parameters, "dedupId"), group = value_of(parameters, "msgGroup");
-    broker::Send command{"q", 0, dedup_id, {bodies.begin(), bodies.end()}};
+    broker::Send command{"q",
+                         number_of<std::int64_t>(parameters, "delaySeconds"),
+                         dedup_id,
+                         {bodies.begin(), bodies.end()}};
     command.properties.group = group;
     const auto outcome = state_.apply(command);
     if (!outcome) {
@@ -296,9 +321,15 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
 std::string SimulatedBroker::change_visibility(const auth::Parameters& parameters) {
     const auto handle = number_of<std::uint64_t>(parameters, "receiptHandle");
     const auto timeout = number_of<std::int64_t>(parameters, "visibilityTimeout");
+    const auto reason = value_of(parameters, "reason");
+    broker::ChangeVisibility change{"q", handle, timeout};
+    if (!value_of(parameters, "delaySeconds").empty())
+        change.delay = number_of<std::int64_t>(parameters, "delaySeconds");
+    change.reason = reason;
+    change.dead_letter = value_of(parameters, "deadLetter") == "true";
     const auto outcome = value_of(parameters, "uncounted") == "true"
                              ? state_.apply(broker::Unreceive{"q", {handle}})
-                             : state_.change(handle, timeout);
+                             : state_.apply(change);
     if (!outcome) return std::string(bad_handle);
     const auto end = leases_.at(handle).end = state_.now + std::chrono::seconds{timeout};
     return done({{"nextVisibleTime", seconds_of(end)}});
@@ -344,6 +375,12 @@ std::string SimulatedBroker::describe() {
                  {"activeMsgNum", queue.ready},
                  {"inactiveMsgNum", queue.in_flight},
                  {"delayMsgNum", queue.delayed},
+                 {"retryMsgNum", queue.retrying.value_or(0)},
+                 {"retryDelaySeconds", attributes.retry_delay},
+                 {"maxRetryDelaySeconds", attributes.max_retry_delay},
+                 {"deadLetterPolicy",
+                  {{"deadLetterQueueName", attributes.dead_letters},
+                   {"maxReceiveCount", attributes.max_receives}}},
                  {"rewindMsgNum", queue.rewindable}});
 }
 

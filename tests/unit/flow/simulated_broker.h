@@ -1,5 +1,6 @@
-// The real broker::State with one queue, "q", behind a network in virtual time: requests and
-// answers take a random time, and are lost in a failover. Tests know messages by their bodies.
+// The real broker::State with a queue "q", and "dead" for its dead letters, behind a network in
+// virtual time: requests and answers take a random time, and are lost in a failover. Tests know
+// messages by their bodies.
 #pragma once
 
 #include <cstdint>
@@ -31,13 +32,17 @@ public:
     SimulatedBroker(VirtualTime& time, const broker::AttributeChanges& attributes);
 
     client::Client connect(client::Options options = {});
-    void put(const Bodies& bodies);
+    void put(const Bodies& bodies, std::chrono::seconds delay = {});
     /// From now on and for `outage` nobody reaches the broker. Answers under way are lost.
     void fail_over(Duration outage);
     /// The same, right after the broker has carried out the next request with this action.
     void fail_over_after(std::string action, Duration outage);
 
     broker::QueueView view();
+    /// "a0: exit status 3": the body and the reason of each.
+    Bodies dead_letters();
+    /// Changes attributes of "q".
+    void set(const broker::AttributeChanges& attributes);
     /// Whether the lease with this handle has lasted until now.
     bool is_leased(const std::string& handle) const;
 

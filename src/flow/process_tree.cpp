@@ -1,0 +1,107 @@
+#include "flow/process_tree.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "config/files.h"
+
+namespace cmq::cmd {
+namespace {
+
+struct ProcessStatus {
+    pid_t id = 0, parent = 0;
+    char state = 0;
+    std::uint64_t started = 0;
+};
+
+/// Returns nothing if the process is gone. See proc_pid_stat(5).
+std::optional<ProcessStatus> read_process(pid_t id) {
+    const auto line = config::read_text("/proc/" + std::to_string(id) + "/stat");
+    if (!line) return {};
+    // The second field is the name in parentheses, which may contain any character.
+    std::istringstream fields(line->substr(line->rfind(')') + 1));
+    ProcessStatus process{id};
+    fields >> process.state >> process.parent;
+    constexpr int after_parent = 5, start_time = 22;
+    std::string skipped;
+    for (int field = after_parent; field < start_time; ++field) fields >> skipped;
+    if (!(fields >> process.started)) return {};
+    return process;
+}
+
+std::vector<ProcessStatus> list_processes() {
+    std::vector<ProcessStatus> all;
+    std::error_code failed;  // ends the list
+    for (std::filesystem::directory_iterator at("/proc", failed), end; !failed && at != end;
+         at.increment(failed)) {
+        const auto id = parse_digits(at->path().filename().string());
+        if (!id) continue;
+        if (const auto process = read_process(static_cast<pid_t>(*id))) all.push_back(*process);
+    }
+    return all;
+}
+
+}  // namespace
+
+Status ProcessTree::check_available() {
+    std::error_code failed;  // then the result is empty
+    if (std::filesystem::read_symlink("/proc/self", failed) == std::to_string(::getpid()))
+        return {};
+    return fail(Code::invalid, "/proc is not mounted for this PID namespace");
+}
+
+ProcessTree::ProcessTree(pid_t root) {
+    if (const auto process = read_process(root)) members_[root] = {process->started};
+}
+
+/// The members are stopped first, so that none starts a child that the signal would miss. The
+/// number of rounds is limited because processes of another user cannot be stopped.
+void ProcessTree::signal(int number) {
+    constexpr int rounds_max = 100;
+    update();
+    for (int round = 0; round < rounds_max; ++round) {
+        send(SIGSTOP);
+        if (!update()) break;
+    }
+    send(number);
+    send(SIGCONT);
+}
+
+bool ProcessTree::has_ended() {
+    update();
+    return std::ranges::all_of(members_, [](const auto& one) { return one.second.is_zombie; });
+}
+
+bool ProcessTree::update() {
+    const auto all = list_processes();
+    const auto before = std::exchange(members_, {});
+    const auto add = [this](const ProcessStatus& process) {
+        return members_.try_emplace(process.id, Member{process.started, process.state == 'Z'})
+            .second;
+    };
+    for (const auto& process : all) {
+        const auto known = before.find(process.id);
+        if (known != before.end() && known->second.started == process.started) add(process);
+    }
+    const auto kept = members_.size();
+    for (bool has_grown = true; std::exchange(has_grown, false);)
+        for (const auto& process : all)
+            if (members_.contains(process.parent) && add(process)) has_grown = true;
+    return members_.size() > kept;
+}
+
+/// A member that cannot be signalled shows in has_ended().
+void ProcessTree::send(int number) const {
+    for (const auto& member : members_) ::kill(member.first, number);
+}
+
+}  // namespace cmq::cmd

@@ -1,0 +1,42 @@
+// flow/process_tree.h: signals a process together with all its descendants, as /proc lists them.
+//
+// A process group would be simpler, but programs such as timeout(1) and setsid(1) leave it. And a
+// program outside our own group gets neither Ctrl-C nor Ctrl-Z, and cannot ask for a password.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <map>
+
+#include "base/result.h"
+
+namespace cmq::cmd {
+
+class ProcessTree {
+public:
+    /// errors  invalid: /proc is not mounted, or belongs to another PID namespace.
+    static Status check_available();
+
+    /// `root` is our child, and not reaped yet. It must be a subreaper (PR_SET_CHILD_SUBREAPER), or
+    /// a descendant whose parent has exited is not found.
+    explicit ProcessTree(pid_t root);
+
+    /// Processes that were found stay in the tree when their parents exit.
+    void signal(int number);
+    bool has_ended();
+
+private:
+    struct Member {
+        std::uint64_t started = 0;  // tells it from a later process with the same id
+        bool is_zombie = false;
+    };
+
+    /// Drops the members that are gone, and adds the children of the others. True: there were some.
+    bool update();
+    void send(int number) const;
+
+    std::map<pid_t, Member> members_;
+};
+
+}  // namespace cmq::cmd
