@@ -54,7 +54,8 @@ struct Describe {
     std::string operator()(const QueueView& view) const {
         return view.name + " " + text(view.created) + " " + text(view.modified) + " active " +
                std::to_string(view.ready) + " inactive " + std::to_string(view.in_flight) +
-               " delayed " + std::to_string(view.delayed) + " rewindable " +
+               " delayed " + std::to_string(view.delayed) + " retrying " +
+               std::to_string(view.retrying.value_or(0)) + " rewindable " +
                std::to_string(view.rewindable) + " oldest " + text(view.oldest);
     }
     std::string operator()(const QueueList& list) const {
@@ -274,6 +275,9 @@ QueueView ModelQueue::view(Stamp now) const {
     view.ready = count(Phase::fresh) + count(Phase::returned);
     view.in_flight = count(Phase::leased);
     view.delayed = count(Phase::delayed);
+    view.retrying = std::ranges::count_if(messages, [](const ModelMessage& message) {
+        return message.phase == Phase::delayed && message.receives > 0;
+    });
     view.rewindable = count(Phase::done);
     view.oldest = now;
     for (const auto& message : messages) {
