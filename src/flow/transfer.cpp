@@ -247,6 +247,7 @@ Transferred transfer_messages(Ends& ends, client::Client renewer, const Environm
     options.quota = std::make_shared<Quota>(environment.scheduler, options.target);
     options.deadline = ends.here.deadline;
     options.timeout = timeout;
+    options.was_reached = true;  // it has described the queue
     if (!ends.from.attributes.fifo && !rate.is_given()) options.ahead = lease;
     if (lease < short_lease) options.hides_for = stream_patience;
     const auto received = Receiving(ends.source, environment, options).run(sink);
