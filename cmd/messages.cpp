@@ -10,8 +10,10 @@
 #include "broker/limits.h"
 #include "cli/cli.h"
 #include "cli/errors.h"
+#include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "flow/selection.h"
 
 namespace cmq::cmd {
 namespace {
@@ -111,21 +113,81 @@ Status ByHandle::report(Context& context, const std::vector<FailedHandle>& faile
 }
 
 struct DeleteMessages final : Command {
-    DeleteMessages() : Command("delete", "Delete received messages by receipt handle") {
+    DeleteMessages() : Command("delete", "Delete messages by receipt handle, id or content") {
         alias = "ack";
     }
     ByHandle deletion{"delete", "deleted", static_cast<std::size_t>(broker::batch.most)};
+    Selection selection;
+    bool is_dry = false;
 
     void describe(Arguments& arguments) override {
         deletion.describe(arguments);
+        for (auto& argument : arguments.all()) {
+            if (argument.name == "handle") argument.is_required = false;
+            if (argument.name == "queue") argument.help = "queue name, or TOPIC.SUBSCRIPTION";
+        }
+        arguments.about(
+            "With --id or --match, no receipt handle is needed, and a message is deleted whether "
+            "it is ready, in flight, delayed or waiting for a retry. A rewind does not bring it "
+            "back. If an id is not found, the exit status is 3, or 10 if other messages were "
+            "deleted. If nothing matches a condition, it is 0.");
+        selection.describe(arguments);
+        arguments.flag("--dry-run", is_dry,
+                       "count the messages that --id or --match select, without deleting any");
         arguments.example("cmq delete orders $(cmq receive orders --no-ack -o 'template={handle}')",
                           "receive the next message, then acknowledge it");
+        arguments.example("cmq delete orders --id $(cmq send orders mistake)",
+                          "delete one message, whatever its state");
+        arguments.example("cmq delete orders --match '/customer == 42' --dry-run",
+                          "count the messages of one customer");
     }
 
     Status run(Context& context) override {
+        if (selection.is_given() && !deletion.handles.empty())
+            return fail(Code::invalid,
+                        in_quotes(deletion.handles.front()) +
+                            " would be a receipt handle, which does not go with --id or --match; "
+                            "put --id before each id");
+        if (selection.is_given()) return delete_selected(context);
+        if (deletion.handles.empty())
+            return fail(Code::invalid,
+                        "HANDLE... is missing: receipt handle, as printed by cmq receive --no-ack "
+                        "-o json; or select messages with --id or --match");
+        if (is_dry) return fail(Code::invalid, "--dry-run goes with --id or --match");
         return deletion.run(context, [this](client::Client& client, auto handles) {
             return client.delete_messages(deletion.queue, handles);
         });
+    }
+
+private:
+    Status delete_selected(Context& context) const {
+        CMQ_TRY(selection.check());
+        const auto& queue = deletion.queue;
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const Interrupt interrupt([&client] { client.cancel(); });
+        Progress progress(context.err, context.progress(), "checked");
+        const SelectionPass pass{client,
+                                 {system_scheduler(), interrupt, progress},
+                                 selection,
+                                 queue,
+                                 "delete messages of"};
+        std::uint64_t deleted = 0;
+        const auto result = pass.run([&](const SelectedBatch& batch) -> Status {
+            auto count = is_dry ? Result<std::uint64_t>(batch.messages.size())
+                                : client.delete_selected(queue, batch.messages);
+            if (!count) return pass.failed(std::move(count).error());
+            deleted += *count;
+            return {};
+        });
+        progress.clear();
+        if (interrupt.happened()) context.status = exit_code::interrupted;
+        if (!result && (deleted == 0 || is_dry)) return tl::unexpected(result.error());
+        print(context.out, (is_dry ? "would delete " : "deleted ") + counted(deleted, "message"),
+              messages_record(queue, "deleted", deleted, result ? result->missing.size() : 0),
+              form);
+        if (!result) return tl::unexpected(result.error());
+        return pass.verdict(*result, deleted, context.err);
     }
 };
 

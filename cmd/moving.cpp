@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "base/text.h"
 #include "broker/attributes.h"
@@ -11,7 +12,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "cmd/commands.h"
-#include "flow/observing.h"
+#include "flow/selection.h"
 #include "flow/transfer.h"
 
 namespace cmq::cmd {
@@ -32,6 +33,7 @@ struct QueueRedrive final : Command {
     QueueRedrive() : Command("queue redrive", "Move dead letters back to their source queues") {}
     std::string queue;
     Rate rate;
+    Selection selection;
     bool is_dry = false;
 
     void describe(Arguments& arguments) override {
@@ -44,7 +46,13 @@ struct QueueRedrive final : Command {
             "A transaction whose producers were queried but never committed or rolled it back also "
             "becomes a dead letter. Redriving it delivers the message, although it was never "
             "committed.");
-        arguments.queue(queue);
+        arguments.about(
+            "With --id or --match, only the selected dead letters move, even if they are in flight "
+            "or wait behind others of their group. If an id is not found, the exit status is 3, or "
+            "10 if other messages were moved. With TOPIC.SUBSCRIPTION, the dead letters of that "
+            "subscription move back to it from its dead-letter queue.");
+        arguments.queue(queue).help = "dead-letter queue, or TOPIC.SUBSCRIPTION";
+        selection.describe(arguments);
         describe_rate(arguments, rate);
         arguments.flag("--dry-run", is_dry,
                        "show how many messages would go to each queue, without moving any");
@@ -54,14 +62,30 @@ struct QueueRedrive final : Command {
         arguments.example("cmq queue redrive failed --dry-run", "preview the redrive");
         arguments.example("cmq queue redrive failed --rate 100",
                           "move at most 100 messages per second");
+        arguments.example("cmq queue redrive failed --match '/customer == 42'",
+                          "move only the dead letters of one customer");
     }
 
     Status run(Context& context) override {
+        CMQ_TRY(selection.check());
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         const auto details = CMQ_TRY(explain(client, "redrive", queue, client.queue(queue)));
         const Interrupt interrupt([&client] { client.cancel(); });
-        Progress progress(context.err, context.progress(), "moved");
+        const bool is_subscription = broker::subscription_in(queue).has_value();
+        const bool selects = is_dry || is_subscription || selection.is_given();
+        Progress progress(context.err, context.progress(), selects ? "checked" : "moved");
+        if (selects) {
+            SelectionPass pass{
+                client, {system_scheduler(), interrupt, progress}, selection, queue, "redrive"};
+            pass.batch_size = rate.at_once(broker::selected_max);
+            if (is_subscription) {
+                pass.origin = std::exchange(pass.queue, details.attributes.dead_letters);
+                if (pass.queue.empty())
+                    return fail(Code::invalid, in_quotes(queue) + " has no dead-letter queue");
+            }
+            return is_dry ? look(context, pass, form) : move_selected(context, pass, form);
+        }
         const Moving moving{client,
                             {system_scheduler(), interrupt, progress},
                             rate,
@@ -69,7 +93,6 @@ struct QueueRedrive final : Command {
                             {},
                             details.ready,
                             "cmq " + path + ' ' + queue};
-        if (is_dry) return look(context, moving, form);
         client::Moved all;
         const auto ended = moving.run(all);
         progress.clear();
@@ -95,27 +118,48 @@ private:
                queue + " QUEUE";
     }
 
-    Status look(Context& context, const Moving& moving, const Form& form) const {
+    Status move_selected(Context& context, const SelectionPass& pass, const Form& form) const {
+        const auto& environment = pass.environment;
+        const auto begun = environment.scheduler.steady();
+        client::Moved all;
+        const auto result = pass.run([&](const SelectedBatch& batch) -> Status {
+            auto moved = pass.client.redrive_selected(pass.queue, batch.messages);
+            if (!moved) return pass.failed(std::move(moved).error());
+            all.count += moved->count;
+            all.left_alone += moved->left_alone;
+            if (!moved->full.empty())
+                return fail(all.count > 0 ? Code::partial : Code::exists,
+                            in_quotes(moved->full) + " is full; make room, and run this again");
+            rate.keep(environment, begun, all.count);
+            return {};
+        });
+        environment.progress.clear();
+        if (environment.interrupt.happened()) context.status = exit_code::interrupted;
+        if (!result && all.count == 0) return tl::unexpected(result.error());
+        print(context.out, "moved " + counted(all.count, "message") + stayed(all),
+              moving_record(queue, all), form);
+        if (!result) return tl::unexpected(result.error());
+        return pass.verdict(*result, all.count, context.err);
+    }
+
+    Status look(Context& context, const SelectionPass& pass, const Form& form) const {
         std::map<std::string, std::uint64_t> origins;
-        std::uint64_t seen = 0, next = 0;
-        const auto note = [&](const client::PeekedMessage& message) -> Result<bool> {
-            ++origins[message.origin ? message.origin->queue : ""];
-            ++seen;
-            moving.environment.progress.show(seen, share_of(seen, moving.target));
-            return !moving.environment.interrupt.happened();
+        const auto note = [&origins](const SelectedBatch& batch) -> Status {
+            for (const auto& origin : batch.origins) ++origins[origin];
+            return {};
         };
-        CMQ_TRY(look_through(moving.client, queue, "ready", next, note));
-        if (moving.environment.interrupt.happened()) {
+        const auto result = CMQ_TRY(pass.run(note));
+        pass.environment.progress.clear();
+        if (pass.environment.interrupt.happened()) {
             context.status = exit_code::interrupted;
             return {};
         }
-        moving.environment.progress.clear();
         client::Moved all;
         std::string where;
         for (const auto& [name, count] : origins) {
             const auto target = name.empty()
                                     ? Result<client::QueueDetails>(fail(Code::not_found, ""))
-                                    : moving.client.queue(name);
+                                    : pass.client.queue(name);
             if (!target && !name.empty() && !is_queue_missing(target.error()))
                 return tl::unexpected(target.error());
             (target ? all.count : all.left_alone) += count;
@@ -123,7 +167,7 @@ private:
         }
         print(context.out, "would move " + counted(all.count, "message") + where + stayed(all),
               moving_record(queue, all), form);
-        return {};
+        return pass.verdict(result, all.count, context.err);
     }
 };
 

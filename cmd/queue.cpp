@@ -325,7 +325,9 @@ protected:
     };
 
     virtual Record record_of(const client::PeekedMessage& message, Stamp now) const {
-        return queue_record(message, now);
+        auto record = queue_record(message, now);
+        add_failure(record, message);
+        return record;
     }
 
     Result<Seen> look(Context& context, client::Client& client, const Form& form,
@@ -398,6 +400,7 @@ private:
 struct QueuePeek final : Looking {
     QueuePeek() : Looking("queue peek", "Look at messages without receiving them") {}
     std::uint32_t count = 10;
+    bool takes_dead_letters = false;  // then a table always shows why they failed
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -415,7 +418,12 @@ struct QueuePeek final : Looking {
     /// Adds the first release's name for "next_visible". An export must not have it, because the
     /// second release refuses to import it.
     Record record_of(const client::PeekedMessage& message, Stamp now) const override {
-        auto record = queue_record(message, now);
+        auto record = Looking::record_of(message, now);
+        for (auto& field : record.fields) {
+            auto& column = field.first;
+            if (column.key == "dead_letter_attempts" || column.key == "dead_letter_reason")
+                column.is_detail = !takes_dead_letters;
+        }
         record.fields.push_back({{"visible", ""}, or_none(message.visible)});
         return record;
     }
@@ -423,6 +431,10 @@ struct QueuePeek final : Looking {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        if (form.format == Format::table) {
+            const auto details = client.queue(queue);  // an error recurs below, and is reported
+            takes_dead_letters = details && !details->dead_letter_sources.empty();
+        }
         const auto seen = CMQ_TRY(look(context, client, form, {.most = count}));
         if (seen.is_reader_gone) return context.flush();
         if (seen.has_more && context.reader_of_err() == Reader::terminal)
@@ -487,6 +499,11 @@ struct Export final : Looking {
         arguments.connects();
         arguments.example("cmq export orders > orders.ndjson",
                           "save the queue's messages to a file");
+    }
+
+    /// Leaves out why a dead letter failed: earlier releases refuse to import those keys.
+    Record record_of(const client::PeekedMessage& message, Stamp now) const override {
+        return queue_record(message, now);
     }
 
     Status run(Context& context) override {

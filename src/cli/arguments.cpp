@@ -36,12 +36,6 @@ bool is_option(std::string_view word) {
     return word.size() > 1 && word[0] == '-' && !(word[1] >= '0' && word[1] <= '9');
 }
 
-/// Whether the argument was added by Arguments::words_behind.
-bool is_behind(const Argument& argument) {
-    return argument.kind == Argument::Kind::positional && argument.is_repeated &&
-           !argument.is_required;
-}
-
 std::string shown(const Argument& argument) {
     return argument.kind == Argument::Kind::positional ? label_of(argument) : argument.name;
 }
@@ -184,7 +178,7 @@ Slot* Sorting::find_option(const std::string& name) {
 Slot* Sorting::next_positional() {
     const auto found = std::ranges::find_if(slots_, [](const Slot& slot) {
         const auto& argument = *slot.argument;
-        return argument.kind == Argument::Kind::positional && !is_behind(argument) &&
+        return argument.kind == Argument::Kind::positional && !argument.is_behind &&
                (slot.values.empty() || argument.is_repeated);
     });
     return found == slots_.end() ? nullptr : &*found;
@@ -197,7 +191,7 @@ Slot* Sorting::slot_behind() {
         const auto& argument = *slot.argument;
         if (argument.kind != Argument::Kind::positional) continue;
         if (argument.is_required && slot.values.empty()) return nullptr;
-        if (is_behind(argument)) behind = &slot;
+        if (argument.is_behind) behind = &slot;
     }
     return behind;
 }
@@ -308,6 +302,7 @@ Argument& Arguments::rest(std::string name, std::vector<std::string>& values, st
 Argument& Arguments::words_behind(std::string name, std::vector<std::string>& values,
                                   std::string help) {
     auto& argument = optional(std::move(name), values, std::move(help));
+    argument.is_behind = true;
     argument.is_repeated = true;
     return argument;
 }

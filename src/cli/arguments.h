@@ -173,6 +173,7 @@ struct Argument {
     std::string initial;  // shown as default; empty: none
     bool is_required = false;
     bool is_repeated = false;
+    bool is_behind = false;            // a positional argument that follows `--`
     std::vector<std::string> choices;  // nothing: any value
     Offer offer = Offer::nothing;
     /// Environment variable that is read when the option is absent: true or false for a flag, with

@@ -102,8 +102,8 @@ std::string usage_line(const Command& command, const Arguments& arguments) {
         if (argument.kind != Argument::Kind::positional) continue;
         const auto label = label_of(argument);
         if (argument.is_required) line += ' ' + label;
-        if (!argument.is_required && argument.is_repeated) behind = " [-- " + label + ']';
-        if (!argument.is_required && !argument.is_repeated) line += " [" + label + ']';
+        if (argument.is_behind) behind = " [-- " + label + ']';
+        if (!argument.is_required && !argument.is_behind) line += " [" + label + ']';
     }
     const bool has_options = std::any_of(
         arguments.all().begin(), arguments.all().end(),

@@ -43,6 +43,15 @@ void add_properties(Record& record, const client::KnownMessage& message) {
     record.fields.push_back({{"priority", "PRIORITY", 0, true}, message.priority});
 }
 
+void add_failure(Record& record, const client::KnownMessage& message) {
+    constexpr std::size_t reason_width = 16;
+    const auto& origin = message.origin;
+    record.fields.push_back({{"dead_letter_attempts", "ATTEMPTS", 0, true},
+                             origin ? Value{origin->receives} : Value{}});
+    record.fields.push_back({{"dead_letter_reason", "REASON", reason_width, true},
+                             origin ? or_none(origin->reason) : Value{}});
+}
+
 bool MessagePrinter::print(const Record& fields, const std::string& body) {
     switch (form_.format) {
         case Format::table:

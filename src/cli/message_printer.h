@@ -21,6 +21,8 @@ inline Pairs::value_type base64_mark() { return {"cmq.encoding", "base64"}; }
 
 /// Adds group, tags, attributes and, of a dead letter, the queue that it came from.
 void add_properties(Record& record, const client::KnownMessage& message);
+/// Adds how often a dead letter was tried, and why it failed last.
+void add_failure(Record& record, const client::KnownMessage& message);
 
 class MessagePrinter {
 public:

@@ -24,6 +24,7 @@ Record delivery_record(const client::Message& message, After after) {
          {{"first_received", ""}, message.first_received},
          {{"receives", "RECEIVES"}, message.receives}}};
     add_properties(record, message);
+    add_failure(record, message);
     return record;
 }
 

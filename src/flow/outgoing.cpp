@@ -34,9 +34,19 @@ Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
 }
 
 bool is_from_receive(const std::string& key) {
-    static const std::set<std::string> keys{
-        "version",  "id",           "handle", "enqueued",         "first_received", "receives",
-        "sequence", "next_visible", "phase",  "dead_letter_from", "visible"};
+    static const std::set<std::string> keys{"version",
+                                            "id",
+                                            "handle",
+                                            "enqueued",
+                                            "first_received",
+                                            "receives",
+                                            "sequence",
+                                            "next_visible",
+                                            "phase",
+                                            "dead_letter_from",
+                                            "visible",
+                                            "dead_letter_attempts",
+                                            "dead_letter_reason"};
     return keys.contains(key);
 }
 
