@@ -50,7 +50,7 @@ Cluster::Cluster(std::uint64_t seed, Options options) : chance_(seed), options_(
         [this](engine::Request request, engine::Continuation done) {
             ask(std::move(request), std::move(done));
         },
-        options_.newest >= broker::topic_format);
+        options_.newest);
     next_act_ = next_second_ = clock_.ticks;
     mend_at_ = clock_right_at_ = Steady::max();
     add_node(founder, std::string(broker::node_key_bytes, 'f'), {});

@@ -12,14 +12,20 @@ constexpr std::chrono::seconds patience{15};
 }  // namespace
 
 Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& coverage, Ask ask,
-                     bool has_all)
+                     broker::FormatVersion newest)
     : chance_(seed), clock_(clock), began_(clock.ticks), coverage_(coverage), ask_(std::move(ask)) {
+    const bool has_all = newest >= broker::topic_format;
     const Shop::Kind kinds[] = {{.queue = "orders"},
                                 {.queue = "reminders", .delays = true},
                                 {.queue = "ledger", .rewinds = true},
                                 {.queue = "scrap", .purges = true},
                                 {.queue = "news", .is_fed = has_all}};
-    for (const auto& kind : kinds) shops_.emplace_back(kind, seed += 7, *this);
+    for (auto kind : kinds) {
+        seed += 7;
+        // Each kind has priorities and fairness in every other run.
+        kind.is_ranked = newest >= broker::jobs_format && seed % 2 == 0;
+        shops_.emplace_back(std::move(kind), seed, *this);
+    }
     for (const auto name : {"spring", "summer", "autumn"}) clerks_.emplace_back(name, *this);
     if (!has_all) return;
     lines_.emplace_back(Line::Kind{"repairs"}, seed += 7, *this);

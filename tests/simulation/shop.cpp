@@ -73,6 +73,7 @@ void Shop::open() {
     broker::CreateQueue create{kind_.queue, {}};
     create.attributes.visibility_timeout = hide.count();
     if (kind_.rewinds) create.attributes.rewind = 3600;
+    if (kind_.is_ranked) create.attributes.priorities = create.attributes.fair = true;
     const auto opened = [this] { open_ = true; };
     if (!kind_.is_fed) return open_by(create, broker::Reason::queue_exists, opened);
     open_by(create, broker::Reason::queue_exists, [this, opened] {
@@ -121,8 +122,13 @@ void Shop::send(Operation operation) {
 
 void Shop::post(const std::shared_ptr<Parcel>& parcel) {
     const std::vector<std::string_view> bodies(parcel->bodies.begin(), parcel->bodies.end());
-    const broker::Send send{kind_.queue, parcel->delay, parcel->dedup_id, bodies};
-    const broker::Publish publish{kind_.queue, parcel->dedup_id, {}, bodies};
+    broker::Properties properties;
+    if (kind_.is_ranked) {  // A producer keeps to one chain, so its messages still come in order.
+        properties.group = parcel->producer % 2 == 0 ? "even" : "odd";
+        properties.priority = static_cast<std::uint8_t>(parcel->producer % 3);
+    }
+    const broker::Send send{kind_.queue, parcel->delay, parcel->dedup_id, bodies, {}, properties};
+    const broker::Publish publish{kind_.queue, parcel->dedup_id, properties, bodies};
     counter_.call(
         parcel->operation,
         request_of(kind_.is_fed ? broker::Action{publish} : broker::Action{send}),

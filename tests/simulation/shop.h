@@ -38,10 +38,11 @@ class Shop {
 public:
     struct Kind {
         std::string queue;
-        bool delays = false;   // sends may be delayed
-        bool rewinds = false;  // deleted messages may come back
-        bool purges = false;   // all messages may go
-        bool is_fed = false;   // messages are published to a topic, and come to it from there
+        bool delays = false;     // sends may be delayed
+        bool rewinds = false;    // deleted messages may come back
+        bool purges = false;     // all messages may go
+        bool is_fed = false;     // messages are published to a topic, and come to it from there
+        bool is_ranked = false;  // it has priorities, and is fair
     };
     Shop(Kind kind, std::uint64_t seed, Counter& counter);
 
