@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
+#include "cli/webhook.h"
 #include "cmd/commands.h"
 #include "flow/consumer.h"
 #include "flow/delivery.h"
@@ -296,6 +297,10 @@ private:
         const auto advice = "To change it: cmq subscription set " + topic + ' ' + *name;
         CMQ_TRY(check_same("subscription \"" + full_name + '"', settings_of(present),
                            settings_of(changed(present, options)), advice));
+        if (const auto others = secret_differences(present, options); !others.empty())
+            return fail(Code::exists, "subscription \"" + full_name +
+                                          "\" exists already, and its " + others.front().key +
+                                          " differs. " + advice);
         if (!options.secret.empty() && options.secret != present.secret)
             return fail(Code::exists, "subscription \"" + full_name +
                                           "\" exists already, and may have another secret. " +
