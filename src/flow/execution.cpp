@@ -32,6 +32,7 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
         {"CMQ_MESSAGE_ENQUEUED", to_rfc3339(message.enqueued)},
         {"CMQ_MESSAGE_RECEIVES", std::to_string(message.receives)},
         {"CMQ_MESSAGE_GROUP", message.group},
+        {"CMQ_MESSAGE_PRIORITY", std::to_string(message.priority)},
         {"CMQ_MESSAGE_TAGS", to_text(message.tags)},
         {"CMQ_DEAD_LETTER_FROM", message.origin ? message.origin->queue : ""}};
     constexpr std::size_t value_bytes_max =
