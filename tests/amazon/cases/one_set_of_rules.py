@@ -28,6 +28,15 @@ def cmq_uses_a_fifo_queue(aws):
     assert json.loads(cmq("queue", "show", queue.name, "-o", "json"))["fifo"] is True
 
 
+def a_fair_queue_serves_each_message_group_id_in_turn(aws):
+    name = fresh_name()
+    cmq("queue", "create", name, "--fair")
+    queue = aws.existing_queue(name)
+    for body, group in (("n1", "noisy"), ("n2", "noisy"), ("n3", "noisy"), ("q1", "quiet")):
+        queue.send(body, MessageGroupId=group)
+    assert [message["Body"] for message in queue.drain()] == ["n1", "q1", "n2", "n3"]
+
+
 def a_queue_made_by_cmq_is_listed_with_its_settings(aws):
     name = fresh_name()
     cmq("queue", "create", name, "--visibility-timeout", "2m", "--retention", "2h")
