@@ -26,7 +26,7 @@ static_assert(std::size(trouble_names) == troubles);
 constexpr std::string_view operation_names[] = {
     "send",           "send_batch", "send_delayed", "send_once", "receive",      "remove",
     "extend",         "release",    "rewind",       "purge",     "create_queue", "delete_queue",
-    "describe_queue", "move_back",  "cancel",       "postpone",  "recur"};
+    "describe_queue", "move_back",  "cancel",       "postpone",  "recur",        "remove_by_id"};
 static_assert(std::size(operation_names) == operations);
 
 constexpr std::string_view part_names[] = {"leader", "follower", "candidate", "learner"};

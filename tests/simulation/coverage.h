@@ -66,12 +66,13 @@ enum class Operation : std::uint8_t {
     create_queue,
     delete_queue,
     describe_queue,
-    move_back,  // dead letters to where they were
-    cancel,     // a message that nobody received
-    postpone,   // one that is delayed
-    recur,      // a run of a schedule
+    move_back,     // dead letters to where they were
+    cancel,        // a message that nobody received
+    postpone,      // one that is delayed
+    recur,         // a run of a schedule
+    remove_by_id,  // a message in any phase
 };
-inline constexpr std::size_t operations = 17;
+inline constexpr std::size_t operations = 18;
 
 enum class Part : std::uint8_t { leader, follower, candidate, learner };
 inline constexpr std::size_t parts = 4;

@@ -32,7 +32,8 @@ void Line::act() {
     const auto chosen = draw(100);
     if (chosen < 33) return send();
     if (chosen < 53) return receive(kind_.queue);
-    if (chosen < 80) return remove();
+    if (chosen < 75) return remove();
+    if (chosen < 80) return remove_by_id();
     if (chosen < 84) return cancel();
     if (chosen < 90 && !kind_.keeps_order()) return postpone();
     if (chosen < 94 || kind_.keeps_order()) return release();
@@ -100,14 +101,14 @@ void Line::receive(const std::string& queue) {
         Operation::receive,
         engine::request_of({broker::Namespace{1}, broker::Receive{queue, count}, "a consumer"},
                            std::chrono::seconds{draw(2)}),
-        [this, queue](const broker::Answer& answer) {
+        [this, queue, asked = counter_.now()](const broker::Answer& answer) {
             --asking_;
-            take(answer, queue);
+            take(answer, queue, asked);
         },
         [this] { --asking_; });
 }
 
-void Line::take(const broker::Answer& answer, const std::string& queue) {
+void Line::take(const broker::Answer& answer, const std::string& queue, Moment asked) {
     if (!answer.outcome) return;
     last_came_ = counter_.now();
     const auto& deliveries = std::get<broker::Received>(*answer.outcome).deliveries;
@@ -120,7 +121,7 @@ void Line::take(const broker::Answer& answer, const std::string& queue) {
         const bool is_ours = text_of(name) == text && name.producer < groups_.size() &&
                              name.sequence < groups_[name.producer].messages.size();
         if (!is_ours) return wrong("invented", name);
-        judge(name, together);
+        judge(name, together, asked);
         together.push_back(name);
         leases_.push_back({name, queue, deliveries[at].handle.value});
     }
@@ -130,9 +131,9 @@ bool Line::is_settled(const Message& message) const {
     return !message.acknowledged || message.deletes > 0 || counter_.now() - message.sent > kept;
 }
 
-void Line::judge(Name name, const std::vector<Name>& together) {
+void Line::judge(Name name, const std::vector<Name>& together, Moment asked) {
     if (find(name).refused) wrong("refused, yet there", name);
-    if (find(name).deleted) wrong("deleted, yet there", name);
+    if (find(name).deleted && asked > find(name).seen_until) wrong("deleted, yet there", name);
     if (counter_.now() < find(name).not_before) wrong("comes before its time", name);
     if (!kind_.keeps_order()) return;
     auto& [messages, settled, busy] = groups_[name.producer];
@@ -165,8 +166,46 @@ void Line::remove() {
         [] {});
 }
 
+/// One of the latest of a group, whatever has become of it: looks it up, then deletes it.
+void Line::remove_by_id() {
+    constexpr std::size_t latest = 4;
+    const auto number = draw(groups_.size());
+    const auto sent = groups_[number].messages.size();
+    if (sent == 0) return;
+    const Name name{static_cast<std::uint32_t>(number), sent - 1 - draw(std::min(sent, latest))};
+    if (!find(name).acknowledged) return;
+    const auto queue = std::make_shared<std::string>(
+        kind_.keeps_order() || draw(4) > 0 ? kind_.queue : kind_.dead_letters);
+    const broker::Query query{broker::Namespace{1}, broker::FindMessages{*queue, {find(name).id}}};
+    counter_.call(
+        Operation::remove_by_id, engine::Look{query, queue},
+        [this, name, queue, was_deleted = find(name).deleted](const broker::Answer& answer) {
+            if (!answer.outcome) return;
+            for (const auto& item : std::get<broker::Peeked>(*answer.outcome).items) {
+                if (item.id != find(name).id) wrong("another was found by its id", name);
+                if (was_deleted) wrong("deleted, yet there", name);
+                remove_found(name, *queue, {item.sequence, item.id});
+            }
+        },
+        [] {});
+}
+
+void Line::remove_found(Name name, const std::string& queue, broker::Selected found) {
+    ++find(name).deletes;
+    counter_.call(
+        Operation::remove_by_id, request_of(broker::DeleteSelected{queue, {found}}),
+        [this, name](const broker::Answer& answer) {
+            if (is_unknown(answer)) return;
+            const bool done = answer.outcome && std::get<broker::Moved>(*answer.outcome).count > 0;
+            ended(name, done);
+            if (done) find(name).seen_until = counter_.now();
+        },
+        [] {});
+}
+
 void Line::ended(Name name, bool done) {
     auto& message = find(name);
+    if (done && message.deleted) wrong("deleted twice", name);
     message.deleted |= done;
     if (!done) --message.deletes;
 }
@@ -231,6 +270,10 @@ void Line::release() {
     if (!lease) return;
     broker::ChangeVisibility change{lease->queue, lease->handle, 0};
     if (draw(2) == 0) change.delay = static_cast<std::int64_t>(draw(3));
+    if (draw(3) == 0) {
+        change.reason = "exit status 3";
+        change.dead_letter = !kind_.keeps_order() && lease->queue == kind_.queue && draw(2) == 0;
+    }
     counter_.call(
         Operation::release, request_of(change), [](const broker::Answer&) {}, [] {});
 }

@@ -3,6 +3,7 @@
 //
 //     a group's message comes when all before it were deleted, or with them in one answer
 //     what was deleted or cancelled never comes again, wherever it lay
+//     what was deleted by its id is not there for any request that begins later
 //     what is delayed does not come before its time
 //     when nothing is left every acknowledged message was received and deleted
 #pragma once
@@ -37,6 +38,8 @@ private:
         broker::MessageId id{};
         bool acknowledged = false, refused = false, deleted = false;
         unsigned deletes = 0;  // that may have been done
+        /// Deleted by its id, it may still be in answers to requests that began by then.
+        Moment seen_until = Moment::min();
     };
     struct Group {
         std::vector<Message> messages;
@@ -54,12 +57,14 @@ private:
     void send();
     void receive(const std::string& queue);
     void remove();
+    void remove_by_id();
+    void remove_found(Name name, const std::string& queue, broker::Selected found);
     void release();
     void move_back();
     void cancel();
     void postpone();
-    void take(const broker::Answer& answer, const std::string& queue);
-    void judge(Name name, const std::vector<Name>& together);
+    void take(const broker::Answer& answer, const std::string& queue, Moment asked);
+    void judge(Name name, const std::vector<Name>& together, Moment asked);
     bool is_settled(const Message& message) const;
     std::optional<Lease> draw_lease();
     std::optional<Name> draw_unread();

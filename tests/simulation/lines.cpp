@@ -14,7 +14,7 @@ using namespace cmq::simulation;
 
 namespace {
 
-enum class Fault { none, jumbles, loses, repeats, cancels_nothing };
+enum class Fault { none, jumbles, loses, repeats, cancels_nothing, ignores_ids };
 
 /// One message after the other, the next when the one before is deleted; or not, with a fault.
 class Careless final : public Counter {
@@ -25,6 +25,8 @@ public:
               std::function<void()>) override {
         now_ += std::chrono::milliseconds{10};
         if (std::holds_alternative<engine::Poll>(request)) return answered(next());
+        if (const auto* look = std::get_if<engine::Look>(&request))
+            return answered({look_up(std::get<broker::FindMessages>(look->query.question)), {}});
         const auto command = broker::decode(std::get<engine::Proposal>(request).command);
         REQUIRE(command);
         answered({done(command->action), {}});
@@ -49,6 +51,13 @@ private:
         }
         if (const auto* cancel = std::get_if<broker::CancelMessage>(&action))
             return this->cancel(cancel->id);
+        if (const auto* selected = std::get_if<broker::DeleteSelected>(&action)) {
+            const auto is_it = [&](const Message& one) {
+                return one.id == selected->messages[0].id;
+            };
+            return broker::Moved{fault_ == Fault::ignores_ids ? 1
+                                                              : std::erase_if(messages_, is_it)};
+        }
         if (const auto* change = std::get_if<broker::ChangeVisibility>(&action)) {
             if (const auto found = find(change->handle); found != messages_.end())
                 found->handle = 0;
@@ -64,6 +73,13 @@ private:
             messages_.erase(found);
         }
         return broker::Deleted{};
+    }
+
+    broker::Outcome look_up(const broker::FindMessages& question) const {
+        broker::Peeked peeked;
+        if (std::ranges::count(messages_, question.ids[0], &Message::id) > 0)
+            peeked.items.emplace_back().id = question.ids[0];
+        return peeked;
     }
 
     broker::Outcome cancel(broker::MessageId id) {
@@ -116,6 +132,7 @@ TEST_SUITE("simulation") {
         CHECK(verdict_with(Fault::repeats).find("deleted, yet there") != std::string::npos);
         CHECK(verdict_with(Fault::loses) != "");
         CHECK(verdict_with(Fault::cancels_nothing).find("deleted, yet there") != std::string::npos);
+        CHECK(verdict_with(Fault::ignores_ids).find(": deleted") != std::string::npos);
     }
 
     SCENARIO("a track that replicas tell differently, or that makes no sense, is missed") {

@@ -130,6 +130,7 @@ private:
         if (chance == 0) return pass_time();
         if (chance == 1) return settle();
         if (chance == 2) return random_.below(2) == 0 ? rewind_twice(name) : consume(name);
+        if (chance == 17 && has_more_) return void(run(on_single_messages(name)));
         if (chance < 18) {
             run(some_action(name, chance));
         } else {
@@ -172,6 +173,28 @@ private:
         // A redrive does not expire messages of its target, and turns depend on which groups exist.
         if (order_ == Order::ranked) run(Unreceive{retried, {}});
         return {names[2], {}, 0, 100};
+    }
+
+    /// Deletes or redrives messages in any phase, or gives one back with a reason.
+    Action on_single_messages(std::string_view name) {
+        const auto kind = random_.below(4);
+        if (kind == 0) {
+            ChangeVisibility change{name, some_handle()};
+            change.reason = random_.pick({"", "exit status 3", "HTTP 422"});
+            change.dead_letter = random_.below(2) == 0;
+            return change;
+        }
+        if (kind == 1) name = redrive_all().queue;
+        std::vector<Selected> some{{Sequence{random_.below(100)}, MessageId{1}}};  // a wrong id
+        const auto queue = model_.queues().find(std::string(name));
+        const bool has_any = queue != model_.queues().end() && !queue->second.messages.empty();
+        for (auto left = has_any ? random_.below(8) : 0; left > 0; --left) {
+            const auto& all = queue->second.messages;
+            const auto& message = all[random_.below(all.size())];
+            some.push_back({Sequence{message.sequence}, message.id});
+        }
+        if (kind == 1) return RedriveSelected{name, some};
+        return DeleteSelected{name, some};
     }
 
     CancelMessage cancel(const char* name) {
@@ -322,6 +345,15 @@ private:
             compare("peek rewind", describe(state_->ask(Query{Namespace{1}, look}, later)),
                     describe(queue.peek_rewind(some, later)), action);
         }
+        if (random_.below(10) == 0) {
+            const auto id = some_message(queue);
+            auto wanted = queue;
+            std::erase_if(wanted.messages, [id](const ModelMessage& message) {
+                return message.id != id || message.phase == ModelMessage::Phase::done;
+            });
+            const Query find{Namespace{1}, FindMessages{name, {id}}};
+            compare("find", describe(state_->ask(find, later)), peeked(wanted), action);
+        }
         for (const auto& message : queue.messages) {
             if (!state_->live(message.body.index))
                 note("a body that is wanted is not live", action);
@@ -365,6 +397,9 @@ private:
                 item.phase = Phase::deleted;
                 item.until = message.born + std::chrono::seconds(queue.attributes.rewind);
             }
+            if (!message.origin.empty())
+                item.origin = std::make_shared<const Origin>(
+                    Origin{message.origin, {}, message.tried, message.reason});
             all.items.push_back(item);
         }
         return describe(all);

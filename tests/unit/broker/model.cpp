@@ -68,6 +68,9 @@ struct Describe {
                     std::to_string(item.id.value) + " " + text(item.body) + " " +
                     std::to_string(static_cast<int>(item.phase)) + " " + text(item.enqueued) + " " +
                     text(item.until) + " " + std::to_string(item.receives) + "]";
+            if (const auto& origin = item.origin)
+                line += " from " + origin->queue + " " + std::to_string(origin->receives) + " " +
+                        origin->reason;
         }
         return line;
     }
@@ -91,6 +94,13 @@ struct Describe {
         return "rewind to " + text(peeked.to) + " " + std::to_string(peeked.count);
     }
 };
+
+std::vector<ModelMessage>::iterator find_selected(ModelQueue& queue, const Selected& selected) {
+    return std::ranges::find_if(queue.messages, [&](const ModelMessage& message) {
+        return message.sequence == selected.sequence.value && message.id == selected.id &&
+               message.phase != ModelMessage::Phase::done;
+    });
+}
 
 struct QueueOf {
     template <class Command>
@@ -167,6 +177,7 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
             first->phase = Phase::returned;
         } else if (is_dead(*first)) {
             dead.push_back(*first);
+            dead.back().reason = "timeout";
             messages.erase(messages.begin() + (first - messages.data()));
         } else {
             come_back(*first, first->until);
@@ -230,6 +241,8 @@ void ModelQueue::add_moved(const ModelMessage& message, const std::string& origi
     moved.group = message.group;
     moved.priority = message.priority;
     moved.origin = origin;
+    moved.reason = message.reason;
+    moved.tried = message.receives;
     moved.is_moved = true;
     add(moved);
 }
@@ -310,6 +323,8 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     pass(queue, now);
     if (const auto* cancel = std::get_if<CancelMessage>(&action)) return on(queue, *cancel, now);
     if (const auto* move = std::get_if<MoveMessages>(&action)) return on(queue, *move, now);
+    if (const auto* some = std::get_if<DeleteSelected>(&action)) return on(queue, *some);
+    if (const auto* some = std::get_if<RedriveSelected>(&action)) return on(queue, *some, now);
     if (const auto* set = std::get_if<SetQueueAttributes>(&action)) return on(queue, *set, now);
     if (const auto* send = std::get_if<Send>(&action)) return on(queue, *send, now, index);
     if (const auto* receive = std::get_if<Receive>(&action)) {
@@ -445,11 +460,14 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     auto* message = queue.leased(change.handle);
     if (message == nullptr) return refusal(Reason::handle_invalid);
     if (change.delay && change.timeout > 0) return refusal(Reason::delay_out_of_range);
+    if (change.dead_letter && queue.attributes.dead_letters.empty())
+        return refusal(Reason::dead_letters);
     const auto until = now + seconds(change.timeout);
     message->until = until;
     if (change.timeout != 0) return VisibilityChanged{until};
-    if (queue.is_dead(*message)) {
-        const auto dead = *message;
+    if (change.dead_letter || queue.is_dead(*message)) {
+        auto dead = *message;
+        dead.reason = change.reason.empty() ? "released" : change.reason;
         queue.messages.erase(queue.messages.begin() + (message - queue.messages.data()));
         bury(queue, {dead}, now);
     } else {
@@ -526,6 +544,30 @@ Outcome Model::on(ModelQueue& queue, const MoveMessages& command, Stamp now) {
         at = queue.messages.erase(at);
     }
     return Moved{moved, 0, {}, {}};
+}
+
+Outcome Model::on(ModelQueue& queue, const DeleteSelected& command) {
+    Moved deleted;
+    for (const auto& selected : command.messages) {
+        const auto found = find_selected(queue, selected);
+        if (found == queue.messages.end()) continue;
+        queue.messages.erase(found);
+        ++deleted.count;
+    }
+    return deleted;
+}
+
+Outcome Model::on(ModelQueue& queue, const RedriveSelected& command, Stamp now) {
+    Moved moved;
+    for (const auto& selected : command.messages) {
+        const auto found = find_selected(queue, selected);
+        if (found == queue.messages.end() || found->origin.empty()) continue;
+        ++next_message_;
+        ++moved.count;
+        queues_.at(found->origin).add_moved(*found, {}, now);
+        queue.messages.erase(found);
+    }
+    return moved;
 }
 
 Outcome Model::on(ModelQueue& queue, const RewindQueue& command, Stamp now) {

@@ -31,6 +31,8 @@ struct ModelMessage {
     std::string origin{};
     bool is_moved = false;  // not found by its id any more
     std::uint8_t priority = 0;
+    std::string reason{};     // of its last failure; of a dead letter, in the queue it came from
+    std::uint32_t tried = 0;  // receives in that queue
 
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
     bool held() const { return phase != Phase::fresh && phase != Phase::done; }
@@ -88,6 +90,8 @@ private:
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
     Outcome on(ModelQueue& queue, const CancelMessage& command, Stamp now);
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
+    Outcome on(ModelQueue& queue, const DeleteSelected& command);
+    Outcome on(ModelQueue& queue, const RedriveSelected& command, Stamp now);
     Outcome on(const CreateQueue& command, Stamp now);
     Outcome on(const RunSchedule& command, Stamp now, LogIndex index);
     Outcome on(ModelQueue& queue, const SetQueueAttributes& command, Stamp now);

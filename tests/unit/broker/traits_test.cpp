@@ -100,6 +100,7 @@ TEST_SUITE("unit/broker") {
         CHECK(since(7) == places_of<MoveClock, EndTransactions>());
         CHECK(since(10) == places_of<SkipNumbers>());
         CHECK(since(11) == places_of<RepairQueryLimits>());
+        CHECK(since(12) == places_of<DeleteSelected, RedriveSelected>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -119,6 +120,8 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Receive>([](auto& c) { c.sqs_rules = true; }) == 9);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.may_be_late = true; }) == 9);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.delay = 0; }) == 3);
+        CHECK(version_with<ChangeVisibility>([](auto& c) { c.reason = "timeout"; }) == 12);
+        CHECK(version_with<ChangeVisibility>([](auto& c) { c.dead_letter = true; }) == 12);
         CHECK(version_with<Publish>([](auto& c) { c.dedup_by = DedupBy::content; }) == 9);
         CHECK(version_with<Publish>([](auto& c) { c.has_envelope = true; }) == 9);
         CHECK(version_with<Subscribe>([](auto& c) { c.policy = "{}"; }) == 9);
@@ -151,7 +154,8 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::cost, Cost::publish) == places_of<Publish>());
         CHECK(having(&Traits::cost, Cost::receive) == places_of<Receive>());
         CHECK(having(&Traits::cost, Cost::free) ==
-              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions>());
+              places_of<DeleteMessages, DeleteSelected, ChangeVisibility, Unreceive,
+                        EndTransactions>());
         CHECK(Send{"q", 0, "id", {}}.traits().target == "q");
         CHECK(Receive{"q"}.traits().target == "q");
         CHECK(Publish{"t", "id", {}, {}}.traits().target == "t");
@@ -161,7 +165,8 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::effect, Effect::enqueues) ==
               places_of<Send, Publish, EndTransactions, RunSchedule>());
         CHECK(having(&Traits::effect, Effect::empties) == places_of<ClearQueue, DeleteQueue>());
-        CHECK(having(&Traits::effect, Effect::uses_ids) == places_of<MoveMessages, SkipNumbers>());
+        CHECK(having(&Traits::effect, Effect::uses_ids) ==
+              places_of<MoveMessages, RedriveSelected, SkipNumbers>());
         CHECK(having(&Traits::effect, Effect::may_use_ids) == places_of<Tick>());
         CHECK(ClearQueue{"q"}.traits().target == "q");
         CHECK(DeleteQueue{"q"}.traits().target == "q");
