@@ -80,6 +80,22 @@ Outcome run_old(const chaos::Nodes& nodes, std::vector<std::string> words) {
     return run(words, options);
 }
 
+/// Before format 12, a message is not deleted by its id, and is released without its reason.
+void check_single_message_early(const chaos::Nodes& nodes, const std::string& queue) {
+    auto client = client::Client::open(nodes.broker());
+    REQUIRE(client);
+    REQUIRE(client->create_queue(queue, {}));
+    REQUIRE(client->send(queue, std::vector<std::string>{"job"}));
+    const auto first = client->receive(queue, {});
+    REQUIRE(first);
+    const std::vector<client::Selected> selected{{0, first->front().id}};
+    const auto deleted = client->delete_selected(queue, selected);
+    REQUIRE_FALSE(deleted);
+    CHECK(deleted.error().message.ends_with("(11032)"));
+    CHECK(client->release(queue, first->front().handle, {}, {"exit status 3", true}));
+    CHECK(client->receive(queue, {}));
+}
+
 void check_refused(const Outcome& outcome) {
     CHECK(outcome.status == 7);
     CHECK_MESSAGE(outcome.err.find(too_old) != std::string::npos, outcome.err);
@@ -105,6 +121,7 @@ TEST_SUITE("cluster") {
             CHECK(in_force(nodes) == older);
             const auto early = run_new({"topic", "create", "news"});
             CHECK_MESSAGE(early.err.find("once all nodes run") != std::string::npos, early.err);
+            check_single_message_early(nodes, "early-" + std::to_string(node));
             replace_program(nodes, node);
         }
         await("the newest format is in force", [&] { return in_force(nodes) == newest; });

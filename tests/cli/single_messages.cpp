@@ -1,0 +1,215 @@
+// One bad message: it is deleted or redriven by its id or its content, and says why it failed.
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "client/client.h"
+#include "tests/support/await.h"
+#include "tests/support/fake_broker.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
+#include "tests/support/raw_server.h"
+#include "tests/support/text.h"
+
+namespace cmq::single_messages_test {
+namespace {
+
+using support::broker;
+using support::good;
+using support::has;
+using Json = nlohmann::json;
+using Words = std::vector<std::string>;
+
+/// Runs a command that prints one id, and returns it.
+std::string id_from(const Words& words) {
+    const auto out = good(words).out;
+    return out.substr(0, out.find('\n'));
+}
+
+std::string bodies_in(const std::string& queue) {
+    return broker().cmq({"queue", "peek", queue, "--count", "1000"}).out;
+}
+
+/// Creates `queue`, whose messages go to `queue`-dead after one failure.
+void create_with_dead_letters(const std::string& queue) {
+    good({"queue", "create", queue + "-dead"});
+    good({"queue", "create", queue, "--max-receives", "1", "--dead-letter", queue + "-dead"});
+}
+
+void fail_next(const std::string& queue, int count = 1) {
+    const Words words{"receive", queue, "--count", std::to_string(count), "--exec", "false"};
+    REQUIRE(broker().cmq(words).status != 0);
+}
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    TEST_CASE("single messages: one is deleted by its id in every state, and for good") {
+        good({"queue", "create", "states", "--retry-delay", "1h", "--visibility-timeout", "1h"});
+        const auto retried = id_from({"send", "states", "retried"});
+        good({"release", "states",
+              id_from({"receive", "states", "--no-ack", "-o", "template={handle}"})});
+        const auto in_flight = id_from({"send", "states", "in flight"});
+        const auto handle = id_from({"receive", "states", "--no-ack", "-o", "template={handle}"});
+        const auto delayed = id_from({"send", "states", "--delay", "1h", "delayed"});
+        const auto ready = id_from({"send", "states", "ready"});
+        good({"send", "states", "kept"});
+        REQUIRE(good({"queue", "peek", "states", "-o", "template={phase}"}).out ==
+                "delayed\nin-flight\ndelayed\nready\nready\n");
+
+        Words words{"delete", "states", "--id", retried, "--id", in_flight, "--id", delayed};
+        words.insert(words.end(), {"--id", ready, "--id", ready, "--dry-run"});
+        CHECK(good(words).out == "would delete 4 messages\n");
+        words.pop_back();
+        CHECK(good(words).out == "deleted 4 messages\n");
+        CHECK(broker().cmq({"delete", "states", handle}).status == 3);
+        CHECK(good({"queue", "peek", "states", "--phase", "all"}).out == "kept\n");
+    }
+
+    TEST_CASE("single messages: ids that are not there, and wrong arguments, are errors") {
+        good({"queue", "create", "errors"});
+        const auto id = id_from({"send", "errors", "one"});
+        const auto none = broker().cmq({"delete", "errors", "--id", "5"});
+        CHECK(none.status == 3);
+        CHECK_MESSAGE(has(none.err, "no message has the id 5"), none.err);
+        CHECK(broker().cmq({"delete", "errors", "--id", id, "--match", "== two"}).status == 3);
+        CHECK(broker().cmq({"delete", "nowhere", "--id", id}).status == 3);
+        CHECK(broker().cmq({"queue", "redrive", "errors", "--id", id}).status == 7);
+        for (const Words& more :
+             {Words{}, Words{"--id", ""}, Words{"--id", id, "--id", "x"}, Words{"--id", id, "7"},
+              Words{"7", "--dry-run"}, Words{"--match", ""}, Words{"--match", "/a ~ ("}}) {
+            Words words{"delete", "errors"};
+            words.insert(words.end(), more.begin(), more.end());
+            CHECK(broker().cmq(words).status == 2);
+        }
+        CHECK(good({"delete", "errors", "--match", "== two"}).out == "deleted 0 messages\n");
+        CHECK(bodies_in("errors") == "one\n");
+        const auto some = broker().cmq({"delete", "errors", "--id", id, "--id", "5", "-o", "json"});
+        CHECK(some.status == 10);
+        CHECK(Json::parse(some.out) ==
+              Json{{"version", 1}, {"queue", "errors"}, {"deleted", 1}, {"failed", 1}});
+    }
+
+    TEST_CASE("single messages: a condition selects across pages and batches") {
+        good({"queue", "create", "many"});
+        good({"send", "many", "--lines"}, support::numbered_lines(350));
+        CHECK(good({"delete", "many", "--match", "> 2", "--match", "< 350"}).out ==
+              "deleted 347 messages\n");
+        CHECK(bodies_in("many") == "1\n2\n350\n");
+    }
+
+    TEST_CASE("single messages: a FIFO group goes on without the one that blocked it") {
+        good({"queue", "create", "line.fifo", "--visibility-timeout", "1h"});
+        for (const auto* body : {"first", "second", "third"})
+            good({"send", "line.fifo", "--group", "g", body});
+        const auto first = id_from({"receive", "line.fifo", "--no-ack", "-o", "template={id}"});
+        good({"delete", "line.fifo", "--match", "== second"});
+        CHECK(broker().cmq({"receive", "line.fifo"}).status == 4);
+        good({"delete", "line.fifo", "--id", first});
+        CHECK(good({"receive", "line.fifo"}).out == "third\n");
+    }
+
+    TEST_CASE("single messages: a webhook gets the next one when the rejected one is deleted") {
+        support::RawServer server;
+        good({"topic", "create", "events"});
+        good({"subscribe", "events", "hook", "--to", server.url(), "--content", "body"});
+        const auto bad = id_from({"publish", "events", "bad"});
+        good({"publish", "events", "fine"});
+        const auto takes_next = [&server] {
+            auto connection = server.accept();
+            const bool is_fine = connection.read_request().ends_with("fine");
+            connection.write(std::string("HTTP/1.1 ") + (is_fine ? "204 OK" : "500 No") +
+                             "\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+            return is_fine;
+        };
+        REQUIRE_FALSE(takes_next());
+        CHECK(good({"delete", "events.hook", "--id", bad}).out == "deleted 1 message\n");
+        support::await("the next message is pushed", takes_next);
+    }
+
+    TEST_CASE("single messages: dead letters are redriven or deleted by the ids they always had") {
+        create_with_dead_letters("jobs");
+        Words ids;
+        for (const auto* body : {"1", "2", "3", "4"})
+            ids.push_back(id_from({"send", "jobs", body}));
+        for (std::size_t failed = 0; failed < ids.size(); ++failed) fail_next("jobs");
+        REQUIRE(good({"receive", "jobs-dead", "--no-ack"}).out == "1\n");
+
+        CHECK(good({"queue", "redrive", "jobs-dead", "--id", ids[0], "--dry-run"}).out ==
+              "would move 1 message; 1 to jobs\n");
+        CHECK(bodies_in("jobs").empty());
+        CHECK(good({"queue", "redrive", "jobs-dead", "--id", ids[0]}).out == "moved 1 message\n");
+        CHECK(broker().cmq({"queue", "redrive", "jobs-dead", "--id", ids[0]}).status == 3);
+        CHECK(good({"queue", "redrive", "jobs-dead", "--match", "== 3"}).out ==
+              "moved 1 message\n");
+        good({"delete", "jobs-dead", "--id", ids[1]});
+        CHECK(bodies_in("jobs-dead") == "4\n");
+        good({"delete", "jobs", "--id", ids[2]});
+        CHECK(good({"receive", "jobs", "-o", "template={id} {receives}"}).out == ids[0] + " 1\n");
+    }
+
+    TEST_CASE("single messages: a subscription gets back only its own dead letters") {
+        good({"queue", "create", "unread"});
+        good({"topic", "create", "news"});
+        for (const auto* name : {"a", "b"})
+            good({"subscribe", "news", name, "--max-receives", "1", "--dead-letter", "unread"});
+        good({"subscribe", "news", "c"});
+        const auto first = id_from({"publish", "news", "first"});
+        good({"publish", "news", "second"});
+        for (const auto* name : {"news.a", "news.a", "news.b", "news.b"}) fail_next(name);
+
+        CHECK(good({"queue", "redrive", "news.a", "--id", first}).out == "moved 1 message\n");
+        CHECK(good({"queue", "redrive", "news.b", "--dry-run"}).out ==
+              "would move 2 messages; 2 to news.b\n");
+        CHECK(good({"queue", "redrive", "news.b"}).out == "moved 2 messages\n");
+        CHECK(bodies_in("news.a") == "first\n");
+        CHECK(bodies_in("news.b") == "first\nsecond\n");
+        CHECK(bodies_in("unread") == "second\n");
+        CHECK(broker().cmq({"queue", "redrive", "news.c"}).status == 2);
+    }
+
+    TEST_CASE("single messages: a dead letter says how often it was tried, and why it failed") {
+        create_with_dead_letters("why");
+        good({"send", "why", "--lines"}, "fails\nhangs\n");
+        fail_next("why");
+        good({"receive", "why", "--no-ack"});
+        good({"clock", "advance", "1m"});
+        CHECK(broker().cmq({"receive", "why"}).status == 4);
+
+        const std::string form = "template={dead_letter_attempts} {dead_letter_reason}";
+        CHECK(good({"queue", "peek", "why-dead", "-o", form}).out ==
+              "1 exit status 1\n1 timeout\n");
+        const auto table = good({"queue", "peek", "why-dead", "-o", "table"}).out;
+        CHECK_MESSAGE((has(table, "REASON") && has(table, "exit status 1")), table);
+        CHECK_FALSE(has(good({"export", "why-dead"}).out, "dead_letter_reason"));
+        const auto line = good({"receive", "why-dead", "-o", "ndjson"}).out;
+        CHECK(Json::parse(line)["dead_letter_attempts"] == 1);
+        CHECK(Json::parse(line)["dead_letter_reason"] == "exit status 1");
+        good({"send", "why", "--ndjson"}, line);
+        CHECK(Json::parse(good({"receive", "why", "-o", "ndjson"}).out)["dead_letter_reason"]
+                  .is_null());
+    }
+
+    TEST_CASE("single messages: a cluster without format 12 still takes a message back") {
+        support::FakeBroker old;
+        old.on("ChangeMessageVisibility", [](const support::FakeBroker::Form& form) {
+            return form.contains("reason") || form.contains("deadLetter")
+                       ? R"({"code":4460,"message":"(11032)available once all nodes run it"})"
+                       : R"({"code":0,"message":"","nextVisibleTime":1})";
+        });
+        auto client = client::Client::open({.endpoints = old.url(), .signer = {"id", "key"}});
+        REQUIRE(client);
+        CHECK(client->release("q", "7", {}, {"exit status 3", true}));
+        REQUIRE(old.requests().size() == 2);
+        CHECK(old.requests()[0].at("reason") == "exit status 3");
+        CHECK(old.requests()[1].at("receiptHandle") == "7");
+
+        const auto refused = broker().cmq({"delete", "q", "--id", "7", "--endpoint", old.url()});
+        CHECK(refused.status != 0);
+        CHECK_MESSAGE(has(refused.err, "too old"), refused.err);
+    }
+}
+
+}  // namespace cmq::single_messages_test
