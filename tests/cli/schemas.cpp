@@ -186,6 +186,7 @@ void use_topics(Session& cmq) {
     cmq.all_forms("publish news --tag a --tag b hello");
     cmq("receive news.own");
     cmq.all_forms("subscription list news");
+    cmq("top --count 1 --interval 100ms -o ndjson");
     for (const std::string name : {"taken", "refused", "unheard"}) {
         cmq("subscription test news " + name);
         cmq("subscription show news " + name);
