@@ -43,7 +43,7 @@ std::string answer_push(RawServer& server, int status) {
 }
 
 Json first_dead_letter(const std::string& queue) {
-    return Json::parse(good({"peek", queue, "-n", "1", "-o", "ndjson"}).out);
+    return Json::parse(good({"queue", "peek", queue, "--count", "1", "-o", "ndjson"}).out);
 }
 
 }  // namespace
@@ -114,7 +114,7 @@ TEST_SUITE("cli") {
         good({"topic", "create", "pulled"});
         good({"subscribe", "pulled", "jobs", "--dead-letter", "unread", "--max-receives", "1"});
         good({"publish", "pulled", "job"});
-        broker().cmq({"receive", "pulled.jobs", "--exec", "exit 3"});
+        broker().cmq({"receive", "pulled.jobs", "--exec", "false"});
         shown_when("pulled.jobs", "dead_lettered", 1);
         CHECK(first_dead_letter("unread")["dead_letter_from"] == "pulled.jobs");
         good({"queue", "redrive", "unread"});

@@ -72,6 +72,7 @@ std::vector<Command> one_of_each() {
         {Namespace{1}, Publish{"topic", "dedup", {}, {"one", "two"}, {}, DedupBy::id, true}},
         {Namespace{1}, Subscribe{.topic = "topic", .name = "name", .policy = "{}"}},
         {Namespace{1}, SetSubscription{.topic = "topic", .name = "name", .policy_of_body = false}},
+        {Namespace{1}, Settle{"topic.name", {1}, {2}, 3, -1, "failure", false, "HTTP 422"}},
         {{}, SkipNumbers{stamp_of(1LL << 40)}},
         {{}, RaiseFormat{{2}, {}}},
         {{}, RaiseFormat{{300}, {NodeId{65'537}, NodeId{131'073}}}},

@@ -71,7 +71,8 @@ STORED(OfSubscription, "topics.h", "policy", &Subscription::protocol, &Subscript
        &Subscription::secret, &Subscription::filter, &Subscription::retry, &Subscription::content,
        &Subscription::attributes, &Subscription::lifetime, &Subscription::renewed,
        &Subscription::move_at, &Subscription::backlog, &Subscription::dropped,
-       &Subscription::failure, &Subscription::failed_at);
+       &Subscription::failure, &Subscription::failed_at, &Subscription::delivered,
+       &Subscription::dead_lettered);
 STORED(OfBacklog, "backlog.h", "bytes_", &Backlog::sections_);
 STORED(OfStream, "streams.h", "", &StreamPosition::last, &StreamPosition::used);
 STORED(OfSchedule, "schedules.h", "", &Schedule::view);

@@ -113,12 +113,18 @@ TEST_SUITE("unit/cluster") {
         subscription.tags = {"a", "b"};
         subscription.attributes.parallel = 9;
         subscription.failed_at = stamp_of(-1);
+        subscription.dead_lettered = 5;
         subscription.queue.sources = {{broker::QueueId{1}, "one"}};
         const auto told = sent(broker::Described{3, {}, {}, {subscription}}).subscriptions.at(0);
         CHECK(told.tags == subscription.tags);
         CHECK(told.attributes.parallel == 9);
         CHECK(told.failed_at == stamp_of(-1));
         CHECK(told.queue.sources == subscription.queue.sources);
+        CHECK(told.dead_lettered == 5);
+        broker::SubscriptionList list;
+        list.subscriptions.emplace_back().counts = broker::SubscriptionCounts{1, 2, 3, 4, "down"};
+        const auto listed = sent(list).subscriptions.at(0).counts;
+        CHECK(listed.value_or(broker::SubscriptionCounts{}).failure == "down");
         broker::QueueCounts counts;
         counts.parked = 3;
         counts.modified = stamp_of(7);

@@ -126,7 +126,7 @@ TEST_SUITE("unit/push") {
             attributes.final_4xx = true;
             Rejecting world(attributes, Retry::backoff);
             world.refusal = status(code);
-            REQUIRE(world.set({.max_messages = 1}));
+            REQUIRE(world.set({.max_messages = 1, .any_range = true}));
             REQUIRE(world.send());
             world.live(5min);
             CHECK(world.attempts.size() <= 31);
