@@ -173,14 +173,14 @@ TEST_SUITE("cli") {
         CHECK(target() == "none\n");
     }
 
-    SCENARIO("dead letters of a queue that the file does not name make no chain either") {
+    SCENARIO("dead letters of a queue that the file does not name make no cycle either") {
         const Own own;
         REQUIRE(own.apply("queues: {failed: {}, orders: {max_receives: 5, dead_letter: failed}}")
                     .status == 0);
-        const auto chain =
-            own.apply("queues: {fresh: {}, failed: {max_receives: 5, dead_letter: fresh}}");
-        CHECK(chain.status == exit_usage);
-        CHECK_MESSAGE(has(chain.err, "takes the dead letters of queue \"orders\""), chain.err);
+        const auto cycle =
+            own.apply("queues: {fresh: {}, failed: {max_receives: 5, dead_letter: orders}}");
+        CHECK(cycle.status == exit_usage);
+        CHECK_MESSAGE(has(cycle.err, "of queue \"failed\" lead back to it"), cycle.err);
         CHECK_FALSE(has(own.names("queue"), "fresh"));
     }
 
