@@ -63,7 +63,14 @@ Result<std::string> Client::create_queue(std::string_view queue,
     auto parameters = with_attributes(queue, with);
     if (!broker::is_plain_name(queue)) parameters.emplace_back("anyName", "true");
     const auto answer = CMQ_TRY(session_->call("CreateQueue", parameters));
-    return decode_queue_id(answer);
+    auto id = decode_queue_id(answer);
+    if (!id || !broker::is_ranked(broker::usual_attributes(queue, with))) return id;
+    // An older broker ignores these attributes. Without an answer here, the queue is still created.
+    const auto created = this->queue(queue);
+    if (!created || broker::is_ranked(created->attributes)) return id;
+    return fail(Code::invalid,
+                "the broker runs an older release, and made a plain queue instead of one with "
+                "priorities or fairness; delete the queue, and upgrade the broker");
 }
 
 Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes) {

@@ -321,6 +321,26 @@ TEST_SUITE("unit/client") {
         test_is_over.set_value();
     }
 
+    TEST_CASE("an older broker that ignores priorities and fairness is noticed") {
+        FakeBroker broker;
+        broker.on("CreateQueue",
+                  [](const auto&) { return R"({"code":0,"message":"","queueId":"queue-1"})"; });
+        broker.on("GetQueueAttributes", [](const auto&) {
+            return R"({"code":0,"message":"","queueId":"queue-1","queueName":"jobs",)"
+                   R"("maxMsgHeapNum":1000000,"pollingWaitSeconds":0,"visibilityTimeout":30,)"
+                   R"("maxMsgSize":65536,"msgRetentionSeconds":3600,"rewindSeconds":0,)"
+                   R"("createTime":1,"lastModifyTime":1,"minMsgTime":1,"activeMsgNum":0,)"
+                   R"("inactiveMsgNum":0,"delayMsgNum":0,"rewindMsgNum":0})";
+        });
+        auto client = connect(broker.url());
+        CHECK(client.create_queue("jobs", {}));
+        CHECK(broker.requests().size() == 1);
+        const auto fair = client.create_queue("jobs", {.fair = true});
+        REQUIRE_FALSE(fair);
+        CHECK(fair.error().code == Code::invalid);
+        CHECK_FALSE(client.create_queue("jobs", {.priorities = true}));
+    }
+
     TEST_CASE("all queues are read, page by page") {
         FakeBroker broker;
         broker.on("ListQueue", [](const auto& form) {
