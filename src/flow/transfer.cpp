@@ -1,6 +1,7 @@
 #include "flow/transfer.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -56,9 +57,9 @@ OutgoingMessage outgoing(const client::KnownMessage& message) {
 ///
 /// After a crash they are received here again, though they may be stored there already. The next
 /// run must then send the same batches with the same deduplication ids. So the id of a batch is
-/// made of the queue, the id and the time of the first receive of each message, which only a rewind
-/// changes. A batch has only messages that were received equally often, and is deleted as a whole:
-/// what a run leaves begins with a whole batch.
+/// made of the queue, the key and the time of the first receive of each message, which only a
+/// rewind changes. A batch has only messages that were received equally often, and is deleted as a
+/// whole: what a run leaves begins with a whole batch.
 class Transfer final : public Sink {
 public:
     Transfer(Ends& ends, Leases& leases, const Environment& environment, const Rate& rate,
@@ -76,16 +77,17 @@ public:
 
     Status take(const std::vector<client::Message>& messages) override {
         std::vector<OutgoingMessage> all;
+        std::set<MessageKey> received;
         for (const auto& message : messages) {
             leases_.hold(message);
-            const auto id = parse_digits(message.id).value_or(0);
-            if (const auto earlier = held_.find(id); earlier != held_.end()) {
+            auto key = key_of(message);
+            while (!received.insert(key).second) ++key.second;  // one receive has no message twice
+            if (const auto earlier = held_.find(key); earlier != held_.end()) {
                 // Its lease ended while it was on its way; only the new handle deletes it.
                 leases_.let_go(std::exchange(earlier->second.handle, message.handle));
                 continue;
             }
-            if (const auto stored = stored_.find(id);
-                stored != stored_.end() && stored->second == identity_of(message)) {
+            if (stored_.contains(key)) {
                 // Its lease ended before the delete, which therefore failed.
                 leases_.let_go(message.handle);
                 delete_here({message.handle});
@@ -93,9 +95,9 @@ public:
             }
             auto& one = all.emplace_back(outgoing(message));
             one.part = message.receives;
-            one.origin = queue_ + ' ' + message.id + ' ' +
+            one.origin = queue_ + ' ' + message.id + ' ' + std::to_string(key.second) + ' ' +
                          std::to_string(milliseconds_of(message.first_received));
-            held_[one.number] = {message.handle, message.receives, identity_of(message)};
+            held_[key] = {message.handle, message.receives, one.origin};
         }
         taken_ += all.size();
         for (auto& one : all) CMQ_TRY(outbox_.add(std::move(one)));
@@ -118,9 +120,9 @@ public:
         // it under the same id. That counts as a failed receive, which must not be the last one.
         std::vector<std::string> unseen, maybe_sent;
         const auto most = static_cast<std::uint64_t>(ends_.from.attributes.max_receives);
-        for (const auto& [id, held] : held_) {
+        for (const auto& [key, held] : held_) {
             const bool may_fail = most == 0 || held.receives < most;
-            const bool is_unknown = may_fail && outbox_.unknown().contains(id);
+            const bool is_unknown = may_fail && outbox_.unknown().contains(key.first);
             (is_unknown ? maybe_sent : unseen).push_back(held.handle);
         }
         const auto& [source, name] = std::tie(ends_.source, ends_.from.name);
@@ -132,22 +134,26 @@ public:
     }
 
 private:
-    /// Tells apart messages that may share an id, such as dead letters of one publish. The time of
-    /// the first receive would not do: releasing a message unseen resets it.
-    static std::uint64_t identity_of(const client::Message& message) {
+    using MessageKey = std::pair<std::uint64_t, std::uint64_t>;  // the id, and a digest
+
+    /// The digest tells apart messages that share an id, such as dead letters of one publish. The
+    /// time of the first receive would not do: releasing a message unseen resets it.
+    static MessageKey key_of(const client::Message& message) {
         const auto enqueued = static_cast<std::uint64_t>(milliseconds_of(message.enqueued));
         const std::string origin = message.origin ? message.origin->queue : "";
-        return xxh3(message.body, xxh3(origin, enqueued));
+        return {parse_digits(message.id).value_or(0), xxh3(message.body, xxh3(origin, enqueued))};
     }
 
     void remove(std::span<const OutgoingMessage> messages) {
         std::vector<std::string> handles;
         for (const auto& message : messages) {
-            const auto held = held_.extract(message.number);
+            const auto held = held_.extract(std::find_if(
+                held_.lower_bound(MessageKey{message.number, 0}), held_.end(),
+                [&message](const auto& entry) { return entry.second.origin == message.origin; }));
             leases_.let_go(held.mapped().handle);
             handles.push_back(held.mapped().handle);
             if (stored_.size() == remembered_max) stored_.erase(stored_.begin());
-            stored_[message.number] = held.mapped().identity;
+            stored_.insert(held.key());
         }
         delete_here(std::move(handles));
     }
@@ -167,11 +173,11 @@ private:
     struct Held {
         std::string handle;
         std::uint64_t receives = 0;
-        std::uint64_t identity = 0;
+        std::string origin{};  // as in OutgoingMessage
     };
-    std::map<std::uint64_t, Held> held_;                   // by id; not stored there yet
+    std::map<MessageKey, Held> held_;                      // not stored there yet
     static constexpr std::size_t remembered_max = 10'000;  // far more than are on their way
-    std::map<std::uint64_t, std::uint64_t> stored_;  // identities of the latest stored there, by id
+    std::set<MessageKey> stored_;                          // the latest stored there
     Deletes deletes_;
     Outbox outbox_;
 };
@@ -271,7 +277,7 @@ Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
       environment_(environment),
       outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt), ends.pace(),
               err, [this](auto messages, auto) {
-                  for (const auto& message : messages) sequences_.erase(message.number);
+                  for (const auto& message : messages) unstored_.erase(message.origin);
               }) {}
 
 Copying::Copied Copying::run(Place place) {
@@ -280,9 +286,13 @@ Copying::Copied Copying::run(Place place) {
     copied.sent = outbox_.finish();
     copied.count = outbox_.sent();
     if (!is_read) copied.read = tl::unexpected(is_read.error());
-    const auto at = sequences_.find(outbox_.stopped_at());
-    if (at != sequences_.end()) place.sequence = at->second;
-    if (!is_read || !*is_read || at != sequences_.end()) copied.rest = place;
+    bool is_stopped = false;
+    for (const auto& [origin, message] : unstored_) {
+        if (message.id != outbox_.stopped_at()) continue;
+        place.sequence = std::min(place.sequence, message.sequence);
+        is_stopped = true;
+    }
+    if (!is_read || !*is_read || is_stopped) copied.rest = place;
     return copied;
 }
 
@@ -323,9 +333,10 @@ OutgoingMessage Copying::copy_of(const client::PeekedMessage& message, Stamp now
                                  std::uint64_t run) {
     auto made = outgoing(message);
     made.options.delay = delay_left(message, now).value_or(std::chrono::seconds{0});
-    made.origin =
-        std::to_string(run) + ' ' + message.id + ' ' + std::to_string(made.options.delay.count());
-    sequences_[made.number] = message.sequence;
+    // Messages may share an id, such as dead letters of one publish, but never a sequence number.
+    made.origin = std::to_string(run) + ' ' + message.id + ' ' + std::to_string(message.sequence) +
+                  ' ' + std::to_string(made.options.delay.count());
+    unstored_[made.origin] = {made.number, message.sequence};
     return made;
 }
 

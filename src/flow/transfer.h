@@ -100,7 +100,10 @@ private:
 
     Ends& ends_;
     Environment environment_;
-    std::map<std::uint64_t, std::uint64_t> sequences_;  // by id, of what is not stored there yet
+    struct Unstored {
+        std::uint64_t id = 0, sequence = 0;
+    };
+    std::map<std::string, Unstored> unstored_;  // by OutgoingMessage::origin
     Outbox outbox_;
 };
 

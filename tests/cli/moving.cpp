@@ -158,6 +158,32 @@ TEST_SUITE("cli") {
         CHECK(next == std::map<std::string, int>{{"a", 30}, {"b", 30}, {"c", 30}});
     }
 
+    TEST_CASE("messages that share an id are all copied and moved") {
+        const Two two;
+        good(two.here, {"topic", "create", "news"});
+        for (const auto* name : {"a", "b"})
+            good(two.here,
+                 {"subscribe", "news", name, "--dead-letter", "orders", "--max-receives", "1"});
+        for (const auto* name : {"c", "d"})
+            good(two.here, {"subscribe", "news", name, "--to", "queue:orders"});
+        good(two.here, {"publish", "news", "x"});
+        for (const auto* name : {"news.a", "news.b"})
+            CHECK(two.here.cmq({"receive", name, "--exec", "false"}).status == 1);
+        REQUIRE(two.count(two.here, "ready") == 4);
+
+        // The batch does not fit, so the messages go one by one.
+        good(two.other, {"queue", "create", "small", "--max-messages", "3"});
+        const auto copied = two.here.cmq(
+            {"queue", "copy", "orders", "small", "--to-context", "other", "-o", "json"});
+        const auto result = Json::parse(copied.out);
+        CHECK(result["copied"] == 3);
+        CHECK(result["next"].get<std::string>().starts_with("3."));
+        CHECK(good(two.other, {"receive", "small", "--drain"}).out == "x\nx\nx\n");
+
+        CHECK(good(two.here, drain).out == "moved 4 messages to \"orders\" at other\n");
+        CHECK(two.received() == "x\nx\nx\nx\n");
+    }
+
     TEST_CASE("a target that dies half way gets each message once, when it is back") {
         Two two;
         const auto lines = numbers(5000);
