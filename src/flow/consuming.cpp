@@ -18,8 +18,8 @@ struct Detour {
 /// Receives until it has the messages `ids`, deletes them, and gives back the others as if nobody
 /// had received them. A message that lies far behind others, or behind one of its group, is
 /// cancelled; no rewind brings it back. The caller checks which messages are left.
-Status delete_ready(client::Client& client, const std::string& queue, std::set<std::string> ids,
-                    const Detour& detour) {
+Status delete_ready(client::Client& client, const std::string& queue,
+                    std::multiset<std::string> ids, const Detour& detour) {
     std::vector<std::string> others;  // handles
     Status done;
     while (done && !ids.empty() && others.size() < detour.messages &&
@@ -31,8 +31,10 @@ Status delete_ready(client::Client& client, const std::string& queue, std::set<s
             break;
         }
         std::vector<std::string> wanted;
-        for (const auto& message : *received)
-            (ids.erase(message.id) > 0 ? wanted : others).push_back(message.handle);
+        for (const auto& message : *received) {
+            const bool is_wanted = !ids.extract(message.id).empty();
+            (is_wanted ? wanted : others).push_back(message.handle);
+        }
         if (wanted.empty()) continue;
         if (const auto deleted = client.delete_messages(queue, wanted); !deleted)
             done = explained(client, "delete from", queue, deleted.error());
@@ -83,7 +85,7 @@ Status consume(client::Client& client, const Interrupt& interrupt, const std::st
     for (int attempts = 0;;) {
         const auto left = CMQ_TRY(phases_of(client, queue, sequences));
         if (left.empty()) return {};
-        std::set<std::string> ready;
+        std::multiset<std::string> ready;  // dead letters may share an id
         for (const auto& [sequence, phase] : left)
             if (phase == "ready") ready.insert(ids.at(sequence));
         const auto refuse = [&queue](const std::string& id, const std::string& why) {

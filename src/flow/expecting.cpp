@@ -18,6 +18,11 @@ std::chrono::milliseconds time_since(std::chrono::steady_clock::time_point start
     return std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start);
 }
 
+/// The id, which the dead letters of one publish share; for those, a blank and their source follow.
+std::string message_label(const client::PeekedMessage& message) {
+    return message.origin ? message.id + " from " + message.origin->queue : message.id;
+}
+
 }  // namespace
 
 std::string name_of(const expect::Expectation& expectation) {
@@ -118,10 +123,11 @@ Status Expecting::retry_deferred(const std::string& queue, Source& source) {
 void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
                          std::size_t first_index) {
     const bool is_busy = message.phase == "inflight" || message.phase == "delayed";
+    const auto label = message_label(message);
     for (const auto index : source.cases) {
         auto& one = cases_[index];
         const auto& expectation = one.expectation;
-        if (const auto claim = one.claimed.find(message.id); claim != one.claimed.end()) {
+        if (const auto claim = one.claimed.find(label); claim != one.claimed.end()) {
             claim->second = message.sequence;  // a redrive gives it a new one
             return;
         }
@@ -138,8 +144,8 @@ void Expecting::dispatch(Source& source, const client::PeekedMessage& message,
             return source.deferred.push_back({message, index});
         const bool is_timed = one.began && expectation.settle.count() > 0;
         const auto now = is_timed ? time_since(*one.began) : std::chrono::milliseconds{0};
-        if (one.judge.take(message.id, message.body, now, message.attributes) && consumes) {
-            one.claimed[message.id] = message.sequence;
+        if (one.judge.take(label, message.body, now, message.attributes) && consumes) {
+            one.claimed[label] = message.sequence;
             return;
         }
     }
@@ -191,7 +197,8 @@ Status Expecting::consume(std::size_t index) {
     // All messages of the queue go at once: in a group, one may have to wait for another.
     std::map<std::uint64_t, std::string> ids;
     for (const auto other : sources_.at(one.queue()).cases)
-        for (const auto& [id, sequence] : cases_[other].claimed) ids[sequence] = id;
+        for (const auto& [label, sequence] : cases_[other].claimed)
+            ids[sequence] = label.substr(0, label.find(' '));
     return cmd::consume(client_, interrupt_, one.queue(), ids, one.expectation.within);
 }
 

@@ -58,7 +58,7 @@ private:
         Status health;                         // why it cannot be judged
         std::optional<Clock::time_point> began;
         bool is_decided = false;
-        std::map<std::string, std::uint64_t> claimed;  // sequences by id, to be consumed
+        std::map<std::string, std::uint64_t> claimed;  // sequences by label, to be consumed
     };
     /// A message that a case wants to consume, but that is in flight or delayed.
     struct Deferred {

@@ -232,6 +232,23 @@ TEST_SUITE("cli") {
         CHECK(left("many") == "1981 0\n");
     }
 
+    SCENARIO("dead letters of one publish count one by one, although they share an id") {
+        good({"queue", "create", "undelivered"});
+        good({"topic", "create", "fanned"});
+        const std::vector<std::string> names{"a", "b", "c", "d", "e"};
+        for (const auto& name : names)
+            good({"subscribe", "fanned", name, "--dead-letter", "undelivered", "--max-receives",
+                  "1"});
+        good({"publish", "fanned", "x"});
+        for (const auto& name : names)
+            CHECK(broker().cmq({"receive", "fanned." + name, "--exec", "false"}).status == 1);
+        CHECK(broker().cmq({"expect", "undelivered", "--count", "1", "--no-extra"}).status ==
+              exit_unmet);
+        good({"expect", "undelivered", "--count", "4", "--consume"});
+        CHECK(good({"queue", "peek", "undelivered", "-o", "template={dead_letter_from}"}) ==
+              "fanned.e\n");
+    }
+
     SCENARIO("--consume sees the whole of a group, also after it failed") {
         REQUIRE(broker().cmq({"queue", "create", "ordered", "--fifo"}).status == 0);
         std::string lines;
