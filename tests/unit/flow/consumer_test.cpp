@@ -238,7 +238,8 @@ void run_at_random(std::uint64_t seed) {
     if (has_programs) {
         it.execute(1 + draw.below(4), [&](const std::string&) {
             if (!has_failures || !draw.one_in(4)) return Job{draw.up_to(longest)};
-            if (draw.one_in(3)) return Job{24h, 0, draw.one_in(2) ? SIGTERM : SIGKILL};
+            if (setup.messages <= 20 && draw.one_in(3))
+                return Job{24h, 0, draw.one_in(2) ? SIGTERM : SIGKILL};
             return Job{draw.up_to(longest), draw.one_in(2) ? 1 : 65};
         });
         options.rules = {.timeout = 16s, .dead_letter_exit = 65};

@@ -378,9 +378,8 @@ std::string SimulatedBroker::describe() {
                  {"retryMsgNum", queue.retrying.value_or(0)},
                  {"retryDelaySeconds", attributes.retry_delay},
                  {"maxRetryDelaySeconds", attributes.max_retry_delay},
-                 {"deadLetterPolicy",
-                  {{"deadLetterQueueName", attributes.dead_letters},
-                   {"maxReceiveCount", attributes.max_receives}}},
+                 {"maxReceiveCount", attributes.max_receives},
+                 {"deadLetterPolicy", {{"deadLetterQueueName", attributes.dead_letters}}},
                  {"rewindMsgNum", queue.rewindable}});
 }
 
