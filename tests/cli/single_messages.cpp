@@ -201,10 +201,11 @@ TEST_SUITE("cli") {
         });
         auto client = client::Client::open({.endpoints = old.url(), .signer = {"id", "key"}});
         REQUIRE(client);
-        CHECK(client->release("q", "7", {}, {"exit status 3", true}));
+        CHECK(client->release("q", "7", {}, {"exit status 3"}));
         REQUIRE(old.requests().size() == 2);
         CHECK(old.requests()[0].at("reason") == "exit status 3");
         CHECK(old.requests()[1].at("receiptHandle") == "7");
+        CHECK_FALSE(client->release("q", "7", {}, {"exit status 3", true}));
 
         const auto refused = broker().cmq({"delete", "q", "--id", "7", "--endpoint", old.url()});
         CHECK(refused.status != 0);

@@ -92,7 +92,7 @@ void check_single_message_early(const chaos::Nodes& nodes, const std::string& qu
     const auto deleted = client->delete_selected(queue, selected);
     REQUIRE_FALSE(deleted);
     CHECK(deleted.error().message.ends_with("(11032)"));
-    CHECK(client->release(queue, first->front().handle, {}, {"exit status 3", true}));
+    CHECK(client->release(queue, first->front().handle, {}, {"exit status 3"}));
     CHECK(client->receive(queue, {}));
 }
 
