@@ -51,6 +51,26 @@ void skip_lost(std::uint64_t& counter, const Evidence& evidence) {
     if (evidence.lost_commands) counter = skipped(counter, evidence.now);
 }
 
+bool lacks(const Evidence& evidence, const Found& found, std::uint64_t number) {
+    if (found.blocks.contains(number)) return false;
+    const auto chunk = found.chunks.find(number / chunk_blocks);
+    if (chunk != found.chunks.end()) return chunk->second.has(number);
+    return !evidence.knows_block({found.queue.key.major, number});
+}
+
+bool lacks_some(const Evidence& evidence, const Found& found, std::uint64_t from,
+                std::uint64_t to) {
+    for (auto number = from / block_messages; number * block_messages < to; ++number)
+        if (lacks(evidence, found, number)) return true;
+    return false;
+}
+
+bool is_over(const Found& found, const Block& block) {
+    const auto existing = found.existing(block);
+    const bool can_grow = block.end() > found.queue.next && !found.queue.ended;
+    return (block.gone & existing) == existing && !can_grow;
+}
+
 class Mender {
 public:
     Mender(std::uint64_t group, RowMap& rows, const Evidence& evidence, const Options& options)
@@ -387,19 +407,6 @@ private:
         mended_.forgotten.push_back("the settings of " + what + queue.name);
     }
 
-    bool lacks(const Found& found, std::uint64_t number) const {
-        if (found.blocks.contains(number)) return false;
-        const auto chunk = found.chunks.find(number / chunk_blocks);
-        if (chunk != found.chunks.end()) return chunk->second.has(number);
-        return !evidence_.knows_block({found.queue.key.major, number});
-    }
-
-    bool lacks_some(const Found& found, std::uint64_t from, std::uint64_t to) const {
-        for (auto number = from / block_messages; number * block_messages < to; ++number)
-            if (lacks(found, number)) return true;
-        return false;
-    }
-
     /// Messages that the log has for the queue, rising.
     std::vector<Stored> logged(const Queue& queue) const {
         std::vector<Stored> all;
@@ -433,7 +440,7 @@ private:
     void fill(Found& found) {
         auto& queue = found.queue;
         const auto from = queue.floors.retention;
-        if (!found.nameless && !lacks_some(found, from, queue.next)) return;
+        if (!found.nameless && !lacks_some(evidence_, found, from, queue.next)) return;
         const auto* subscription = topics_.subscription(queue.id());
         const bool passes_on = subscription && subscription->protocol == Protocol::queue;
         if (found.nameless && passes_on && found.blocks.empty()) {  // it was probably empty
@@ -481,7 +488,7 @@ private:
     /// those that do not fit go to `surplus`.
     void place(Found& found, std::uint64_t from, std::uint64_t to, std::span<const Stored> stored,
                std::vector<Stored>& surplus) {
-        if (!lacks_some(found, from, to)) return;
+        if (!lacks_some(evidence_, found, from, to)) return;
         const auto space = to - from;
         if (stored.size() > space) {
             const auto many = stored.size() - space;
@@ -493,7 +500,8 @@ private:
         for (const auto& message : stored) {
             const auto number = sequence / block_messages;
             const bool is_known = found.blocks.contains(number);
-            if (!is_known && (!exact || lacks(found, number))) put(found, sequence, message);
+            if (!is_known && (!exact || lacks(evidence_, found, number)))
+                put(found, sequence, message);
             if (is_known && !exact) surplus.push_back(message);  // it may be another one
             ++sequence;
         }
@@ -550,12 +558,6 @@ private:
         }
         std::ranges::sort(messages);
         if (!messages.empty()) mended_.given_up.push_back({found.queue.name, std::move(messages)});
-    }
-
-    static bool is_over(const Found& found, const Block& block) {
-        const auto existing = found.existing(block);
-        const bool can_grow = block.end() > found.queue.next && !found.queue.ended;
-        return (block.gone & existing) == existing && !can_grow;
     }
 
     /// Drops held messages that contradict their blocks.
