@@ -65,6 +65,16 @@ bool lacks_some(const Evidence& evidence, const Found& found, std::uint64_t from
     return false;
 }
 
+/// Whether the queue takes dead letters. The log has where those were sent first, not that they
+/// came here.
+bool takes_dead_letters(const std::map<std::uint64_t, Found>& queues, const Queue& queue) {
+    return std::ranges::any_of(queues, [&](const auto& entry) {
+        const auto& other = entry.second.queue;
+        return space_of(other.space, Kind::queue) == queue.space &&
+               other.attributes.dead_letters == queue.name;
+    });
+}
+
 bool is_over(const Found& found, const Block& block) {
     const auto existing = found.existing(block);
     const bool can_grow = block.end() > found.queue.next && !found.queue.ended;
@@ -426,16 +436,6 @@ private:
         return all;
     }
 
-    /// Whether the queue takes dead letters. The log has where those were sent first, not that they
-    /// came here.
-    bool takes_dead_letters(const Queue& queue) const {
-        return std::ranges::any_of(queues_, [&](const auto& entry) {
-            const auto& other = entry.second.queue;
-            return space_of(other.space, Kind::queue) == queue.space &&
-                   other.attributes.dead_letters == queue.name;
-        });
-    }
-
     /// Restores lost blocks: between two known blocks lie the messages that the log has there.
     void fill(Found& found) {
         auto& queue = found.queue;
@@ -448,7 +448,7 @@ private:
                                         ", if anything did");
             return;
         }
-        if (takes_dead_letters(queue))
+        if (takes_dead_letters(queues_, queue))
             mended_.forgotten.push_back("some of the dead letters in queue " + queue.name);
         bool is_filtered = false;  // its lost blocks get all that was published
         for (std::size_t at = 0; at < evidence_.sends.size(); ++at)
