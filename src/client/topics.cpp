@@ -56,6 +56,24 @@ void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeC
     add_texts_and_booleans(parameters, broker::topic_table, changes);
 }
 
+/// An older broker ignores the settings that it does not know. It is also the one without counts.
+Status check_not_ignored(Topics& topics, std::string_view topic, std::string_view name,
+                         const broker::SubscriptionChanges& wanted) {
+    const auto is_on = [](std::optional<std::string_view> value) {
+        return value && !value->empty();
+    };
+    if (!is_on(wanted.dead_letters) && !is_on(wanted.headers) && !is_on(wanted.basic_auth) &&
+        !is_on(wanted.content_type) && !wanted.max_receives && !wanted.final_4xx.value_or(false))
+        return {};
+    // Without an answer here, the change is still made.
+    const auto present = topics.subscription(topic, name);
+    if (!present || present->counts) return {};
+    return fail(Code::invalid,
+                "the broker runs an older release. It has the subscription, but ignored the "
+                "settings for dead letters, final 4xx answers, headers, credentials and the "
+                "content type; upgrade the broker, and set them again");
+}
+
 }  // namespace
 
 std::string digest_for(const SubscriptionName& subscription, std::string_view secret) {
@@ -106,7 +124,8 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
     if (options.lifetime.count() != 0)
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
     const auto answer = CMQ_TRY(session_.call("Subscribe", parameters));
-    return decode_done(answer);
+    CMQ_TRY(decode_done(answer));
+    return check_not_ignored(*this, topic, name, options.attributes);
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
@@ -115,7 +134,8 @@ Status Topics::set_subscription(std::string_view topic, std::string_view name,
     if (!options.to.empty()) add_target(parameters, options.to);
     const auto answer =
         CMQ_TRY(session_.call("SetSubscriptionAttributes", parameters, Repeat::once));
-    return decode_done(answer);
+    CMQ_TRY(decode_done(answer));
+    return check_not_ignored(*this, topic, name, options.attributes);
 }
 
 Status Topics::clear_tags(std::string_view topic, std::string_view name) {
