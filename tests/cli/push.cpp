@@ -143,6 +143,9 @@ TEST_SUITE("cli") {
             {"subscribe", "told", "far", "--to", "cmq+http://127.0.0.1:9/q", "--secret-file", key});
         CHECK(good({"subscription", "show", "told", "far"}).out.find("id:key") ==
               std::string::npos);
+        good({"subscription", "set", "told", "far", "--to", "http://127.0.0.1:9/"});
+        CHECK(good({"subscription", "show", "told", "far"}).out.find("id:key") ==
+              std::string::npos);
         good({"queue", "create", "told"});
         for (const Words& words :
              {Words{"--exec", "true"}, Words{"-o", "json"}, Words{"--parallel", "2"},

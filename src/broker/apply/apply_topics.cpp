@@ -345,6 +345,10 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
                          names_any(subscription_table, command.attributes);
     if (changes) {
         core.topics.change(subscription, std::move(filter));
+        // The key of another cluster is never shown, but the secret of a webhook is.
+        const bool ends_stream =
+            subscription.protocol == Protocol::stream && protocol != Protocol::stream;
+        if (ends_stream && core.format >= jobs_format) subscription.secret.clear();
         if (to) set(core, subscription, *to);
         subscription.secret = command.secret.value_or(subscription.secret);
         subscription.attributes = *attributes;
