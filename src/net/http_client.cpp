@@ -374,16 +374,16 @@ void HttpClient::Parts::connected(const HttpLinkPointer& fresh) {
 
 /// RFC 9110, 9.3.6. Nothing follows the proxy's answer, because the client speaks first.
 void HttpClient::Parts::request_tunnel(const HttpLinkPointer& fresh, const Proxy& proxy) {
-    using Failure = boost::system::error_code;
+    using ErrorCode = boost::system::error_code;
     const auto& to = fresh->tunnels.front();
     const auto text = std::make_shared<std::string>("CONNECT " + to + " HTTP/1.1\r\nHost: " + to +
                                                     "\r\n" + proxy_authorization(proxy) + "\r\n");
-    const auto answered = [self = shared_from_this(), fresh, text](Failure failed, std::size_t) {
+    const auto answered = [self = shared_from_this(), fresh, text](ErrorCode failed, std::size_t) {
         if (fresh != self->link) return;
         if (failed) return self->not_connected(failed.message(), self->options.unreachable);
         self->tunnel_answered(fresh, *text);
     };
-    const auto sent = [fresh, text, answered](Failure failed, std::size_t) {
+    const auto sent = [fresh, text, answered](ErrorCode failed, std::size_t) {
         if (failed) return answered(failed, 0);
         text->clear();
         asio::async_read_until(fresh->socket, asio::dynamic_buffer(*text, tunnel_answer_bytes_max),
