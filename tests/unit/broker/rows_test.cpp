@@ -46,47 +46,51 @@ struct ListedFields {
     };                                                                                     \
     template struct MemberList<Tag, __VA_ARGS__>
 
-STORED(OfQueue, "queue.h", "tally chunks held groups handles totals", &Queue::space, &Queue::name,
-       &Queue::attributes, &Queue::created, &Queue::modified, &Queue::ended, &Queue::in_order,
-       &Queue::limit_needs_repair, &Queue::regroup_from, &Queue::young, &Queue::next,
-       &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors, &Queue::floor_born,
-       &Queue::rewinds, &Queue::swept, &Queue::due);
-STORED(OfRewinds, "rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
-STORED(OfChunk, "chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
-STORED(OfBlock, "block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
+STORED(OfQueue, "queue/queue.h", "tally chunks held groups handles totals", &Queue::space,
+       &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified, &Queue::ended,
+       &Queue::in_order, &Queue::limit_needs_repair, &Queue::regroup_from, &Queue::young,
+       &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
+       &Queue::floor_born, &Queue::rewinds, &Queue::swept, &Queue::due);
+STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
+STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
+STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
        &Block::extents, &Block::members, &Block::sizes, &Block::receives_);
-STORED(OfHeld, "held.h", "linked_", &Held::phase, &Held::lease, &Held::until, &Held::eligible,
-       &Held::receives, &Held::earlier, &Held::first_received, &Held::stored);
-STORED(OfGroup, "groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since);
-STORED(OfDedup, "dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier, &Dedup::Entry::born,
-       &Dedup::Entry::withdrawn);
-STORED(OfStripePage, "stripes.h", "total", &Stripes::Page::counts);
-STORED(OfStripes, "stripes.h", "flush_ latest_", &Stripes::pages_);
-STORED(OfDirectoryHead, "directory.h", "", &Directory::Head::next_number,
+STORED(OfMembers, "queue/members.h", "", &Members::runs_);
+STORED(OfHeld, "queue/held.h", "linked_", &Held::phase, &Held::lease, &Held::until, &Held::eligible,
+       &Held::receives, &Held::earlier, &Held::first_received, &Held::stored, &Held::reason);
+STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
+       &Group::turn);
+STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
+       &Dedup::Entry::born, &Dedup::Entry::withdrawn);
+STORED(OfStripePage, "queue/stripes.h", "total", &Stripes::Page::counts);
+STORED(OfStripes, "queue/stripes.h", "flush_ latest_", &Stripes::pages_);
+STORED(OfDirectoryHead, "catalog/directory.h", "", &Directory::Head::next_number,
        &Directory::Head::next_token);
-STORED(OfNode, "directory.h", "", &Directory::Member::entry, &Directory::Member::next_incarnation);
-STORED(OfToken, "directory.h", "", &Directory::Token::use);
-STORED(OfTopic, "topics.h", "subscriptions", &Topic::routes);
-STORED(OfSubscription, "topics.h", "policy", &Subscription::protocol, &Subscription::address,
-       &Subscription::secret, &Subscription::filter, &Subscription::retry, &Subscription::content,
-       &Subscription::attributes, &Subscription::lifetime, &Subscription::renewed,
-       &Subscription::move_at, &Subscription::backlog, &Subscription::dropped,
-       &Subscription::failure, &Subscription::failed_at, &Subscription::delivered,
-       &Subscription::dead_lettered);
-STORED(OfBacklog, "backlog.h", "bytes_", &Backlog::sections_);
-STORED(OfStream, "streams.h", "", &StreamPosition::last, &StreamPosition::used);
-STORED(OfSchedule, "schedules.h", "", &Schedule::view);
+STORED(OfNode, "catalog/directory.h", "", &Directory::Member::entry,
+       &Directory::Member::next_incarnation);
+STORED(OfToken, "catalog/directory.h", "", &Directory::Token::use);
+STORED(OfTopic, "catalog/topics.h", "subscriptions", &Topic::routes);
+STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
+       &Subscription::address, &Subscription::secret, &Subscription::filter, &Subscription::retry,
+       &Subscription::content, &Subscription::attributes, &Subscription::lifetime,
+       &Subscription::renewed, &Subscription::move_at, &Subscription::backlog,
+       &Subscription::dropped, &Subscription::failure, &Subscription::failed_at,
+       &Subscription::delivered, &Subscription::dead_lettered);
+STORED(OfBacklog, "catalog/backlog.h", "bytes_", &Backlog::sections_);
+STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition::used);
+STORED(OfSchedule, "catalog/schedules.h", "", &Schedule::view);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
        &Timeline::is_still_);
 // The state's own row also has `format`, `group` and `store.time`; its test sets those.
-STORED(OfCore, "core.h",
+STORED(OfCore, "apply/core.h",
        "format group store newest rows directory topics streams schedules due_budget queues names "
        "queues_of dead_letter_sources due woken dead_letters tracked caller events",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
-using AllLists = std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfHeld, OfGroup, OfDedup,
-                            OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken, OfTopic,
-                            OfSubscription, OfBacklog, OfStream, OfSchedule, OfTimeline, OfCore>;
+using AllLists =
+    std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfMembers, OfHeld, OfGroup, OfDedup,
+               OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken, OfTopic, OfSubscription,
+               OfBacklog, OfStream, OfSchedule, OfTimeline, OfCore>;
 
 }  // namespace
 }  // namespace cmq::broker::test
@@ -102,6 +106,12 @@ template <>
 struct Fields<broker::Backlog> {
     static auto of(broker::Backlog& value) {
         return broker::test::ListedFields<broker::test::OfBacklog>::of(value);
+    }
+};
+template <>
+struct Fields<broker::Members> {
+    static auto of(broker::Members& value) {
+        return broker::test::ListedFields<broker::test::OfMembers>::of(value);
     }
 };
 }  // namespace cmq::support
@@ -138,6 +148,18 @@ void check_row(auto constrain, auto&... arguments) {
         REQUIRE_MESSAGE(loaded.decode(saved.encoded()), printed_stored<Tag>(saved));
         REQUIRE(printed_stored<Tag>(loaded) == printed_stored<Tag>(saved));
     }
+}
+
+/// Turns random runs into members that lie within a block and do not overlap.
+Members made_valid(Members random) {
+    Members members;
+    for (auto run : std::get<0>(ListedFields<OfMembers>::of(random))) {
+        run.offset %= 32;
+        run.count = static_cast<std::uint8_t>(run.count % 32 + 1);
+        if (run.priority) *run.priority %= 10;
+        for (std::uint64_t at = run.offset; at < run.end(); ++at) members.put(run.at(at));
+    }
+    return members;
 }
 
 constexpr auto unconstrained = [](const auto&) {};
@@ -196,7 +218,8 @@ TEST_SUITE("unit/broker") {
         std::apply([&](auto... list) { (check(list.header, list.stored, list.derived), ...); },
                    AllLists{});
         const std::regex record(R"((\w+)(?: final)? : (?:public )?Record \{)");
-        for (const auto& entry : std::filesystem::directory_iterator("src/broker")) {
+        for (const auto& entry : std::filesystem::recursive_directory_iterator("src/broker")) {
+            if (!entry.is_regular_file()) continue;
             std::ifstream file(entry.path());
             for (std::string line; std::getline(file, line);) {
                 if (!line.ends_with("Record {")) continue;
@@ -227,6 +250,7 @@ TEST_SUITE("unit/broker") {
                 }
                 for (auto& [offset, origin] : block.*std::get<0>(members_of(OfBlock{})))
                     if (!origin) origin = std::make_shared<const Origin>();
+                block.members = made_valid(block.members);
             },
             some_key);
         check_row<OfHeld>(
@@ -234,6 +258,11 @@ TEST_SUITE("unit/broker") {
                 held.phase = static_cast<HeldPhase>(static_cast<int>(held.phase) % 3);
             },
             some_key);
+        Held failed(some_key), loaded(some_key);  // RandomFields leaves a unique_ptr empty
+        failed.reason = std::make_unique<const std::string>("exit status 3");
+        REQUIRE(loaded.decode(failed.encoded()));
+        REQUIRE(loaded.reason);
+        CHECK(*loaded.reason == "exit status 3");
         check_row<OfGroup>(unconstrained, some_key);
         check_row<OfStream>(unconstrained, some_key);
         check_row<OfDedup>(
