@@ -231,7 +231,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --query-interval --max-queries --fifo --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --query-interval --max-queries --fifo --priorities --fair --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -353,6 +353,8 @@ _cmq() {
             fi;;
         'queue redrive')
             case "$before" in
+                --id) COMPREPLY=(); return;;
+                --match) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
@@ -364,7 +366,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--rate --dry-run --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--id --match --rate --dry-run --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -409,6 +411,7 @@ _cmq() {
                 --file) _cmq_files -f; return;;
                 --dedup-id) COMPREPLY=(); return;;
                 --group) COMPREPLY=(); return;;
+                --priority) COMPREPLY=(); return;;
                 --attribute) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json ndjson template='; return;;
                 --context) _cmq_names context list; return;;
@@ -418,10 +421,11 @@ _cmq() {
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
                 --delay) COMPREPLY=(); return;;
+                --at) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --delay --transaction --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --delay --at --transaction --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -437,12 +441,14 @@ _cmq() {
                 --secret-id) COMPREPLY=(); return;;
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
+                --job-timeout) COMPREPLY=(); return;;
+                --dead-letter-exit) COMPREPLY=(); return;;
                 --parallel) COMPREPLY=(); return;;
                 --visibility-timeout) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --drain --follow --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --parallel --no-ack --visibility-timeout --color --help -h'
+                _cmq_words '--count --wait --drain --follow --until-empty --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --job-timeout --dead-letter-exit --parallel --no-ack --visibility-timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -455,10 +461,12 @@ _cmq() {
                 --secret-id) COMPREPLY=(); return;;
                 --secret-key-file) _cmq_files -f; return;;
                 --timeout) COMPREPLY=(); return;;
+                --id) COMPREPLY=(); return;;
+                --match) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --id --match --dry-run --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -681,7 +689,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--interval --count --sort --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--subscriptions --interval --count --sort --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -854,6 +862,7 @@ _cmq() {
                 --file) _cmq_files -f; return;;
                 --dedup-id) COMPREPLY=(); return;;
                 --group) COMPREPLY=(); return;;
+                --priority) COMPREPLY=(); return;;
                 --attribute) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json ndjson template='; return;;
                 --context) _cmq_names context list; return;;
@@ -867,7 +876,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --tag --routing-key --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --tag --routing-key --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -884,6 +893,12 @@ _cmq() {
                 --parallel) COMPREPLY=(); return;;
                 --max-messages) COMPREPLY=(); return;;
                 --max-size) COMPREPLY=(); return;;
+                --max-receives) COMPREPLY=(); return;;
+                --dead-letter) COMPREPLY=(); return;;
+                --header-file) _cmq_files -f; return;;
+                --basic-auth-file) _cmq_files -f; return;;
+                --content-type) COMPREPLY=(); return;;
+                --final-4xx) _cmq_words 'on off'; return;;
                 --exec) _cmq_files -f; return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
                 --context) _cmq_names context list; return;;
@@ -895,7 +910,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --dead-letter --header-file --basic-auth-file --content-type --final-4xx --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -960,6 +975,12 @@ _cmq() {
                 --parallel) COMPREPLY=(); return;;
                 --max-messages) COMPREPLY=(); return;;
                 --max-size) COMPREPLY=(); return;;
+                --max-receives) COMPREPLY=(); return;;
+                --dead-letter) COMPREPLY=(); return;;
+                --header-file) _cmq_files -f; return;;
+                --basic-auth-file) _cmq_files -f; return;;
+                --content-type) COMPREPLY=(); return;;
+                --final-4xx) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -970,7 +991,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --dead-letter --header-file --basic-auth-file --content-type --final-4xx --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
