@@ -240,6 +240,7 @@ TEST_SUITE("unit/broker") {
         check_row<OfChunk>(
             [](Chunk& chunk) {
                 chunk.tally.leased = chunk.tally.delayed = chunk.tally.returned = 0;
+                chunk.tally.retrying = 0;  // like those three, loading counts it anew
             },
             some_key);
         check_row<OfBlock>(

@@ -30,6 +30,9 @@ void constrain(broker::Publish& publish) { publish.block = {}; }
 void constrain(broker::Receive& receive) {
     if (!receive.sqs_rules) receive.attempt = 0;
 }
+void constrain(broker::Received& received) {
+    for (auto& delivery : received.deliveries) delivery.id_offset = 0;  // stays at the leader
+}
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);
 }
