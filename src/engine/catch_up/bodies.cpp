@@ -60,6 +60,11 @@ void Bodies::take_repair(raft::Index index, const Result<BulkAnswer>& answer) {
 void Bodies::fetch() {
     if (group_.stops) return;
     auto next = missing_.next(group_.state, group_.applied.index, group_.now());
+    // Applying more takes a leader, and only this node may have the log to become one. It may: a
+    // leader serves only after it has applied all that is committed, and then it lacks nothing.
+    const auto& raft = consensus_.raft();
+    if (missing_.waits_for_apply() && !raft.complete && raft::leader(raft) == raft::NodeId{})
+        consensus_.step(raft::Complete{true});
     if (!next) return;
     if (auto* look = std::get_if<FindMissing>(&*next))
         return group_.ports.background(std::move(*look));

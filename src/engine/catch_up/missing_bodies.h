@@ -27,6 +27,11 @@ public:
 
     raft::Index lack() const { return lack_; }
     unsigned being_written() const { return being_written_; }
+    /// Whether all is fetched and written, and only applying what the others had applied remains.
+    bool waits_for_apply() const {
+        return lack_ != raft::Index{} && looked_at_ > lack_ && missing_.empty() && !is_busy_ &&
+               being_written_ == 0;
+    }
 
     struct Complete {
         raft::Index up_to;
