@@ -36,29 +36,35 @@ void damage_all_over(support::Disk& disk, const store::Files::Path& path) {
 
 TEST_SUITE("simulation") {
     SCENARIO("what a follower's old files have lost comes from the other nodes") {
-        Cluster cluster(1, {.nodes = 3, .troubles = false});
-        REQUIRE(cluster.grow());
-        const std::size_t follower = cluster.leader_number() == 1 ? 2 : 1;
-        auto& disk = cluster.disk(follower);
-        REQUIRE(cluster.live_until(10min, [&] { return !old_files(disk).empty(); }));
-        const auto flushes = [&] { return cluster.machine(follower).figures().flushes; };
-        const auto before = flushes();  // what was being written may be older than those files
-        REQUIRE(cluster.live_until(10min, [&] { return flushes() > before + 1; }));
-        cluster.kill(follower);
-        for (const auto& path : old_files(disk)) damage_all_over(disk, path);
-        REQUIRE(damage_on(disk));
-        const auto number = static_cast<std::uint64_t>(follower);
-        const auto plan = repair(disk, {broker::node_id(number, 1).value});
-        REQUIRE_MESSAGE(plan, plan.error().message);
-        CHECK(plan->bodies_lack != raft::Index{});
-        CHECK(plan->given_up.empty());
-        cluster.start(follower);
-        CHECK(cluster.live_until(5min, [&] {
-            return cluster.is_up(follower) &&
-                   cluster.machine(follower).figures().bodies_lack == raft::Index{};
-        }));
-        const auto problem = cluster.finish();
-        CHECK_MESSAGE(!problem, problem.value_or(""));
+        // Whether the damage hits a message that is still needed depends on the seed.
+        bool lacked = false;
+        for (std::uint64_t seed = 1; seed <= 8 && !lacked; ++seed) {
+            CAPTURE(seed);
+            Cluster cluster(seed, {.nodes = 3, .troubles = false});
+            REQUIRE(cluster.grow());
+            const std::size_t follower = cluster.leader_number() == 1 ? 2 : 1;
+            auto& disk = cluster.disk(follower);
+            REQUIRE(cluster.live_until(10min, [&] { return !old_files(disk).empty(); }));
+            const auto flushes = [&] { return cluster.machine(follower).figures().flushes; };
+            const auto before = flushes();  // what was being written may be older than those files
+            REQUIRE(cluster.live_until(10min, [&] { return flushes() > before + 1; }));
+            cluster.kill(follower);
+            for (const auto& path : old_files(disk)) damage_all_over(disk, path);
+            REQUIRE(damage_on(disk));
+            const auto number = static_cast<std::uint64_t>(follower);
+            const auto plan = repair(disk, {broker::node_id(number, 1).value});
+            REQUIRE_MESSAGE(plan, plan.error().message);
+            lacked = plan->bodies_lack != raft::Index{};
+            CHECK(plan->given_up.empty());
+            cluster.start(follower);
+            CHECK(cluster.live_until(5min, [&] {
+                return cluster.is_up(follower) &&
+                       cluster.machine(follower).figures().bodies_lack == raft::Index{};
+            }));
+            const auto problem = cluster.finish();
+            CHECK_MESSAGE(!problem, problem.value_or(""));
+        }
+        CHECK(lacked);
     }
 
     SCENARIO("a node of a cluster that may have forgotten a vote is not repaired") {
