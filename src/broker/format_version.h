@@ -31,6 +31,7 @@
 //     12  jobs_format: attributes with tags (attribute_table.h); commands for single messages; the
 //         reason of a failure; dead letters and headers of subscriptions; priorities and fair
 //         queues; wider ranges of attributes
+//     13  amazon_format: leases, redrive policies and subscriptions that follow Amazon's rules
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -54,7 +55,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{12};
+inline constexpr FormatVersion latest_format{13};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -71,6 +72,7 @@ inline constexpr FormatVersion watch_format{11};
 inline constexpr FormatVersion push_format{11};
 inline constexpr FormatVersion content_format{11};
 inline constexpr FormatVersion jobs_format{12};
+inline constexpr FormatVersion amazon_format{13};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).
