@@ -161,8 +161,12 @@ Attributes within_cmq_ranges(Attributes attributes) {
 }
 
 bool is_queue_name(std::string_view name) {
+    return std::ssize(name) <= name_bytes_max && is_topic_name(name);
+}
+
+bool is_topic_name(std::string_view name) {
     const auto stem = is_fifo_name(name) ? name.substr(0, name.rfind('.')) : name;
-    return !stem.empty() && name.size() <= static_cast<std::size_t>(name_bytes_max) &&
+    return !stem.empty() && std::ssize(name) <= topic_name_bytes_max &&
            std::ranges::all_of(stem, is_name_character);
 }
 

@@ -157,6 +157,18 @@ inline constexpr std::array subscription_texts{
                      "application/json, or '' for the default",
                      content_type_bytes_max, Secrecy::open, &SubscriptionChanges::content_type,
                      &SubscriptionAttributes::content_type, jobs_format, 12},
+    SubscriptionText{"snsConfirmation", "", "", "", sns_setting_bytes_max, Secrecy::open,
+                     &SubscriptionChanges::confirmation, &SubscriptionAttributes::confirmation,
+                     amazon_format, 45},
+    SubscriptionText{"snsLinks", "", "", "", sns_setting_bytes_max, Secrecy::secret,
+                     &SubscriptionChanges::links, &SubscriptionAttributes::links, amazon_format,
+                     46},
+    SubscriptionText{"snsRedrivePolicy", "", "", "", sns_setting_bytes_max, Secrecy::open,
+                     &SubscriptionChanges::redrive_policy, &SubscriptionAttributes::redrive_policy,
+                     amazon_format, 47},
+    SubscriptionText{"snsRedriveQueueName", "", "", "", static_cast<std::size_t>(name_bytes_max),
+                     Secrecy::open, &SubscriptionChanges::redrive_queue,
+                     &SubscriptionAttributes::redrive_queue, amazon_format, 48},
 };
 inline constexpr std::array subscription_booleans{
     SubscriptionBoolean{"final4xx", "--final-4xx", "4xx is final",
@@ -187,8 +199,10 @@ bool exceeds_cmq_ranges(const AttributeChanges& changes);
 /// replaced by the nearest limit.
 Attributes within_cmq_ranges(Attributes attributes);
 
-/// Of queues and topics: letters, digits, '-' and '_', then perhaps ".fifo"; at most 80 in all.
+/// Letters, digits, '-' and '_', then perhaps ".fifo"; at most 80 in all.
 bool is_queue_name(std::string_view name);
+/// The same, but at most 256 in all.
+bool is_topic_name(std::string_view name);
 /// The rule of the CMQ API, which subscriptions and schedules have, too: a letter, then letters,
 /// digits, '-' and '_'; at most 64.
 bool is_plain_name(std::string_view name);

@@ -79,6 +79,8 @@ struct Properties {
 /// names. They have limits of their own. "AWS.Type.price" is the type of the attribute "price"; one
 /// without such a note is a String.
 inline constexpr std::string_view note_prefix = "AWS.", type_note = "AWS.Type.";
+/// The id that SNS gave to a message.
+inline constexpr std::string_view notification_note = "AWS.NotificationId";
 
 struct Endpoint {
     Protocol protocol = Protocol::pull;
@@ -133,6 +135,12 @@ struct SubscriptionChanges {
     std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
     std::optional<bool> final_4xx{};  // a push that gets such a status is not retried
     std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // broker/webhook.h
+    // Since version 13, for SNS.
+    std::optional<std::string_view> confirmation{};    // broker/confirmation.h
+    std::optional<std::string_view> links{};           // amazon::Links
+    std::optional<std::string_view> redrive_policy{};  // as the client wrote it
+    /// Takes the messages that cannot be delivered to the subscribed queue. It need not exist.
+    std::optional<std::string_view> redrive_queue{};
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);

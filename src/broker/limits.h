@@ -54,10 +54,11 @@ inline constexpr std::int64_t batch_bytes_max = 1'048'576;  // sum of bodies
 /// messages, but at least one.
 inline constexpr std::size_t answer_bytes_max = 2'097'152;
 static_assert(max_message_bytes.most <= static_cast<std::int64_t>(answer_bytes_max));
-inline constexpr std::int64_t name_bytes_max = 80;        // of a queue or topic
-inline constexpr std::int64_t plain_name_bytes_max = 64;  // see is_plain_name
-inline constexpr std::size_t labels_max = 100;            // per queue
-inline constexpr std::size_t label_bytes_max = 131'072;   // all names and values together
+inline constexpr std::int64_t name_bytes_max = 80;         // of a queue
+inline constexpr std::int64_t topic_name_bytes_max = 256;  // name_bytes_max before format 13
+inline constexpr std::int64_t plain_name_bytes_max = 64;   // see is_plain_name
+inline constexpr std::size_t labels_max = 100;             // per queue
+inline constexpr std::size_t label_bytes_max = 131'072;    // all names and values together
 inline constexpr std::int64_t dedup_id_bytes_max = 128;
 inline constexpr std::int64_t dedup_seconds = 300;
 inline constexpr std::int64_t queues_max = 10'000;  // per namespace
@@ -71,6 +72,8 @@ inline constexpr std::int64_t subscription_page_max = 100;
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};
 inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int64_t{10} << 30};
 inline constexpr Range subscription_lifetime{60, 86'400, 300};  // s
+inline constexpr std::int64_t confirmation_lifetime = 172'800;  // s; see broker/confirmation.h
+inline constexpr std::size_t sns_setting_bytes_max = 2'048;     // of a subscription
 inline constexpr Range parallel{1, 64, 1};  // concurrent pushes per subscription
 inline constexpr std::size_t endpoint_bytes_max = 500;
 inline constexpr std::size_t secret_bytes_max = 128;
@@ -99,7 +102,10 @@ inline constexpr std::size_t attribute_name_bytes_max = 256;
 inline constexpr std::int64_t attribute_bytes_max = 4'096;  // if published: they become headers
 inline constexpr std::size_t notes_max = 16;                // of a message; see note_prefix
 inline constexpr std::int64_t note_bytes_max = 8'192;       // together
-inline constexpr std::size_t policy_bytes_max = 16'384;     // broker/policy.h
+/// Of a message that was published through SNS. Its notes may hold texts for other protocols.
+inline constexpr std::size_t notification_attributes_max = 200;
+inline constexpr std::int64_t notification_note_bytes_max = 524'288;
+inline constexpr std::size_t policy_bytes_max = 16'384;  // broker/policy.h
 inline constexpr std::size_t policy_keys_max = 5;
 inline constexpr std::size_t policy_combinations_max = 150;
 inline constexpr std::int64_t policy_steps_max = 2'000'000;  // of all policies, for one publish

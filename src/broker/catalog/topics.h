@@ -32,6 +32,7 @@ public:
     bool is_pushed() const { return protocol != Protocol::pull && protocol != Protocol::queue; }
 
     bool wants_envelope() const {
+        if (!attributes.confirmation.empty()) return content != Content::simplified;
         return protocol == Protocol::queue && content == Content::envelope;
     }
     void choose(Filter its_filter);  // sets `filter` and `policy`
