@@ -22,6 +22,7 @@ struct Filter {
     std::vector<std::string> bindings;
     std::string policy{};  // chooses among what those let through (broker/policy.h); empty: none
     bool policy_of_body = false;
+    bool policy_has_paths = false;  // it was set under amazon_format: PolicySyntax::paths
     friend bool operator==(const Filter&, const Filter&) = default;
 };
 

@@ -362,9 +362,10 @@ struct Copy {
 
 /// Returns the copies to make, by subscription, then by place.
 tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish& publish,
-                                                     std::span<const std::string_view> messages) {
+                                                     std::span<const std::string_view> messages,
+                                                     FormatVersion format) {
     std::vector<Copy> copies;
-    Candidates candidates(publish.properties, messages);
+    Candidates candidates(publish.properties, messages, format);
     const auto chosen = topic.routes.match(publish.properties);
     copies.reserve(chosen.size() * messages.size());
     for (const auto id : chosen) {
@@ -470,7 +471,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         return tl::unexpected(std::move(*refusal));
     if (auto answer = sent_before(core, queue, publish, context.now)) return *std::move(answer);
     if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
-    const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages));
+    const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages, core.format));
     const Subscription* last = nullptr;
     for (const auto& [to, place] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;

@@ -26,7 +26,9 @@ std::string name_of(const Queue& topic, std::string_view subscription) {
 /// Nothing: the filter is valid for this type of topic. One that chooses by tags ignores bindings.
 std::optional<Refusal> check(const Filter& filter, FilterType type) {
     if (!filter.policy.empty())
-        if (const auto policy = Policy::parse(filter.policy, filter.policy_of_body); !policy)
+        if (const auto policy =
+                Policy::parse(filter.policy, filter.policy_of_body, syntax_of(filter));
+            !policy)
             return Refusal{Reason::out_of_range, "filterPolicy: " + policy.error().message};
     if (filter.tags.size() > filters_max) return Refusal{Reason::too_many_filters, "filterTag"};
     if (!std::ranges::all_of(filter.tags, is_tag))
@@ -274,7 +276,8 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     const Filter filter{
         copies_of(command.tags),
         type == FilterType::tags ? std::vector<std::string>() : copies_of(command.bindings),
-        std::string(command.policy), command.policy_of_body};
+        std::string(command.policy), command.policy_of_body,
+        !command.policy.empty() && core.format >= amazon_format};
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     if (command.lifetime != 0 && !subscription_lifetime.holds(command.lifetime))
         return refuse(Reason::out_of_range, "lifetimeSeconds");
@@ -323,6 +326,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         filter.bindings = copies_of(*command.bindings);
     filter.policy = std::string(command.policy.value_or(filter.policy));
     filter.policy_of_body = command.policy_of_body.value_or(filter.policy_of_body);
+    if (command.policy)
+        filter.policy_has_paths = !filter.policy.empty() && core.format >= amazon_format;
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     auto to = command.to;
     if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;

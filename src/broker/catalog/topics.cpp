@@ -16,6 +16,8 @@ void put(Encoder& out, const std::vector<std::string>& texts) {
     for (const auto& text : texts) out.text(text);
 }
 
+constexpr unsigned of_body_flag = 1, paths_flag = 2;  // of a policy, in the row of a subscription
+
 std::vector<std::string> get_strings(Decoder& in) {
     std::vector<std::string> texts;
     for (auto count = in.varint(); count > 0 && in.ok(); --count) texts.emplace_back(in.text());
@@ -48,7 +50,7 @@ void Subscription::choose(Filter its_filter) {
     filter = std::move(its_filter);
     policy.reset();
     if (filter.policy.empty()) return;
-    if (auto parsed = Policy::parse(filter.policy, filter.policy_of_body))
+    if (auto parsed = Policy::parse(filter.policy, filter.policy_of_body, syntax_of(filter)))
         policy = *std::move(parsed);
 }
 
@@ -57,6 +59,7 @@ std::string Subscription::encoded() const {
     const auto version = std::max({version_in(subscription_table, attributes),
                                    delivered + dead_lettered > 0 ? jobs_format : topic_format,
                                    has_policy ? sqs_format : topic_format,
+                                   filter.policy_has_paths ? amazon_format : topic_format,
                                    content == Content::scf ? push_format : topic_format});
     std::string bytes;
     Encoder out(bytes);
@@ -69,7 +72,9 @@ std::string Subscription::encoded() const {
     out.u8(static_cast<std::uint8_t>(retry)).u8(static_cast<std::uint8_t>(content));
     out.text(failure).zigzag(milliseconds_of(failed_at));
     backlog.encode(out);
-    if (version >= sqs_format) out.text(filter.policy).u8(filter.policy_of_body);
+    const auto policy_flags = static_cast<std::uint8_t>(
+        (filter.policy_of_body ? of_body_flag : 0U) | (filter.policy_has_paths ? paths_flag : 0U));
+    if (version >= sqs_format) out.text(filter.policy).u8(policy_flags);
     if (version >= jobs_format) out.varint(delivered).varint(dead_lettered);
     encode_tagged(subscription_table, attributes, version, out);
     return bytes;
@@ -95,7 +100,9 @@ bool Subscription::decode(std::string_view bytes) {
     backlog.decode(in);
     if (version >= sqs_format.value) {
         filter.policy = in.text();
-        filter.policy_of_body = in.u8() != 0;
+        const unsigned policy_flags = in.u8();
+        filter.policy_of_body = (policy_flags & of_body_flag) != 0;
+        filter.policy_has_paths = (policy_flags & paths_flag) != 0;
         choose(filter);
     }
     if (version >= jobs_format.value) {
@@ -103,8 +110,8 @@ bool Subscription::decode(std::string_view bytes) {
         dead_lettered = in.varint();
     }
     decode_tagged(subscription_table, attributes, FormatVersion{version}, in);
-    return can_read_row(version, std::max(push_format, subscription_table.newest())) && in.done() &&
-           policy.has_value() != filter.policy.empty();
+    return can_read_row(version, std::max(amazon_format, subscription_table.newest())) &&
+           in.done() && policy.has_value() != filter.policy.empty();
 }
 
 Topic* Topics::find(QueueId topic) {
