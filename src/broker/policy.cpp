@@ -273,11 +273,11 @@ Status add_clauses(Clauses& clauses, const json& policy, Grammar grammar, std::s
 
 /// The members of `object` whose keys begin with `prefix`. In {"a": {"b": 1}, "a.c": 2} the name
 /// "a" has two of these: all of the inner object, and the outer one with the prefix "a.".
-struct Members {
+struct ObjectPart {
     const json::object_t* object = nullptr;
     std::string prefix{};
 };
-using Subject = std::vector<Members>;
+using Subject = std::vector<ObjectPart>;
 
 /// Returns the small form of a letter of two bytes in UTF-8: Latin-1, Latin Extended-A, Greek or
 /// Cyrillic. The C library's tables are of no use here, as they may differ between nodes.
@@ -543,7 +543,8 @@ bool Candidates::passes(std::size_t place, const Policy& policy, Presence presen
     if (syntax == PolicySyntax::literal) return matcher.holds(keys, &subject);
     if (presence == Presence::as_in_sns && !of_body && !has_own_attributes(properties_))
         return false;
-    return matcher.all_hold(clauses, Subject{Members{&subject.get_ref<const json::object_t&>()}});
+    return matcher.all_hold(clauses,
+                            Subject{ObjectPart{&subject.get_ref<const json::object_t&>()}});
 }
 
 }  // namespace cmq::broker
