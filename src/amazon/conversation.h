@@ -61,7 +61,7 @@ struct Turn {
 };
 
 struct Options {
-    std::chrono::seconds timestamp_window{300};  // 0: any timestamp
+    std::chrono::seconds timestamp_window{900};  // 0: any timestamp
     /// Not empty in development: any signature is accepted, and an unknown key stands for this one.
     std::string development_key{};
 };

@@ -34,12 +34,40 @@ std::optional<Stamp> time_in(const std::string& text) {
     return time ? std::optional(*time) : std::nullopt;
 }
 
-/// All values of a header field, with commas between them and without repeated blanks.
+/// Returns the time of signing in the form of X-Amz-Date. Without that field, Date has the time,
+/// in the same form or in that of HTTP; Python writes its zone as -0000.
+std::string signing_time_of(const Request& request) {
+    if (const auto own = request.header("X-Amz-Date"); !own.empty()) return std::string(own);
+    std::string date(request.header("Date"));
+    if (date.ends_with(" -0000") || date.ends_with(" +0000"))
+        date.replace(date.size() - 5, 5, "GMT");
+    const auto time = parse_http_date(date);
+    if (!time) return date;
+    auto text = to_rfc3339(*time).substr(0, 19) + 'Z';
+    std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+    return text;
+}
+
+/// The path without empty segments, "." and "..", and encoded once more.
+std::string canonical_path(std::string_view path) {
+    std::vector<std::string_view> segments;
+    for (const auto segment : split(path, '/')) {
+        if (segment == ".." && !segments.empty()) segments.pop_back();
+        if (!segment.empty() && segment != "." && segment != "..") segments.push_back(segment);
+    }
+    std::string text;
+    for (const auto segment : segments) text.append("/").append(protocol::form_encode(segment));
+    if (text.empty() || path.ends_with('/')) text += '/';
+    return text;
+}
+
+/// All values of a header field, with commas between them and one space for each run of blanks.
 std::string canonical_field(const Request& request, std::string_view name) {
     std::string all;
     for (const auto& [own, value] : request.headers)
         if (equal_ignoring_case(own, name)) all.append(",").append(value);
     all.erase(0, 1);  // an empty value keeps its comma: else one could be put before a signed one
+    std::ranges::replace(all, '\t', ' ');
     const auto are_blanks = [](char a, char b) { return a == ' ' && b == ' '; };
     all.erase(std::unique(all.begin(), all.end(), are_blanks), all.end());
     return all;
@@ -47,8 +75,7 @@ std::string canonical_field(const Request& request, std::string_view name) {
 
 std::string canonical_request(const Claim& claim, const Request& request,
                               const auth::Parameters& query) {
-    std::string text = std::string(request.method) + '\n';
-    for (const auto& c : request.path) text += c == '/' ? "/" : protocol::form_encode({&c, 1});
+    std::string text = std::string(request.method) + '\n' + canonical_path(request.path);
     auth::Parameters sorted;
     for (const auto& [name, value] : query)
         if (name != "X-Amz-Signature")
@@ -109,7 +136,7 @@ Checked<Claim> claim_of(const Request& request, const auth::Parameters& query) {
         credential = part_of(authorization, "Credential=");
         claim.signed_headers = part_of(authorization, "SignedHeaders=");
         claim.signature = part_of(authorization, "Signature=");
-        claim.time = request.header("X-Amz-Date");
+        claim.time = signing_time_of(request);
         claim.token = request.header("X-Amz-Security-Token");
     } else if (field("X-Amz-Algorithm") == signing_algorithm) {
         credential = field("X-Amz-Credential");
@@ -148,9 +175,9 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
     if (takes_any && known->enabled) return auth::Caller{known->id, known->space};
     const auto time = time_in(claim.time);
     if (!time || claim.time.substr(0, 8) != claim.date)
-        return refuse(
-            errors::incomplete_signature,
-            "X-Amz-Date must be a time such as 20260101T120000Z, on the day of the credential.");
+        return refuse(errors::incomplete_signature,
+                      "X-Amz-Date, or else Date, must be a time such as 20260101T120000Z, on the "
+                      "day of the credential.");
     CMQ_TRY(check_coverage(claim, request));
     if (!known->signer([&](const auto& one) { return is_signed(claim, request, query, one.aws4); }))
         return refuse(errors::wrong_signature,
@@ -162,7 +189,9 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
     const auto age = now - *time;
     if ((claim.lifetime && age > *claim.lifetime) ||
         (window.count() > 0 && (-age > window || (!claim.lifetime && age > window))))
-        return refuse(errors::expired, "The request was signed at " + to_rfc3339(*time) +
+        return refuse(errors::expired, std::string(age.count() > 0 ? "Signature expired"
+                                                                   : "Signature not yet current") +
+                                           ": the request was signed at " + to_rfc3339(*time) +
                                            ", and the broker's time is " + to_rfc3339(now) + '.');
     return auth::Caller{known->id, known->space};
 }

@@ -230,8 +230,12 @@ const std::vector<Row>& general_rows() {
          }},
         {{"timestamp_window", "duration", "5m",
           "maximum difference between a request's timestamp and the broker's clock; 0 disables the "
-          "check"},
-         seconds([](Options & o) -> auto& { return o.timestamp_window; })},
+          "check; unless it is set, SQS and SNS requests may differ by 15m"},
+         [](Draft& draft, const std::string& text) -> Status {
+             draft.options.timestamp_window = CMQ_TRY(parse_seconds(text));
+             draft.options.amazon_timestamp_window = draft.options.timestamp_window;
+             return {};
+         }},
         {{"loops", "1 to 64", "2", "number of event loop threads that handle connections"},
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},

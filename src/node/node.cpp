@@ -213,7 +213,7 @@ Status Node::Parts::start_listeners() {
         credentials, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon_api = std::make_unique<server::AmazonApi>(
-        amazon::Options{options.timestamp_window, any_key}, credentials, *service, *loops);
+        amazon::Options{options.amazon_timestamp_window, any_key}, credentials, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, neighbours ? &neighbours->links() : nullptr,
         [this](std::chrono::milliseconds pause, std::function<void()> task) {

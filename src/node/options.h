@@ -47,8 +47,9 @@ struct Options {
     bool remote_queue_metrics = false;  // /metrics names queues to other machines, too
     bool only_copies = false;           // gets no vote, and no answer waits for it: for a backup
     std::vector<auth::Credential> keys;
-    std::chrono::seconds timestamp_window{300};       // 0: any timestamp is taken
-    unsigned loops = 2;                               // threads that own connections
+    std::chrono::seconds timestamp_window{300};         // 0: any timestamp is taken
+    std::chrono::seconds amazon_timestamp_window{900};  // the same for SQS and SNS
+    unsigned loops = 2;                                 // threads that own connections
     std::uint64_t disk_reserve_bytes = 1ull << 30;    // below it sends are refused; not with `dev`
     std::uint64_t in_flight_bytes_max = 64ull << 20;  // beyond it sends are throttled
     cluster::RateLimits rates;
