@@ -51,6 +51,14 @@ Step ask_for_more_names(broker::Namespace space, std::string_view prefix, std::u
         });
 }
 
+/// Returns whether the message of a FIFO queue or topic has no deduplication id of its own.
+bool is_deduplicated_by_content(const broker::Action& command) {
+    if (const auto* send = std::get_if<broker::Send>(&command))
+        return send->dedup_by == broker::DedupBy::content;
+    const auto* publish = std::get_if<broker::Publish>(&command);
+    return publish && publish->dedup_by == broker::DedupBy::content;
+}
+
 /// The entries of a batch, until each has its outcome.
 class Batch : public std::enable_shared_from_this<Batch> {
 public:
@@ -62,6 +70,34 @@ public:
         if (!work) entry.outcome.emplace(tl::unexpected(std::move(work.error())));
     }
 
+    /// An entry that needs a deduplication id and has none fails the whole batch, so the others
+    /// must not be stored before that is known. If none has an id, the broker refuses them all.
+    Next begin() {
+        const broker::Action* without_id = nullptr;
+        bool has_id = false;
+        for (const auto& entry : entries_) {
+            if (entry.outcome) continue;
+            if (is_deduplicated_by_content(entry.work.command)) {
+                without_id = &entry.work.command;
+            } else {
+                has_id = true;
+            }
+        }
+        if (!without_id || !has_id) return next_round();
+        const auto* send = std::get_if<broker::Send>(without_id);
+        const auto name = send ? send->queue : std::get<broker::Publish>(*without_id).topic;
+        const auto space = send ? talk_.space : space_of(talk_.space, broker::Kind::topic);
+        return ask<broker::QueueView>(
+            broker::Query{space, broker::GetQueue{name}},
+            refuse({send ? broker::Reason::queue_missing : broker::Reason::topic_missing, {}})
+                .value(),
+            [self = shared_from_this()](const broker::QueueView& view) -> Next {
+                if (view.attributes.dedup_by_content) return self->next_round();
+                return self->lacks_dedup_id();
+            });
+    }
+
+private:
     /// Each round has the first open entry of each order. Commands that are under way together
     /// could pass each other when the leader changes.
     Next next_round() {
@@ -83,7 +119,10 @@ public:
         return step;
     }
 
-private:
+    tl::unexpected<Failure> lacks_dedup_id() const {
+        return refuse_without_dedup_id(talk_.dialect == Dialect::sns_query ? "topic" : "queue");
+    }
+
     struct Entry {
         std::string_view id;
         Work work{};
@@ -110,7 +149,8 @@ private:
                 continue;
             }
             const auto& failure = outcome->error();
-            if (failure.may_pass() || failure.is(errors::no_queue) || failure.is(errors::no_topic))
+            if (failure.may_pass() || failure.is(errors::no_queue) ||
+                failure.is(errors::no_topic) || failure.is(errors::no_dedup_id))
                 of_all = &failure;
             failed.push_back({{"Id", id},
                               {"SenderFault", !failure.may_pass()},
@@ -285,6 +325,10 @@ Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
         if (!ids.insert(id).second)
             return refuse(errors::same_ids, "The Id " + quoted_text(id) + " is repeated.");
         auto work = work_of(entry);
+        // SNS checks all entries first. SQS does so only for the group, and with another code.
+        if (!work && talk.dialect == Dialect::sns_query) return tl::unexpected(work.error());
+        if (!work && work.error().is(errors::no_group))
+            return refuse(errors::invalid, work.error().message);
         if (work) bytes += work->bytes;
         batch->add(id, std::move(work));
     }
@@ -292,7 +336,7 @@ Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
         return refuse(errors::long_batch,
                       "The messages of a batch may have " + std::to_string(bytes_max) +
                           " bytes in all, and these have " + std::to_string(bytes) + '.');
-    return batch->next_round();
+    return batch->begin();
 }
 
 Step ask_for_names(broker::Namespace space, std::string_view prefix,

@@ -56,7 +56,11 @@ Checked<void> add_order(Talk& talk, Input input, bool is_fifo, Content& content)
                       "MessageDeduplicationId is only for FIFO queues and topics.");
     if (!is_fifo) return {};
     if (!group)
-        return refuse(errors::missing, "The request must contain the parameter MessageGroupId.");
+        return refuse(
+            errors::no_group,
+            talk.dialect == Dialect::sns_query
+                ? "Invalid parameter: The MessageGroupId parameter is required for FIFO topics"
+                : "The request must contain the parameter MessageGroupId.");
     content.dedup_id = dedup_id ? *dedup_id : talk.keep(hex_sha256(content.body));
     content.dedup_by = dedup_id ? broker::DedupBy::id : broker::DedupBy::content;
     content.properties.attributes.emplace_back(dedup_note, content.dedup_id);

@@ -6,10 +6,7 @@ namespace cmq::amazon {
 namespace {
 
 tl::unexpected<Failure> refuse_value(const std::string& field) {
-    if (field == "dedupBy")
-        return refuse(
-            errors::invalid,
-            "MessageDeduplicationId is needed, because ContentBasedDeduplication is off.");
+    if (field == "dedupBy") return refuse_without_dedup_id("queue");
     if (field == "msgAttributeValue")
         return refuse(errors::invalid_attribute,
                       "The attributes of a published message may have 4096 bytes in all, and no "
@@ -20,7 +17,7 @@ tl::unexpected<Failure> refuse_value(const std::string& field) {
         return refuse(errors::invalid,
                       "The message has too many values for the filter policies of this topic.");
     if (field.starts_with("filterPolicy: "))
-        return refuse(errors::invalid, 'F' + field.substr(1) + '.');
+        return refuse(errors::invalid, "Invalid parameter: F" + field.substr(1));
     return refuse(errors::invalid, "A value is out of range: " + field + '.');
 }
 
@@ -79,6 +76,13 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
         default:
             return refuse(errors::invalid, text());
     }
+}
+
+tl::unexpected<Failure> refuse_without_dedup_id(std::string_view noun) {
+    return refuse(errors::no_dedup_id,
+                  std::string(noun == "topic" ? "Invalid parameter: The " : "The ").append(noun) +
+                      " should either have ContentBasedDeduplication enabled or "
+                      "MessageDeduplicationId provided explicitly");
 }
 
 std::string quoted_text(std::string_view text) { return '"' + protocol::echo(text) + '"'; }

@@ -26,9 +26,9 @@ inline constexpr Kind no_signature{"MissingAuthenticationToken", 403},
     wrong_signature{"SignatureDoesNotMatch", 403}, expired{"RequestExpired"},
     malformed{"MalformedInput"}, unknown_action{"InvalidAction"},
     unsupported{"UnsupportedOperation", 400, "AWS.SimpleQueueService.UnsupportedOperation"},
-    missing{"MissingParameter", 400, {}, "InvalidParameter"},
-    invalid{"InvalidParameterValue", 400, {}, "InvalidParameter"},
-    invalid_attribute{"InvalidParameterValue", 400, {}, "ParameterValueInvalid"},
+    missing{"MissingRequiredParameterException", 400, "MissingParameter", "InvalidParameter"},
+    invalid{"InvalidParameterValueException", 400, "InvalidParameterValue", "InvalidParameter"},
+    invalid_attribute{invalid.name, 400, invalid.query, "ParameterValueInvalid"},
     attribute_name{"InvalidAttributeName", 400, {}, "InvalidParameter"},
     attribute_value{"InvalidAttributeValue", 400, {}, "InvalidParameter"},
     contents{"InvalidMessageContents", 400, {}, "InvalidParameter"},
@@ -47,6 +47,9 @@ inline constexpr Kind no_signature{"MissingAuthenticationToken", 403},
     over_limit{"OverLimit", 403}, throttled{"RequestThrottled", 403, {}, "Throttling"},
     unknown_outcome{"InternalFailure", 500, {}, "InternalError"},
     unavailable{"ServiceUnavailable", 503};
+
+/// The same on the wire as `missing` and `invalid`, but in one entry they fail a whole batch.
+inline constexpr Kind no_group = missing, no_dedup_id = invalid;
 }  // namespace errors
 
 struct Failure {
@@ -65,6 +68,9 @@ inline tl::unexpected<Failure> refuse(const Kind& kind, std::string message) {
     return tl::unexpected(Failure{&kind, std::move(message)});
 }
 tl::unexpected<Failure> refuse(const broker::Refusal& refusal);
+
+/// For a message without a deduplication id. `noun` is "queue" or "topic".
+tl::unexpected<Failure> refuse_without_dedup_id(std::string_view noun);
 
 /// What a client sent, in quotes, and short enough for an error message.
 std::string quoted_text(std::string_view text);

@@ -64,8 +64,10 @@ Checked<bool> choice_in(std::string_view name, std::string_view value, const std
 }
 
 tl::unexpected<Failure> unknown_attribute(std::string_view name) {
-    return refuse(errors::attribute_name, "A queue of this type has no attribute " +
-                                              quoted_text(name) + " that can be set.");
+    if (name == "DeduplicationScope" || name == "FifoThroughputLimit")
+        return refuse(errors::attribute_name, "You can specify the " + std::string(name) +
+                                                  " only when FifoQueue is set to true.");
+    return refuse(errors::attribute_name, "Unknown Attribute " + protocol::echo(name) + '.');
 }
 
 Checked<void> set_redrive_policy(Talk& talk, std::string_view queue, std::string_view value,
@@ -128,9 +130,27 @@ Checked<void> check_kept(const Talk& talk, std::string_view queue, std::string_v
     return {};
 }
 
+/// A queue has one kind of encryption, so asking for one turns the other off.
+Checked<void> choose_encryption(Talk& talk, AttributeChanges& changes) {
+    std::optional<std::string_view> key, managed;
+    for (const auto& [name, value] : CMQ_TRY(talk.input().map_of_texts("Attributes"))) {
+        if (name == "KmsMasterKeyId") key = value;
+        if (name == "SqsManagedSseEnabled") managed = value;
+    }
+    const bool has_key = key && !key->empty();
+    if (has_key && managed == "true")
+        return refuse(errors::attribute_name,
+                      "You can use one type of server-side encryption (SSE) at one time. You can "
+                      "either enable KMS SSE or SQS SSE.");
+    if (has_key && !managed) keep_attribute(talk, changes, "SqsManagedSseEnabled", "false");
+    if (managed == "true" && !key) keep_attribute(talk, changes, "KmsMasterKeyId", "");
+    return {};
+}
+
 Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
     const bool is_fifo = broker::is_fifo_name(queue);
     AttributeChanges changes{.sqs_ranges = true};
+    CMQ_TRY(choose_encryption(talk, changes));
     for (const auto& [name, value] : CMQ_TRY(talk.input().map_of_texts("Attributes"))) {
         const auto number = std::ranges::find(number_attributes, name, &NumberAttribute::name);
         if (number != number_attributes.end()) {
@@ -139,6 +159,7 @@ Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
             CMQ_TRY(set_redrive_policy(talk, queue, value, changes));
         } else if (name == "FifoQueue") {
             changes.fifo = CMQ_TRY(truth_in(name, value));
+            if (!is_fifo && changes.fifo == false) return unknown_attribute(name);
         } else if (name == "ContentBasedDeduplication" && is_fifo) {
             changes.dedup_by_content = CMQ_TRY(truth_in(name, value));
         } else if (name == "DeduplicationScope" && is_fifo) {
@@ -310,9 +331,12 @@ Next set_queue_attributes(Talk& talk) {
     if (!talk.input().find("Attributes"))
         return refuse(errors::missing, "The request must contain the parameter Attributes.");
     auto changes = CMQ_TRY(changes_in(talk, queue));
-    if (const auto fifo = std::exchange(changes.fifo, {});
-        fifo && *fifo != broker::is_fifo_name(queue))
-        return refuse(errors::attribute_value, "FifoQueue cannot be changed.");
+    const auto fifo = std::exchange(changes.fifo, {});
+    if (fifo.has_value() && !broker::is_fifo_name(queue)) return unknown_attribute("FifoQueue");
+    if (fifo == false)
+        return refuse(errors::attribute_value,
+                      "Invalid value for the parameter FifoQueue. Reason: Modifying queue type is "
+                      "not supported.");
     return ask_for_queue(
         talk, queue, [&talk, queue, changes](const QueueView& view) mutable -> Next {
             // Queues that `cmq` creates can be rewound, for no longer than their retention.

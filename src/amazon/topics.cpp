@@ -1,11 +1,13 @@
 // The actions of SNS: topics, subscriptions of queues, and publishing.
 #include <algorithm>
 #include <array>
+#include <set>
 
 #include "amazon/content.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
+#include "broker/policy.h"
 
 namespace cmq::amazon {
 namespace {
@@ -71,12 +73,26 @@ Json topic_settings(std::string_view topic, const broker::Attributes& attributes
 
 Checked<Input::Pairs> listed_tags(const Talk& talk) {
     Input::Pairs tags;
+    std::set<std::string_view> keys;
     for (const auto& tag : CMQ_TRY(talk.input().objects("Tags"))) {
         const auto key = CMQ_TRY(tag.required("Key"));
         const auto value = CMQ_TRY(tag.text("Value"));
+        if (!keys.insert(key).second)
+            return refuse(errors::invalid, "Invalid parameter: Duplicated keys are not allowed.");
         tags.emplace_back(key, value.value_or(""));
     }
     return tags;
+}
+
+/// A topic can be created again with all of its tags, some of them or none.
+Checked<void> compare_tags(const Input::Pairs& given, const broker::Attributes& present) {
+    const auto tags = labels_of(present, tag_label);
+    for (const auto& [key, value] : given)
+        if (!tags.contains(key) || tags.at(key).get_ref<const std::string&>() != value)
+            return refuse(
+                errors::name_taken,
+                "Invalid parameter: Tags Reason: Topic already exists with different tags");
+    return {};
 }
 
 Next create_topic(Talk& talk) {
@@ -96,6 +112,7 @@ Next create_topic(Talk& talk) {
     const Json result{{"TopicArn", talk.arn_of("sns", topic)}};
     const auto compare = [=](const broker::TopicView& view) -> Next {
         const auto& present = view.queue.attributes;
+        CMQ_TRY(compare_tags(tags, present));
         const auto wanted = broker::changed(present, given);
         if (wanted && topic_settings(topic, *wanted) == topic_settings(topic, present))
             return finish(result);
@@ -161,6 +178,8 @@ Next get_topic_attributes(Talk& talk) {
 Next set_topic_attributes(Talk& talk) {
     const auto topic = CMQ_TRY(topic_in(talk));
     const auto attribute = CMQ_TRY(attribute_to_set(talk));
+    if (attribute.front().first == "FifoTopic")
+        return refuse(errors::invalid, "Invalid parameter: AttributeName");
     const auto changes = CMQ_TRY(topic_changes(talk, topic, attribute));
     return finish_with(
         broker::Command{topics_of(talk), broker::SetQueueAttributes{topic, changes}});
@@ -233,6 +252,16 @@ Json subscription_of(const Talk& talk, std::string_view topic, const std::string
             {"Endpoint", is_queue ? talk.arn_of("sqs", address) : address}};
 }
 
+/// Checks what only SNS limits. The broker checks the rest, and knows the scope.
+Checked<void> check_filter_policy(std::string_view text) {
+    if (text.size() > broker::policy_bytes_max)
+        return refuse(errors::invalid, "FilterPolicy may have 16384 bytes.");
+    const auto policy = broker::Policy::parse(text, true);
+    const auto checked = policy ? policy->check_limits_of_sns() : Status{};
+    if (checked) return {};
+    return refuse(errors::invalid, "Invalid parameter: FilterPolicy: " + checked.error().message);
+}
+
 Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attributes) {
     broker::SetSubscription set;
     for (const auto& [name, value] : attributes)
@@ -240,8 +269,7 @@ Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attrib
             set.content = CMQ_TRY(truth_in(name, value)) ? broker::Content::simplified
                                                          : broker::Content::envelope;
         } else if (name == "FilterPolicy") {
-            if (value.size() > broker::policy_bytes_max)
-                return refuse(errors::invalid, "FilterPolicy may have 16384 bytes.");
+            CMQ_TRY(check_filter_policy(value));
             set.policy = value == "{}" ? "" : value;
         } else if (name == "FilterPolicyScope") {
             if (value != "MessageAttributes" && value != "MessageBody")
@@ -451,6 +479,8 @@ Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
     const auto result = [id, is_fifo](const broker::Outcome& outcome) -> Checked<Json> {
         const bool is_unwanted = is_refused(outcome, broker::Reason::nobody_subscribes) ||
                                  is_refused(outcome, broker::Reason::nothing_matches);
+        if (is_refused(outcome, broker::Reason::out_of_range) && outcome.error().field == "dedupBy")
+            return refuse_without_dedup_id("topic");
         if (!outcome && !is_unwanted) return refuse(outcome.error());
         Json all{{"MessageId", id}};
         if (is_fifo)
