@@ -40,6 +40,8 @@ std::optional<Refusal> change_dead_letters(Attributes& attributes,
                                            const AttributeChanges& changes) {
     if (changes.dead_letters && attributes.dead_letters.empty())
         attributes.max_receives = attributes.max_age = 0;
+    if (attributes.dead_letters.empty() && attributes.sqs_redrive)
+        return Refusal{Reason::dead_letters, "deadLetterQueueName is missing"};
     const bool has_numbers = attributes.max_receives > 0 || attributes.max_age > 0;
     if (attributes.dead_letters.empty() && has_numbers)
         return Refusal{Reason::dead_letters, "deadLetterQueueName is missing"};
@@ -101,6 +103,9 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         return tl::unexpected(std::move(*refusal));
     const bool is_fifo = attributes.fifo;
     auto others = changes;
+    // Another dead-letter queue makes it a new policy, which does not inherit the rules of SQS.
+    if (changes.dead_letters && *changes.dead_letters != attributes.dead_letters)
+        attributes.sqs_redrive = false;
     if (changes.sqs_ranges && changes.visibility_timeout == 0) {
         attributes.visibility_timeout = 0;
         others.visibility_timeout.reset();

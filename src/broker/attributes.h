@@ -88,6 +88,10 @@ inline constexpr std::array queue_booleans{
     QueueBoolean{"priorities", "", "", "", &AttributeChanges::priorities, &Attributes::priorities,
                  jobs_format, 16},
     QueueBoolean{"fair", "", "", "", &AttributeChanges::fair, &Attributes::fair, jobs_format, 17},
+    QueueBoolean{"sqsRedrive", "--sqs-redrive", "",
+                 "as in SQS, a message that has reached --max-receives becomes a dead letter at "
+                 "the next receive, not when its last attempt ends",
+                 &AttributeChanges::sqs_redrive, &Attributes::sqs_redrive, amazon_format, 35},
 };
 inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 

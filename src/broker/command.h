@@ -122,6 +122,7 @@ struct AttributeChanges {
     /// The ranges are ours, not those of the CMQ API (limits.h), and dead-letter queues may be
     /// shared and chained. Since version 12.
     bool any_range = false;
+    std::optional<bool> sqs_redrive{};  // see Attributes. Since version 13
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);

@@ -173,6 +173,9 @@ struct Attributes {
     bool dedup_by_content = false, dedup_by_group = false;
     bool priorities = false, fair = false;
     std::shared_ptr<const Labels> labels{};  // null: none. Shared, as every receive copies this
+    /// The redrive policy follows the rules of SQS: a message that has reached `max_receives`
+    /// moves at the next receive. Since version 13.
+    bool sqs_redrive = false;
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 

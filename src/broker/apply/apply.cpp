@@ -79,6 +79,15 @@ bool delays_beyond_retention(const Core& core, const Attributes& attributes,
            attributes.delay >= attributes.retention;
 }
 
+/// Returns `changes`, with the rules of SQS for a redrive policy that they set through SQS. The
+/// request does not name these rules itself, so that it also works during an upgrade.
+AttributeChanges with_redrive_rules(const Core& core, AttributeChanges changes) {
+    const bool sets_policy = !changes.dead_letters.value_or("").empty();
+    if (core.format >= amazon_format && changes.sqs_ranges && sets_policy)
+        changes.sqs_redrive = true;
+    return changes;
+}
+
 /// Messages are older than was thought: makes ticks look for expired ones, a bounded amount each.
 void look_again(Core& core) {
     for (auto& [id, queue] : core.queues) {
@@ -115,7 +124,7 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     if (auto refusal = core.check_new(context.space, command.queue))
         return tl::unexpected(std::move(*refusal));
     const auto usual = usual_attributes(command.queue, command.attributes);
-    const auto attributes = changed(usual, command.attributes);
+    const auto attributes = changed(usual, with_redrive_rules(core, command.attributes));
     if (!attributes) return tl::unexpected(attributes.error());
     if (delays_beyond_retention(core, *attributes, command.attributes))
         return refuse(Reason::delay_out_of_range, "retention");
@@ -137,7 +146,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
-    const auto attributes = changed(queue.attributes, command.attributes);
+    const auto attributes = changed(queue.attributes, with_redrive_rules(core, command.attributes));
     if (!attributes) return tl::unexpected(attributes.error());
     if (delays_beyond_retention(core, *attributes, command.attributes))
         return refuse(Reason::delay_out_of_range, "retention");

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <chrono>
 
 #include "base/text.h"
@@ -36,6 +37,42 @@ void remember_attempt(Core& core, Queue& queue, std::uint64_t attempt,
     core.remember(queue, id_of_attempt(attempt), {leases, attempt}, now);
 }
 
+struct Taken {
+    std::vector<Held*> leased{};
+    bool is_cut_short = false;  // by the limit on dead letters that one command may move
+};
+
+/// Leases messages for a receive, and moves the exhausted ones in their way to the dead-letter
+/// queue.
+Taken take_messages(Core& core, Queue& queue, const Receive& receive, Stamp now) {
+    const bool is_sqs = receive.sqs_rules && core.format >= amazon_format;
+    const auto allowed = std::max(core.due_budget, batch.most);
+    DeadLettering dead_lettering{
+        [&core, &queue](Held& held) { return dead_letter(core, queue, held, core.clock); },
+        allowed};
+    auto leased = lease_some(core.store, queue, receive, is_sqs ? LeaseRules::sqs : LeaseRules::cmq,
+                             dead_lettering, now);
+    core.due_budget -= allowed - dead_lettering.budget;
+    if (dead_lettering.budget < allowed) {
+        core.wake(queue);  // receives that wait go on with what is left
+        core.look_at_ages(queue);
+    }
+    return {std::move(leased), dead_lettering.budget <= 0};
+}
+
+/// Returns the message that `handle` lets a delete remove; null: there is none.
+Held* find_deletable(Queue& queue, const DeleteMessages& command, std::uint64_t handle, Stamp now) {
+    if (!command.may_be_late) return find_leased(queue, handle, now);
+    auto* held = find_received(queue, handle);
+    return held ? held : find_received_earlier(queue, handle);
+}
+
+/// Returns the message whose visibility `handle` can change; null: there is none.
+Held* find_changeable(Queue& queue, std::uint64_t handle, Stamp now) {
+    auto* held = find_received(queue, handle);
+    return held && held->sqs_lease ? held : find_leased(queue, handle, now);
+}
+
 }  // namespace
 
 std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
@@ -62,9 +99,10 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
     if (timeout != 0 && !is_unhidden && !visibility_timeout.holds(timeout))
         return refuse(Reason::out_of_range, "visibilityTimeout");
     if (queue.is_blocked()) return refuse(Reason::no_message);
-    auto leased = leased_by(queue, receive.attempt, context.now);
-    const bool is_repeated = !leased.empty();
-    if (!is_repeated) leased = lease_some(core.store, queue, receive, context.now);
+    Taken taken{leased_by(queue, receive.attempt, context.now)};
+    const bool is_repeated = !taken.leased.empty();
+    if (!is_repeated) taken = take_messages(core, queue, receive, context.now);
+    const auto& leased = taken.leased;
     if (!is_repeated && !leased.empty() && receive.attempt != 0)
         remember_attempt(core, queue, receive.attempt, leased, context.now);
     const auto hides_for = is_unhidden    ? 0
@@ -85,6 +123,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
     if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);
     core.reschedule(queue);
     if (!received.deliveries.empty()) return received;
+    if (taken.is_cut_short) return refuse(Reason::no_message);
     const bool at_cap = queue.attributes.fifo ? core.ready(queue.id()) > 0
                                               : queue.tally.ready() > 0 && !is_reordering(queue);
     return refuse(at_cap ? Reason::too_many_held : Reason::no_message);
@@ -100,8 +139,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
     const bool was_full = !has_room(queue, 1);
     Deleted deleted;
     for (const auto handle : command.handles) {
-        auto* held = command.may_be_late ? find_received(queue, handle)
-                                         : find_leased(queue, handle, context.now);
+        auto* held = find_deletable(queue, command, handle, context.now);
         if (held == nullptr) {
             deleted.failed.push_back(handle);
         } else {
@@ -123,7 +161,7 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (change.timeout < 0 || change.timeout > visibility_timeout.most) {
         return refuse(Reason::out_of_range, "visibilityTimeout");
     }
-    auto* held = find_leased(queue, change.handle, context.now);
+    auto* held = find_changeable(queue, change.handle, context.now);
     if (held == nullptr) return refuse(Reason::handle_invalid, "receiptHandle");
     constexpr Range delays{0, visibility_timeout.most, 0};
     if (change.delay && (!delays.holds(*change.delay) || change.timeout > 0))
@@ -134,6 +172,11 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (change.dead_letter && queue.attributes.dead_letters.empty())
         return refuse(Reason::dead_letters, "the queue has no dead-letter queue");
     auto until = context.now + seconds(change.timeout);
+    if (held->phase != HeldPhase::leased) {
+        if (change.timeout > 0 && is_at_cap(core.store, queue))
+            return refuse(Reason::too_many_held);
+        resume(core.store, queue, *held, until);
+    }
     const auto id = held->stored.id;
     if (change.timeout > 0) {
         extend(core.store, queue, *held, until);

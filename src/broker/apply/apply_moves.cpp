@@ -79,7 +79,8 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
 bool bury_spent(Core& core, Queue& queue, Stamp now, std::int64_t& budget) {
     std::vector<std::uint64_t> spent;
     const auto& all = queue.held.by_sequence();
-    auto left = queue.attributes.max_receives > 0 ? due_at_once_max : 0;
+    const bool has_limit = queue.attributes.max_receives > 0 && !queue.attributes.sqs_redrive;
+    auto left = has_limit ? due_at_once_max : 0;
     for (auto at = all.lower_bound(queue.floors.retention); at != all.end() && left > 0; ++at) {
         --left;
         if (at->second.phase != HeldPhase::leased && is_spent(queue, at->second))
@@ -193,7 +194,7 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
 
 void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
                      std::optional<seconds> wait) {
-    const bool is_dead = is_spent(queue, held);
+    const bool is_dead = is_spent(queue, held) && !queue.attributes.sqs_redrive;
     const auto pause = wait.value_or(retry_pause(queue, held));
     if (is_dead || pause.count() == 0)
         track(queue, held.stored.id, why);

@@ -214,7 +214,7 @@ void Core::end(Queue& queue, Stamp now) {
     auto attributes = queue.attributes;
     attributes.dead_letters.clear();
     attributes.max_receives = attributes.max_age = 0;
-    attributes.trace = false;
+    attributes.trace = attributes.sqs_redrive = false;
     set_attributes(queue, attributes);
     auto& siblings = queues_of.at(queue.space);
     siblings.listing.reset();

@@ -104,6 +104,7 @@ struct Core {
     void look_at_ages(Queue& queue);
     /// Ends a lease at `at`. The message becomes a dead letter if it was received too often; else
     /// it is ready again after `wait` (nothing: the queue's retry delay). `why` is for the track.
+    /// With Attributes::sqs_redrive it always comes back, and the next receive moves it.
     void come_back(Queue& queue, Held& held, Stamp at, Happening why,
                    std::optional<std::chrono::seconds> wait = {});
     /// Where messages for `queue` wait for the end of their transactions; null: none ever did.

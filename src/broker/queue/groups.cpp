@@ -124,7 +124,7 @@ Group* Groups::of(Store& store, Queue& queue, std::uint64_t sequence) {
 void Groups::place(Queue& queue, Group& group) {
     if (ranking_) return ranking_->place(group);
     const auto* first = group.busy_ == 0 ? queue.held.find(group.first) : nullptr;
-    const bool waits = group.busy_ > 0 || (first && first->is_postponed());
+    const bool waits = group.busy_ > 0 || (first && first->phase != HeldPhase::returned);
     const auto wanted = waits ? Group::none : group.first;
     if (wanted == group.free_) return;
     if (group.free_ != Group::none) free_.erase(group.free_);

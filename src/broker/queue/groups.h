@@ -8,7 +8,7 @@
 //     group a    1 -> 3 -> 4              busy
 //     group c    6                        free: 6 is what the next receive gets
 //
-// A message that was sent with a delay holds up only those behind it.
+// A message that was sent with a delay, or received through SQS, holds up only those behind it.
 // What is deleted stays in the chain as long as a rewind can bring it back.
 //
 // A queue with priorities or fairness (a "ranked" one) has a chain for each priority, group, or
@@ -74,7 +74,8 @@ public:
     static std::optional<std::uint64_t> behind(Store& store, Queue& queue, std::uint64_t sequence);
     void hold(Store& store, Queue& queue, std::uint64_t sequence);  // blocks its group
     void release(Store& store, Queue& queue, std::uint64_t sequence);
-    void look_again(Store& store, Queue& queue, std::uint64_t sequence);  // a delay began or ended
+    /// A delay or an SQS lease began or ended.
+    void look_again(Store& store, Queue& queue, std::uint64_t sequence);
 
     // Only for ranked queues.
     /// What the next receive chooses from. Nothing: no message is ready, or the order is not known

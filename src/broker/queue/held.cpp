@@ -16,13 +16,19 @@ Tally Held::tally() const {
 std::string Held::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(byte_of(reason ? jobs_format : oldest_format));
+    out.u8(byte_of(sqs_lease ? amazon_format : reason ? jobs_format : oldest_format));
     out.u8(static_cast<std::uint8_t>(phase)).varint(lease);
     const auto born = milliseconds_of(stored.born);
     out.zigzag(born).zigzag(milliseconds_of(until) - born).zigzag(milliseconds_of(eligible) - born);
     out.varint(receives).varint(earlier).u8(first_received ? 1 : 0);
     if (first_received) out.zigzag(milliseconds_of(*first_received) - born);
     out.varint(stored.body.index.value).varint(stored.body.slot).varint(stored.id.value);
+    if (sqs_lease) {
+        out.varint(earlier_leases ? earlier_leases->size() : 0);
+        if (earlier_leases)
+            for (const auto number : *earlier_leases) out.varint(number);
+        out.u8(reason ? 1 : 0);
+    }
     if (reason) out.text(*reason);
     return bytes;
 }
@@ -43,9 +49,16 @@ bool Held::decode(std::string_view bytes) {
     stored.body.index.value = in.varint();
     stored.body.slot = static_cast<std::uint32_t>(in.varint());
     stored.id.value = in.varint();
-    const bool has_reason = version == byte_of(jobs_format);
+    sqs_lease = version == byte_of(amazon_format);
+    const std::uint64_t count = sqs_lease ? in.varint() : 0;
+    if (count > earlier_leases_max) return false;
+    if (count > 0) {
+        earlier_leases = std::make_unique<std::vector<std::uint64_t>>(count);
+        for (auto& number : *earlier_leases) number = in.varint();
+    }
+    const bool has_reason = sqs_lease ? in.u8() != 0 : version == byte_of(jobs_format);
     if (has_reason) reason = std::make_unique<const std::string>(in.text());
-    return (version == 1 || has_reason) && phase_number <= 2 && in.done();
+    return (version == 1 || has_reason || sqs_lease) && phase_number <= 2 && in.done();
 }
 
 Held* HeldSet::find(std::uint64_t sequence) {
@@ -56,6 +69,11 @@ Held* HeldSet::find(std::uint64_t sequence) {
 Held* HeldSet::find_lease(std::uint64_t lease) {
     const auto at = by_lease_.find(lease);
     return at == by_lease_.end() ? nullptr : at->second;
+}
+
+Held* HeldSet::find_earlier_lease(std::uint64_t lease) {
+    const auto at = by_earlier_lease_.find(lease);
+    return at == by_earlier_lease_.end() ? nullptr : at->second;
 }
 
 Bits HeldSet::in_block(std::uint64_t number) const {
@@ -153,7 +171,28 @@ void HeldSet::keep_lease(Held& held, std::uint64_t lease) {
     if (lease != 0) by_lease_.emplace(lease, &held);
 }
 
+void HeldSet::add_earlier_lease(Flush& flush, Held& held) {
+    if (held.lease == 0) return;
+    flush.touch(held);
+    if (!held.earlier_leases) held.earlier_leases = std::make_unique<std::vector<std::uint64_t>>();
+    auto& leases = *held.earlier_leases;
+    if (leases.size() == earlier_leases_max) {
+        by_earlier_lease_.erase(leases.front());
+        leases.erase(leases.begin());
+    }
+    leases.push_back(held.lease);
+    by_earlier_lease_.emplace(held.lease, &held);
+}
+
+void HeldSet::forget_earlier_leases(Flush& flush, Held& held) {
+    if (!held.earlier_leases) return;
+    flush.touch(held);
+    for (const auto number : *held.earlier_leases) by_earlier_lease_.erase(number);
+    held.earlier_leases.reset();
+}
+
 void HeldSet::remove(Flush& flush, Held& held) {
+    forget_earlier_leases(flush, held);
     unlink(held);
     flush.forget(held);
     --totals_.held;
@@ -183,6 +222,8 @@ Held* HeldSet::load(Flush& flush, const Row& row) {
     flush.loaded(at->second);
     ++totals_.held;
     link(at->second);
+    if (const auto* leases = at->second.earlier_leases.get())
+        for (const auto number : *leases) by_earlier_lease_.emplace(number, &at->second);
     return &at->second;
 }
 

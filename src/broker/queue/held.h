@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "broker/queue/block.h"
 #include "broker/queue/held_by_time.h"
@@ -19,6 +20,9 @@ struct Totals {
     std::uint64_t steps = 0;  // held messages that were looked at or changed, one by one
 };
 
+/// How many earlier leases of a message keep a handle that deletes it (Held::earlier_leases).
+inline constexpr std::size_t earlier_leases_max = 8;
+
 class Held final : public Record {
     friend class HeldSet;
     bool linked_ = false;  // it is in the indexes by time and by lease; shares a word with `phase`
@@ -30,14 +34,17 @@ public:
     /// It was sent with a delay, which is not over.
     bool is_postponed() const { return phase == HeldPhase::delayed && receives == 0; }
     bool is_retrying() const { return phase == HeldPhase::delayed && receives > 0; }
-    /// In flight, or waiting for a retry: its group gives out nothing else.
-    bool is_busy() const { return phase != HeldPhase::returned && !is_postponed(); }
+    /// In flight, or waiting for a retry: its group gives out nothing else. A message that has
+    /// `sqs_lease` blocks only those behind it, and so does not count.
+    bool is_busy() const { return phase != HeldPhase::returned && !is_postponed() && !sqs_lease; }
     /// Its share in the counts, beside `undeleted`.
     Tally tally() const;
     std::string encoded() const override;
     bool decode(std::string_view bytes);
 
     HeldPhase phase = HeldPhase::returned;
+    /// Its latest receive came through SQS, so the lease has Amazon's rules. Since version 13.
+    bool sqs_lease = false;
     std::uint64_t lease = 0;              // 0: none; unless it is leased, see keep_lease
     Stamp until;                          // leased: its end; delayed: when it is due
     Stamp eligible;                       // its place among the ready ones; kept when it returns
@@ -47,6 +54,9 @@ public:
     Stored stored;
     /// Why it failed last; only in a queue that has a dead-letter queue. Since version 12.
     std::unique_ptr<const std::string> reason;
+    /// The SQS leases before the latest, oldest first; null: none. Only with `sqs_lease`, and not
+    /// in a FIFO queue.
+    std::unique_ptr<std::vector<std::uint64_t>> earlier_leases;
 };
 
 /// The held messages of one queue. All changes go through here, to keep the indexes by sequence, by
@@ -60,6 +70,7 @@ public:
     const std::map<std::uint64_t, Held>& by_sequence() const { return by_sequence_; }
     Held* find(std::uint64_t sequence);
     Held* find_lease(std::uint64_t lease);
+    Held* find_earlier_lease(std::uint64_t lease);
     Held* first_leased() { return by_lease_.empty() ? nullptr : by_lease_.begin()->second; }
     Held* first() { return by_sequence_.empty() ? nullptr : &by_sequence_.begin()->second; }
 
@@ -84,6 +95,10 @@ public:
     void give_back(Flush& flush, Held& held);
     /// Right after give_back or wait_until: find_lease still finds it by the lease that has ended.
     void keep_lease(Held& held, std::uint64_t lease);
+    /// Right before lease_until: adds the lease that has ended to Held::earlier_leases, or empties
+    /// that list.
+    void add_earlier_lease(Flush& flush, Held& held);
+    void forget_earlier_leases(Flush& flush, Held& held);
     void remove(Flush& flush, Held& held);
 
     Held* load(Flush& flush, const Row& row);  // null: the row is corrupt
@@ -96,6 +111,7 @@ private:
     std::uint64_t floor_ = 0;
     std::map<std::uint64_t, Held> by_sequence_;
     std::map<std::uint64_t, Held*> by_lease_;  // a growing hash table would block everybody
+    std::map<std::uint64_t, Held*> by_earlier_lease_;
     HeldByTime by_time_;
 };
 

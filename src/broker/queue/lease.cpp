@@ -17,12 +17,19 @@ void recount_held(Store& store, Queue& queue, const Held& held, const Tally& bef
     if (is_ranked(queue.attributes)) queue.groups->recount(store, queue, held, before);
 }
 
-Held& lease(Store& store, Queue& queue, Held& held, const Tally& before, Stamp now) {
+Held& lease(Store& store, Queue& queue, Held& held, const Tally& before, Stamp now,
+            LeaseRules rules) {
     store.flush.touch(queue);
-    if (queue.attributes.fifo) queue.groups->hold(store, queue, held.sequence());
+    const bool is_sqs = rules == LeaseRules::sqs;
+    if (queue.attributes.fifo && !is_sqs) queue.groups->hold(store, queue, held.sequence());
+    if (is_sqs && held.sqs_lease && !queue.attributes.fifo)
+        queue.held.add_earlier_lease(store.flush, held);
+    if (!is_sqs) queue.held.forget_earlier_leases(store.flush, held);
     const auto until = now + std::chrono::seconds(std::max(queue.attributes.visibility_timeout,
                                                            visibility_timeout.least));
     queue.held.lease_until(store.flush, held, queue.next_lease++, until);
+    held.sqs_lease = is_sqs;
+    if (queue.attributes.fifo && is_sqs) queue.groups->look_again(store, queue, held.sequence());
     ++held.receives;
     if (!held.first_received) held.first_received = now;
     recount_held(store, queue, held, before);
@@ -54,29 +61,42 @@ bool comes_before(Store& store, Queue& queue, std::uint64_t fresh, const Held& r
            std::pair{returned.eligible, returned.sequence()};
 }
 
-Held* lease_at(Store& store, Queue& queue, std::uint64_t sequence, Stamp now) {
+Held* lease_at(Store& store, Queue& queue, std::uint64_t sequence, Stamp now, LeaseRules rules) {
     if (auto* held = queue.held.find(sequence))
-        return &lease(store, queue, *held, held->tally(), now);
+        return &lease(store, queue, *held, held->tally(), now, rules);
     if (!may_hold(store, 0, 1)) return nullptr;
-    auto& held = lease(store, queue, hold_fresh(store, queue, sequence), {}, now);
+    auto& held = lease(store, queue, hold_fresh(store, queue, sequence), {}, now, rules);
     (void)advance_cursor(store, queue);
     return &held;
 }
 
-Held* lease_by_rank(Store& store, Queue& queue, Stamp now) {
-    const auto offer = queue.groups->offer(queue);
-    if (!offer) return nullptr;
-    const auto* returned = offer->returned ? queue.held.find(*offer->returned) : nullptr;
-    if (returned && (!offer->fresh || !comes_before(store, queue, *offer->fresh, *returned)))
-        return lease_at(store, queue, returned->sequence(), now);
-    if (auto* held = lease_at(store, queue, offer->fresh.value(), now)) return held;
-    // When a node holds as many as it may, what is held already can still go out.
-    const auto other = queue.held.first_ready();
-    return other ? lease_at(store, queue, other->second, now) : nullptr;
+std::optional<std::uint64_t> first_returned(const Queue& queue) {
+    const auto first = queue.held.first_ready();
+    return first ? std::optional(first->second) : std::nullopt;
 }
 
-bool is_at_cap(const Store& store, const Queue& queue) {
-    return queue.tally.leased >= static_cast<std::uint64_t>(store.options.held_per_queue_max);
+std::optional<std::uint64_t> next_by_rank(Store& store, Queue& queue) {
+    const auto offer = queue.groups->offer(queue);
+    if (!offer) return std::nullopt;
+    const auto* returned = offer->returned ? queue.held.find(*offer->returned) : nullptr;
+    if (returned && (!offer->fresh || !comes_before(store, queue, *offer->fresh, *returned)))
+        return returned->sequence();
+    // When a node holds as many as it may, what is held already can still go out.
+    return may_hold(store, 0, 1) ? offer->fresh : first_returned(queue);
+}
+
+/// Returns the message at `sequence` if it is to become a dead letter instead of being received.
+Held* find_exhausted(Queue& queue, std::optional<std::uint64_t> sequence) {
+    auto* held = sequence && queue.attributes.sqs_redrive ? queue.held.find(*sequence) : nullptr;
+    return held && is_spent(queue, *held) ? held : nullptr;
+}
+
+/// Looks up the lease of `handle` with `find`. Returns null if the message has expired.
+Held* find_by_handle(Queue& queue, std::uint64_t handle, Held* (HeldSet::*find)(std::uint64_t)) {
+    const auto number = queue.handles->lease(handle);
+    if (!number || *number >= queue.next_lease) return nullptr;
+    auto* held = (queue.held.*find)(*number);
+    return held && held->sequence() >= queue.floors.retention ? held : nullptr;
 }
 
 /// The first held message that is not leased. Those before it are part of the same receive.
@@ -95,6 +115,42 @@ bool may_follow(Queue& queue, std::uint64_t sequence, const Receive& receive) {
     return held->phase == HeldPhase::returned && (was_postponed || receive.sqs_rules);
 }
 
+bool move_exhausted(DeadLettering& dead_lettering, Held& held) {
+    if (!dead_lettering.move(held)) return false;
+    --dead_lettering.budget;
+    return true;
+}
+
+std::vector<Held*> lease_from_groups(Store& store, Queue& queue, const Receive& receive,
+                                     LeaseRules rules, DeadLettering& dead_lettering, Stamp now) {
+    std::vector<Held*> leased;
+    std::set<std::uint64_t> followers;  // the next of their groups, after those just leased
+    const auto follow = [&](std::optional<std::uint64_t> follower) {
+        if (follower && may_follow(queue, *follower, receive)) followers.insert(*follower);
+    };
+    while (leased.size() < receive.count && !is_at_cap(store, queue)) {
+        auto next = first_ready(store, queue);
+        const bool is_follower =
+            !followers.empty() && (rules == LeaseRules::sqs || !next || *followers.begin() < *next);
+        if (is_follower) next = followers.extract(followers.begin()).value();
+        if (!next) break;
+        if (auto* exhausted = find_exhausted(queue, next)) {
+            if (dead_lettering.budget <= 0) break;
+            const auto behind = Groups::behind(store, queue, *next);
+            if (move_exhausted(dead_lettering, *exhausted)) {
+                if (is_follower) follow(behind);  // else its group is free, and offers that one
+                continue;
+            }
+        }
+        auto* held = lease_at(store, queue, *next, now, rules);
+        if (held == nullptr) break;
+        leased.push_back(held);
+        if (held->receives - held->earlier <= 1 || receive.sqs_rules)
+            follow(Groups::behind(store, queue, *next));
+    }
+    return leased;
+}
+
 }  // namespace
 
 void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored stored, Stamp due) {
@@ -110,12 +166,16 @@ bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count) {
     return held + count <= most && store.totals.held + count <= most_in_all;
 }
 
-Held* lease_next(Store& store, Queue& queue, Stamp now) {
+bool is_at_cap(const Store& store, const Queue& queue) {
+    return queue.tally.leased >= static_cast<std::uint64_t>(store.options.held_per_queue_max);
+}
+
+Held* lease_next(Store& store, Queue& queue, Stamp now, LeaseRules rules) {
     if (is_at_cap(store, queue)) return nullptr;
-    if (is_ranked(queue.attributes)) return lease_by_rank(store, queue, now);
-    if (queue.attributes.fifo) {
-        const auto sequence = first_ready(store, queue);
-        return sequence ? lease_at(store, queue, *sequence, now) : nullptr;
+    if (is_ranked(queue.attributes) || queue.attributes.fifo) {
+        const auto sequence =
+            queue.attributes.fifo ? first_ready(store, queue) : next_by_rank(store, queue);
+        return sequence ? lease_at(store, queue, *sequence, now, rules) : nullptr;
     }
     const auto ready = queue.held.first_ready();
     auto* returned = ready ? queue.held.find(ready->second) : nullptr;
@@ -131,28 +191,28 @@ Held* lease_next(Store& store, Queue& queue, Stamp now) {
         auto& held = hold_fresh(store, queue, *fresh);
         store.flush.touch(queue);
         queue.cursor = *fresh + 1;
-        return &lease(store, queue, held, {}, now);
+        return &lease(store, queue, held, {}, now, rules);
     }
     if (returned == nullptr) return nullptr;
-    return &lease(store, queue, *returned, returned->tally(), now);
+    return &lease(store, queue, *returned, returned->tally(), now, rules);
 }
 
-std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, Stamp now) {
+std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
+                              DeadLettering& dead_lettering, Stamp now) {
+    if (queue.attributes.fifo)
+        return lease_from_groups(store, queue, receive, rules, dead_lettering, now);
     std::vector<Held*> leased;
-    std::set<std::uint64_t> followers;  // the next of their groups, after those just leased
     while (leased.size() < receive.count && !is_at_cap(store, queue)) {
-        auto next = queue.attributes.fifo ? first_ready(store, queue) : std::nullopt;
-        if (!followers.empty() && (!next || *followers.begin() < *next))
-            next = followers.extract(followers.begin()).value();
-        auto* held = next                     ? lease_at(store, queue, *next, now)
-                     : !queue.attributes.fifo ? lease_next(store, queue, now)
-                                              : nullptr;
+        std::optional<std::uint64_t> next;
+        if (queue.attributes.sqs_redrive)
+            next = is_ranked(queue.attributes) ? next_by_rank(store, queue) : first_returned(queue);
+        if (auto* exhausted = find_exhausted(queue, next)) {
+            if (dead_lettering.budget <= 0) break;
+            if (move_exhausted(dead_lettering, *exhausted)) continue;
+        }
+        auto* held = lease_next(store, queue, now, rules);
         if (held == nullptr) break;
         leased.push_back(held);
-        if (!queue.attributes.fifo || (held->receives - held->earlier > 1 && !receive.sqs_rules))
-            continue;
-        const auto follower = Groups::behind(store, queue, held->sequence());
-        if (follower && may_follow(queue, *follower, receive)) followers.insert(*follower);
     }
     return leased;
 }
@@ -179,15 +239,23 @@ Held* take_ready(Store& store, Queue& queue, std::uint64_t sequence) {
 }
 
 Held* find_received(Queue& queue, std::uint64_t handle) {
-    const auto number = queue.handles->lease(handle);
-    if (!number || *number >= queue.next_lease) return nullptr;
-    auto* held = queue.held.find_lease(*number);
-    return held && held->sequence() >= queue.floors.retention ? held : nullptr;
+    return find_by_handle(queue, handle, &HeldSet::find_lease);
+}
+
+Held* find_received_earlier(Queue& queue, std::uint64_t handle) {
+    return find_by_handle(queue, handle, &HeldSet::find_earlier_lease);
 }
 
 Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now) {
     auto* held = find_received(queue, handle);
     return held && held->phase == HeldPhase::leased && held->until > now ? held : nullptr;
+}
+
+void resume(Store& store, Queue& queue, Held& held, Stamp until) {
+    const auto before = held.tally();
+    extend(store, queue, held, until);
+    recount_held(store, queue, held, before);
+    if (queue.attributes.fifo) queue.groups->look_again(store, queue, held.sequence());
 }
 
 void give_back(Store& store, Queue& queue, Held& held) {
@@ -196,7 +264,7 @@ void give_back(Store& store, Queue& queue, Held& held) {
     queue.held.give_back(store.flush, held);
     recount_held(store, queue, held, before);
     if (queue.attributes.fifo && was_busy) queue.groups->release(store, queue, held.sequence());
-    if (queue.attributes.fifo && was_postponed)
+    if (queue.attributes.fifo && (was_postponed || held.sqs_lease))
         queue.groups->look_again(store, queue, held.sequence());
 }
 

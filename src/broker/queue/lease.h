@@ -3,12 +3,21 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
 #include "broker/queue/messages.h"
 
 namespace cmq::broker {
+
+/// A lease follows the API that received the message. Since version 13, under the rules of SQS:
+///
+///   - a receive takes all it can from one FIFO group before it turns to the next;
+///   - a message in flight blocks only those behind it in its group;
+///   - a lease that has ended can be resumed until the message is received again;
+///   - outside FIFO queues, the handles of earlier leases still delete the message.
+enum class LeaseRules : std::uint8_t { cmq, sqs };
 
 /// Delays a new message until `due`. Delayed messages are held from the beginning.
 void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored stored, Stamp due);
@@ -17,11 +26,20 @@ void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored store
 /// sequence; in a ranked queue, of the chain whose turn it is. A queue with `in_order` goes by
 /// sequence alone; check is_blocked before the first of several calls. Returns null if no message
 /// is ready, or no more may be held.
-Held* lease_next(Store& store, Queue& queue, Stamp now);
+Held* lease_next(Store& store, Queue& queue, Stamp now, LeaseRules rules = LeaseRules::cmq);
+
+/// How a receive treats the exhausted messages of a queue that has Attributes::sqs_redrive.
+struct DeadLettering {
+    /// Moves the message to the dead-letter queue. Returns false if that has no room; the message
+    /// is then delivered once more.
+    std::function<bool(Held&)> move{};
+    std::int64_t budget = 0;  // each move takes 1; the receive ends when none is left
+};
 
 /// Leases up to `count` messages. Several of one group only if all are new: a message that is tried
 /// again goes alone, unless `receive` has the rules of SQS.
-std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, Stamp now);
+std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
+                              DeadLettering& dead_lettering, Stamp now);
 
 /// Whether `count` more messages may be in flight (or delayed) in a queue that has `held` of them.
 bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count);
@@ -37,6 +55,15 @@ Held* find_leased(Queue& queue, std::uint64_t handle, Stamp now);
 
 /// The same, and also if the lease has ended, as long as it is the latest (HeldSet::keep_lease).
 Held* find_received(Queue& queue, std::uint64_t handle);
+
+/// The message that has `handle` among its Held::earlier_leases.
+Held* find_received_earlier(Queue& queue, std::uint64_t handle);
+
+/// Whether the queue has as many messages in flight as it may.
+bool is_at_cap(const Store& store, const Queue& queue);
+
+/// Puts a message whose SQS lease has ended in flight again, with the same handle.
+void resume(Store& store, Queue& queue, Held& held, Stamp until);
 
 /// Ends the lease, or the delay: the message is ready, at its place.
 void give_back(Store& store, Queue& queue, Held& held);
