@@ -185,11 +185,10 @@ struct SubscriptionAttributes {
     std::int64_t max_messages = backlog_messages.usual;
     std::int64_t max_bytes = backlog_bytes.usual;
     std::int64_t max_receives = 0;  // 0: there is no dead-letter queue
-    std::string dead_letters {
-        std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
-    };
+    std::string dead_letters{};
     bool final_4xx = false;
     std::string headers{}, basic_auth{}, content_type{};  // broker/webhook.h
+    std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
 };
 
 struct AttributesSet {
@@ -299,9 +298,8 @@ struct PushTarget {
     bool in_flight = false;         // messages were received to be pushed, and not settled yet
     bool has_dead_letters = false;  // then the broker decides which attempt is the last
     bool final_4xx = false;
-    std::string headers{}, basic_auth{}, content_type {
-        std::string confirmation{}, links{};  // not empty: requests have the format of SNS
-    };
+    std::string headers{}, basic_auth{}, content_type{};
+    std::string confirmation{}, links{};  // not empty: requests have the format of SNS
 };
 struct SubscriptionList {
     std::uint64_t total = 0;  // before paging
