@@ -49,6 +49,31 @@ client::SubscriptionDetails new_subscription() {
     return usual;
 }
 
+/// Whether a new queue or topic gets `sqs_sizes` because the file says nothing about sizes.
+bool leaves_sizes_open(const broker::AttributeChanges& given) {
+    return !given.max_message_bytes && !given.sqs_sizes.has_value();
+}
+
+/// Calls `create` with that default, or without it while the cluster is being upgraded.
+template <class Create>
+auto create_with_sizes(const broker::AttributeChanges& given, Create create) {
+    if (!leaves_sizes_open(given)) return create(given);
+    auto all = given;
+    all.sqs_sizes = true;
+    auto created = create(all);
+    if (!created && is_format_too_old(created.error())) created = create(given);
+    return created;
+}
+
+/// Returns `given` for something that has the attributes `present`. It names `sqs_sizes` if that is
+/// or was on, and otherwise not, as a cluster that is being upgraded does not know it.
+broker::AttributeChanges with_sizes_for(const broker::Attributes& present,
+                                        broker::AttributeChanges given) {
+    if (!given.max_message_bytes || given.sqs_sizes.value_or(false)) return given;
+    given.sqs_sizes = present.sqs_sizes ? std::optional(false) : std::nullopt;
+    return given;
+}
+
 Pairs schedule_settings(const client::Schedule& schedule) {
     if (schedule.queue.empty()) return {};
     Pairs settings{{"to", config::yaml_quoted(schedule.queue)}};
@@ -310,7 +335,7 @@ private:
         auto before = is_new ? new_queue(given->retention.value_or(usual)) : present->attributes;
         before.fifo |= broker::is_fifo_name(queue.name);
         CMQ_TRY(check_order(queue, before, is_new));
-        *given = fitted(*given, before);
+        *given = with_sizes_for(before, fitted(*given, before));
         if (is_new && !given->rewind) given->rewind = before.rewind;
         const auto policy = present ? present->transactions : std::nullopt;
         const auto shown = settings_of(before, policy);
@@ -337,8 +362,11 @@ private:
         const auto run = [&queue, is_new, changes = *given](client::Client& client) -> Status {
             Status done;
             if (!is_new) done = client.set_queue(queue.name, changes);
+            const auto create = [&](const auto& with) {
+                return client.create_queue(queue.name, with);
+            };
             if (is_new)
-                if (const auto id = client.create_queue(queue.name, changes); !id)
+                if (const auto id = create_with_sizes(changes, create); !id)
                     done = tl::unexpected(id.error());
             if (done) return {};
             return explained(client, is_new ? "create" : "change", queue.name, queue.given,
@@ -438,14 +466,26 @@ private:
         return wanted_.wrong(place, "there is no queue \"" + queue + "\" to send messages to");
     }
 
+    /// Whether the redrive policy of `source` has outlived the queue `to`, as SQS allows, and the
+    /// file does not bring that back.
+    Result<bool> links_to_deleted(const std::string& source, const std::string& to) {
+        if (queues_.contains(to) || CMQ_TRY(if_there(client_.queue(to)))) return false;
+        const auto present = CMQ_TRY(if_there(client_.queue(source)));
+        return present && present->attributes.dead_letters == to;
+    }
+
     /// Returns how many dead-letter queues will follow `queue`, one after the other.
     Result<std::size_t> chain_length(const QueueWish& queue) {
         std::set<std::string> seen{queue.name};
-        for (auto to = queues_.at(queue.name).dead_letters; !to.empty();) {
+        auto name = queue.name;
+        for (auto source = queues_.at(queue.name); !source.dead_letters.empty();) {
+            const auto to = source.dead_letters;
+            if (source.sqs_redrive && CMQ_TRY(links_to_deleted(name, to))) break;
             if (!seen.insert(to).second)
                 return wanted_.wrong(queue.place, "the dead letters of queue " + in_quotes(to) +
                                                       " lead back to it, and there are no cycles");
-            to = CMQ_TRY(target(queue.place, to)).dead_letters;
+            source = CMQ_TRY(target(queue.place, to));
+            name = to;
         }
         return seen.size() - 1;
     }
@@ -467,7 +507,7 @@ private:
         if (!is_new)
             CMQ_TRY(check_fixed(topic.place, "by_routing_key of \"" + topic.name + '"',
                                 topic.by_routing_key, before.by_routing_key));
-        const auto given = topic.given.changes();
+        const auto given = with_sizes_for(before.attributes, topic.given.changes());
         auto after = before;
         after.by_routing_key = topic.by_routing_key.value_or(before.by_routing_key);
         (void)change(broker::topic_table, after.attributes, given);  // as parsed, all are in range
@@ -477,9 +517,12 @@ private:
         const auto action = action_for(is_new, all);
         const auto run = [&topic, is_new, given,
                           by_key = after.by_routing_key](client::Client& client) {
-            return explain(client, is_new ? "create" : "change", topic.name,
-                           is_new ? client.topics().create(topic.name, by_key, given)
-                                  : client.topics().set(topic.name, given));
+            const auto create = [&](const auto& with) {
+                return client.topics().create(topic.name, by_key, with);
+            };
+            return explain(
+                client, is_new ? "create" : "change", topic.name,
+                is_new ? create_with_sizes(given, create) : client.topics().set(topic.name, given));
         };
         then_.push_back({action, "topic", topic.name, std::move(all), run});
         if (action == Action::keep) then_.back().run = {};

@@ -299,7 +299,10 @@ struct Serve final : Command {
         if (!queues.empty()) {
             auto client = CMQ_TRY(client_of(context, served.access).connect());
             for (const auto& queue : queues) {
-                const auto made = client.create_queue(queue, {.rewind = broker::usual_rewind});
+                auto made =
+                    client.create_queue(queue, {.rewind = broker::usual_rewind, .sqs_sizes = true});
+                if (!made && is_format_too_old(made.error()))
+                    made = client.create_queue(queue, {.rewind = broker::usual_rewind});
                 if (!made && made.error().code != Code::exists)
                     return fail(made.error().code, "could not create the queue \"" + queue +
                                                        "\": " + made.error().message);

@@ -145,20 +145,29 @@ Checked<std::optional<std::string_view>> token_in(Input input, std::string_view 
                   std::string(name) + " has 1 to 128 letters, digits or punctuation marks.");
 }
 
-std::string message_id_of(broker::MessageId id) {
+std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy) {
+    const auto in_hex = [](std::uint32_t number, int width) {
+        std::string text;
+        while (width-- > 0) text += "0123456789abcdef"[(number >> (4 * width)) % 16];
+        return text;
+    };
     const auto digits = sequence_number_of(id);  // the first is none of the id's
-    return "00000000-000" + digits.substr(1, 1) + "-4" + digits.substr(2, 3) + "-8" +
-           digits.substr(5, 3) + '-' + digits.substr(8);
+    return in_hex(salt, 8) + '-' + in_hex(copy, 3) + digits.substr(1, 1) + "-4" +
+           digits.substr(2, 3) + "-8" + digits.substr(5, 3) + '-' + digits.substr(8);
 }
 
 std::optional<std::string> own_id_in(std::string_view message_id) {
     const auto parts = split(message_id, '-');
-    if (parts.size() != 5 || parts[2].empty() || parts[3].empty()) return {};
-    const auto id = parse_digits(std::string(parts[1])
+    if (parts.size() != 5 || parts[0].size() != 8 || parts[1].size() != 4 || parts[2].empty() ||
+        parts[3].empty() || message_id.find_first_not_of("0123456789abcdef-") != message_id.npos)
+        return {};
+    constexpr std::size_t prefix_bytes = 12;  // the salt, a hyphen and the copy
+    const auto id = parse_digits(std::string(parts[1].substr(3))
                                      .append(parts[2].substr(1))
                                      .append(parts[3].substr(1))
                                      .append(parts[4]));
-    if (!id || message_id_of({*id}) != message_id) return {};
+    if (!id || message_id_of({*id}, 0).substr(prefix_bytes) != message_id.substr(prefix_bytes))
+        return {};
     return std::to_string(*id);
 }
 

@@ -52,8 +52,9 @@ Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool
 /// A group, a deduplication id or the like: 1 to 128 printable ASCII characters. errors  invalid.
 Checked<std::optional<std::string_view>> token_in(Input input, std::string_view name);
 
-/// Our id in the form of a UUID, which some libraries parse. It has the same decimal digits.
-std::string message_id_of(broker::MessageId id);
+/// Our id in the form of a UUID, which some libraries parse. It has the same decimal digits,
+/// after `salt` and `copy` (broker::Delivery), which make it unique.
+std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy = 0);
 std::string sequence_number_of(broker::MessageId id);  // 20 digits, so it also rises as a text
 
 }  // namespace cmq::amazon

@@ -59,10 +59,10 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
     send.skips_delay = !is_fifo && delay == 0;
     const auto result = [sums, is_fifo](const broker::Outcome& outcome) -> Checked<Json> {
         if (!outcome) return refuse(outcome.error());
-        const auto id = std::get<broker::Sent>(*outcome).first;
+        const auto& sent = std::get<broker::Sent>(*outcome);
         auto all = sums;
-        all["MessageId"] = message_id_of(id);
-        if (is_fifo) all["SequenceNumber"] = sequence_number_of(id);
+        all["MessageId"] = message_id_of(sent.first, sent.salt);
+        if (is_fifo) all["SequenceNumber"] = sequence_number_of(sent.first);
         return all;
     };
     return Work{std::move(send), result, is_fifo ? content.properties.group : "", content.bytes};
@@ -149,7 +149,7 @@ Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery
         !notification.empty() && body.text.starts_with(envelope_head(notification));
     const bool is_text = is_xml_text(body.text);
     const auto text = is_text ? std::string(body.text) : base64_encode(body.text);
-    Json message{{"MessageId", message_id_of(delivery.id)},
+    Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
                  {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
                  {"MD5OfBody", hex_md5(text)},
                  {"Body", text}};

@@ -113,6 +113,7 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     if (auto refusal =
             change(changes.any_range ? queue_table : cmq_queue_table, attributes, others))
         return tl::unexpected(std::move(*refusal));
+    if (changes.max_message_bytes && !changes.sqs_sizes.has_value()) attributes.sqs_sizes = false;
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (!query_interval.holds(changes.query_interval.value_or(query_interval.usual)))

@@ -92,6 +92,10 @@ inline constexpr std::array queue_booleans{
                  "as in SQS, a message that has reached --max-receives becomes a dead letter at "
                  "the next receive, not when its last attempt ends",
                  &AttributeChanges::sqs_redrive, &Attributes::sqs_redrive, amazon_format, 35},
+    QueueBoolean{"sqsSizes", "--sqs-sizes", "takes 1 MiB from SQS and SNS",
+                 "accept messages of up to 1 MiB from SQS and SNS clients, whatever the maximum "
+                 "body size; setting --max-message-size alone turns it off",
+                 &AttributeChanges::sqs_sizes, &Attributes::sqs_sizes, amazon_format, 30},
 };
 inline constexpr QueueTable queue_table{oldest_format, queue_numbers, queue_texts, queue_booleans};
 
@@ -114,7 +118,8 @@ consteval auto row_named(const auto& rows, std::string_view name) {
 /// A topic is stored as a queue. These are the attributes that its clients can set.
 inline constexpr std::array topic_numbers{row_named(queue_numbers, "maxMsgSize")};
 inline constexpr std::array topic_booleans{row_named(queue_booleans, "trace"),
-                                           row_named(queue_booleans, "dedupByContent")};
+                                           row_named(queue_booleans, "dedupByContent"),
+                                           row_named(queue_booleans, "sqsSizes")};
 inline constexpr QueueTable topic_table{oldest_format, topic_numbers, {}, topic_booleans};
 
 using SubscriptionTable = AttributeTable<SubscriptionAttributes, SubscriptionChanges>;
@@ -180,6 +185,8 @@ inline constexpr std::array subscription_booleans{
                         "message becomes a dead letter, or is dropped without --dead-letter",
                         &SubscriptionChanges::final_4xx, &SubscriptionAttributes::final_4xx,
                         jobs_format, 5},
+    SubscriptionBoolean{"snsRules", "", "", "", &SubscriptionChanges::sns_rules,
+                        &SubscriptionAttributes::sns_rules, amazon_format, 30},
 };
 inline constexpr SubscriptionTable subscription_table{topic_format, subscription_numbers,
                                                       subscription_texts, subscription_booleans};
@@ -189,6 +196,10 @@ Attributes usual_attributes();
 Attributes usual_attributes(std::string_view queue, const AttributeChanges& changes);
 /// Whether the queue has priorities or is fair (broker/queue/ranking.h).
 inline bool is_ranked(const Attributes& queue) { return queue.priorities || queue.fair; }
+/// Returns the size limit of a queue or topic for messages from SQS and SNS clients.
+inline std::int64_t sqs_message_bytes_max(const Attributes& queue) {
+    return queue.sqs_sizes ? max_message_bytes.most : queue.max_message_bytes;
+}
 
 /// Returns `attributes` with `changes` applied. Does not check that the dead-letter queue exists.
 /// errors  out_of_range with the wire name; rewind_beyond_retention; dead_letters.

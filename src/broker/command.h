@@ -123,6 +123,8 @@ struct AttributeChanges {
     /// shared and chained. Since version 12.
     bool any_range = false;
     std::optional<bool> sqs_redrive{};  // see Attributes. Since version 13
+    /// See Attributes; a new `max_message_bytes` alone turns it off. Since version 13.
+    std::optional<bool> sqs_sizes{};
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
@@ -142,6 +144,8 @@ struct SubscriptionChanges {
     std::optional<std::string_view> redrive_policy{};  // as the client wrote it
     /// Takes the messages that cannot be delivered to the subscribed queue. It need not exist.
     std::optional<std::string_view> redrive_queue{};
+    /// It follows Amazon's rules: no message waits for a queue that does not exist.
+    std::optional<bool> sns_rules{};
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);

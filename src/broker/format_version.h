@@ -31,7 +31,8 @@
 //     12  jobs_format: attributes with tags (attribute_table.h); commands for single messages; the
 //         reason of a failure; dead letters and headers of subscriptions; priorities and fair
 //         queues; wider ranges of attributes
-//     13  amazon_format: leases, redrive policies and subscriptions that follow Amazon's rules
+//     13  amazon_format: leases, redrive policies and subscriptions that follow Amazon's rules;
+//         the copies of a published message are numbered, and ids have a salt; sizes of SQS
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

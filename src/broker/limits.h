@@ -67,6 +67,7 @@ inline constexpr std::int64_t queue_counts_max = 1'000;  // of CountQueues, whic
 inline constexpr std::int64_t topics_max = 10'000;       // per namespace
 inline constexpr std::int64_t topic_retention = 86'400;  // s
 inline constexpr std::size_t subscriptions_max = 500;    // per topic
+inline constexpr std::size_t copies_max = 4'096;  // of one message; an id of SQS has room for these
 inline constexpr std::int64_t subscription_page_max = 100;
 // Limits on the messages that wait for a subscriber. Beyond them the oldest are dropped.
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};

@@ -124,6 +124,12 @@ struct Delivery {
     /// Added to `id`, it gives a number that rises within the queue even if the message was moved
     /// here. Only the leader's own answers have it.
     std::uint64_t id_offset = 0;
+    /// Distinguishes the copies of one published message, which share `id`. It is below copies_max,
+    /// and stays the same when the message moves. Since version 13.
+    std::uint16_t copy = 0;
+    /// Distinguishes `id` from the same id in another cluster; 0 for messages from before
+    /// version 13.
+    std::uint32_t salt = 0;
 };
 
 struct Done {};
@@ -135,6 +141,7 @@ struct Sent {
     std::uint32_t count = 0;
     bool duplicate = false;    // a dedupId seen before: nothing was stored now
     std::uint64_t copies = 0;  // of a publish: messages added for all subscribers together
+    std::uint32_t salt = 0;    // as in Delivery
 };
 struct Received {
     std::vector<Delivery> deliveries;  // at least one
@@ -176,6 +183,8 @@ struct Attributes {
     /// The redrive policy follows the rules of SQS: a message that has reached `max_receives`
     /// moves at the next receive. Since version 13.
     bool sqs_redrive = false;
+    /// Messages from SQS and SNS may have 1 MiB, whatever `max_message_bytes` is. Since version 13.
+    bool sqs_sizes = false;
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 
@@ -189,6 +198,7 @@ struct SubscriptionAttributes {
     bool final_4xx = false;
     std::string headers{}, basic_auth{}, content_type{};  // broker/webhook.h
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
+    bool sns_rules = false;
 };
 
 struct AttributesSet {
@@ -331,6 +341,7 @@ struct Peeked {
         Stamp until;  // in flight: lease ends; delayed: due; deleted: rewindable until
         std::uint32_t receives = 0;
         std::shared_ptr<const Origin> origin{};
+        std::uint16_t copy = 0;  // as in Delivery
     };
     std::vector<Item> items;
     std::optional<std::uint64_t> next;  // ask again from here; nothing: that was all

@@ -68,6 +68,8 @@ bool is_silence(Code code) {
 
 bool is_queue_missing(const Error& error) { return error.message.ends_with(queue_missing); }
 
+bool is_format_too_old(const Error& error) { return error.message.ends_with("(11032)"); }
+
 bool is_about_name(const Error& error) {
     return error.message.ends_with(no_queue_name) || error.message.ends_with(no_topic_name);
 }

@@ -106,7 +106,8 @@ inline bool ends_watching(Code code) { return code == Code::timed_out || !may_pa
 bool is_silence(Code code);
 
 bool is_queue_missing(const Error& error);
-bool is_about_name(const Error& error);  // no queue or topic can have this name
+bool is_format_too_old(const Error& error);  // the cluster is still being upgraded
+bool is_about_name(const Error& error);      // no queue or topic can have this name
 
 /// The value, or the explained error.
 template <class T>

@@ -182,6 +182,7 @@ Result<KnownMessage> known_of(const Json& fields) {
     if (has(fields, "msgGroup")) message.group = CMQ_TRY(free_text(fields, "msgGroup"));
     if (has(fields, "msgPriority"))
         message.priority = static_cast<std::int64_t>(CMQ_TRY(count(fields, "msgPriority")));
+    if (has(fields, "msgCopy")) message.copy = CMQ_TRY(count(fields, "msgCopy"));
     if (has(fields, "routingKey")) message.routing_key = CMQ_TRY(free_text(fields, "routingKey"));
     if (has(fields, "msgTag")) message.tags = CMQ_TRY(texts(fields, "msgTag"));
     if (const auto* given = member(fields, "msgAttributes")) {

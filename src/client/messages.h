@@ -37,6 +37,7 @@ struct KnownMessage {
     MessageAttributes attributes{};
     std::optional<Origin> origin{};
     std::int64_t priority = 0;
+    std::uint64_t copy = 0;  // distinguishes the copies of one published message, which share `id`
 };
 
 struct Message : KnownMessage {

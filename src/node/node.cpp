@@ -506,14 +506,19 @@ bool Node::responds(std::chrono::microseconds patience) const {
 
 Status Node::create_queue(const std::string& name) {
     const auto& keys = parts_->options.keys;
-    const broker::Command create{keys.empty() ? broker::Namespace{1} : keys.front().space,
-                                 broker::CreateQueue{name, {.rewind = broker::usual_rewind}}};
-    const auto heard = std::make_shared<std::promise<broker::Answer>>();
-    auto answer = heard->get_future();
-    parts_->router->ask(std::make_shared<cluster::OwnErrand>(
-        parts_->clock.steady(), cluster::Call{create, std::chrono::seconds{0}},
-        [heard](const broker::Answer& one) { heard->set_value(one); }));
-    const auto made = answer.get();
+    const auto create = [&](const broker::AttributeChanges& attributes) {
+        const broker::Command command{keys.empty() ? broker::Namespace{1} : keys.front().space,
+                                      broker::CreateQueue{name, attributes}};
+        const auto heard = std::make_shared<std::promise<broker::Answer>>();
+        auto answer = heard->get_future();
+        parts_->router->ask(std::make_shared<cluster::OwnErrand>(
+            parts_->clock.steady(), cluster::Call{command, std::chrono::seconds{0}},
+            [heard](const broker::Answer& one) { heard->set_value(one); }));
+        return answer.get();
+    };
+    auto made = create({.rewind = broker::usual_rewind, .sqs_sizes = true});
+    if (!made.outcome && made.outcome.error().reason == broker::Reason::format_too_old)
+        made = create({.rewind = broker::usual_rewind});
     if (made.outcome || made.outcome.error().reason == broker::Reason::queue_exists) return {};
     const bool is_name = made.outcome.error().reason == broker::Reason::queue_name_format;
     return fail(is_name ? Code::invalid : Code::unavailable,

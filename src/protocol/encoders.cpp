@@ -130,6 +130,7 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
         .number("dequeueCount", delivery.receives);
     write_properties(json, body);
     write_origin(json, delivery.origin);
+    if (delivery.copy != 0) json.count("msgCopy", delivery.copy);
 }
 
 /// Names the end of the present phase by what happens then.
@@ -158,6 +159,7 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
     write_until(json, item);
     write_properties(json, body);
     write_origin(json, item.origin);
+    if (item.copy != 0) json.count("msgCopy", item.copy);
     json.end_object();
 }
 

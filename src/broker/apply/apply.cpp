@@ -29,12 +29,31 @@ void clear(Core& core, Queue& queue, Stamp now) {
     queue.dedup.sends->forget_before(queue.dedup.first);
 }
 
-/// Whether dead letters that go to `target` can end up in `queue`.
-bool leads_to(Core& core, const Queue& target, const Queue& queue) {
+/// Drops the messages that wait for room in `queue` under Amazon's rules, so that a later queue of
+/// the same name does not get them.
+void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
+    for (auto* subscription : core.topics.delivering_to(queue.name)) {
+        auto& waiting = core.waiting_for(*subscription);
+        const auto count = waiting.tally.undeleted;
+        if (!subscription->attributes.sns_rules || count == 0 ||
+            space_of(waiting.space, Kind::queue) != queue.space)
+            continue;
+        core.track(waiting, {}, Happening::dropped, "all ", count, ": queue ", queue.name,
+                   " was deleted");
+        core.topics.count_dropped(*subscription, count);
+        clear(core, waiting, now);
+        core.reschedule(waiting);
+    }
+}
+
+/// Whether dead letters that go to `target` can end up in the queue `name`, which need not exist.
+bool leads_to(Core& core, const Queue& target, std::string_view name) {
     const auto* next = &target;
-    for (auto left = queues_max; next && next != &queue && left > 0; --left)
+    for (auto left = queues_max; next && left > 0; --left) {
+        if (next->attributes.dead_letters == name) return true;
         next = core.find(next->space, next->attributes.dead_letters);
-    return next == &queue;
+    }
+    return false;
 }
 
 /// Checks the dead-letter queue in `attributes`. Nothing: it can take dead letters of `queue`,
@@ -48,11 +67,13 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
         return Refusal{Reason::dead_letters, std::move(why)};
     };
     if (to == name) return refused("a queue cannot take its own dead letters");
+    if (queue && attributes.sqs_redrive && queue->attributes.dead_letters == to)
+        return std::nullopt;  // The policy outlives the queue that it names.
     const auto* target = core.find(space, to);
     if (!target) return refused("there is no queue \"" + to + "\" to take them");
     if (core.format >= jobs_format) {
         if (queue && queue->attributes.dead_letters == to) return std::nullopt;
-        if (queue && leads_to(core, *target, *queue))
+        if ((queue || core.format >= amazon_format) && leads_to(core, *target, name))
             return refused("the dead letters of queue \"" + to +
                            "\" lead back to this queue, and there are no cycles");
         if (changes.any_range || changes.sqs_ranges) return std::nullopt;
@@ -188,13 +209,15 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
     if (!reached) return tl::unexpected(reached.error());
     const auto* topic = core.topics.find((*reached)->id());
     if (topic && !topic->subscriptions.empty()) return refuse(Reason::topic_in_use, "topicName");
-    if (const auto& sources = core.dead_letter_sources.of(**reached); !sources.empty())
-        return refuse(Reason::dead_letters,
-                      '"' + core.queues.at(sources.begin()->value).name +
-                          "\" sends its dead letters to this queue: set another there "
-                          "first, or none");
+    for (const auto id : core.dead_letter_sources.of(**reached))
+        if (const auto& source = core.queues.at(id.value); !source.attributes.sqs_redrive)
+            return refuse(Reason::dead_letters,
+                          '"' + source.name +
+                              "\" sends its dead letters to this queue: set another there "
+                              "first, or none");
     core.track(**reached, {}, Happening::purged, "the queue was deleted");
     clear(core, **reached, context.now);
+    drop_waiting_for(core, **reached, context.now);
     if (auto* undecided = core.undecided(**reached)) core.end(*undecided, context.now);
     core.end(**reached, context.now);
     return Done{};

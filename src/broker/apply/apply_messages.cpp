@@ -21,7 +21,8 @@ Delivery delivery(Store& store, const Queue& queue, const Held& held) {
                     *held.first_received,
                     held.receives,
                     block.origin(sequence),
-                    block.extent(sequence)->earlier};
+                    block.extent(sequence)->earlier,
+                    block.extent(sequence)->copy};
 }
 
 /// Attempts to receive are remembered with the sends that had a dedupId. No key of those is as

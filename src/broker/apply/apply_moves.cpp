@@ -178,13 +178,16 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     // Ids and times only rise within a queue, so the message gets new ones. Clients see its old id.
     const auto id = next_id(1);
     const auto sequence = held.sequence();
+    const auto& block = store.blocks.get(from.id(), sequence / block_messages);
+    const auto member = block.member(sequence);
     track(to, held.stored.id, Happening::arrived, "from ", from.name);
     put(*this, to,
         {1,
          {held.stored.body, id, now},
          id.value - held.stored.id.value,
-         group_of(store, from, sequence),
-         std::move(origin)});
+         member ? member->grouping() : Grouping{},
+         std::move(origin),
+         block.extent(sequence)->copy});
     finish(store, from, held, Fate::gone);
     auto* subscription = topics.subscription(to.id());
     if (!subscription || subscription->protocol != Protocol::queue) return;

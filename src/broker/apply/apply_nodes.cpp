@@ -17,6 +17,8 @@ void mark_limits_for_repair(Core& core) {
 
 void raise_format(Core& core, FormatVersion to) {
     if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
+    if (core.format < amazon_format && to >= amazon_format)
+        core.store.unsalted_ids = core.next_message - 1;
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
 }

@@ -91,6 +91,16 @@ tl::expected<std::int64_t, Refusal> check(const Properties& properties,
     return own.bytes - (limits.counts_content_only ? base64_overhead(properties) : 0);
 }
 
+bool is_from_amazon(const Send& send) { return send.counted_bytes > 0; }
+bool is_from_amazon(const Publish& publish) { return publish.has_envelope; }
+
+/// Returns the size of the largest message of `sending` that `queue` takes.
+template <class Sending>
+std::int64_t size_limit_of(const Queue& queue, const Sending& sending) {
+    return is_from_amazon(sending) ? sqs_message_bytes_max(queue.attributes)
+                                   : queue.attributes.max_message_bytes;
+}
+
 /// Nothing: the values are in range.
 template <class Sending>
 std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending& sending,
@@ -108,8 +118,7 @@ std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending
     for (const auto body : bodies) {
         const auto bytes = static_cast<std::int64_t>(body.size());
         if (bytes == 0) return Refusal{Reason::body_empty, "msgBody"};
-        if ((counted_bytes > 0 ? counted_bytes : bytes + *beside) >
-            queue.attributes.max_message_bytes)
+        if ((counted_bytes > 0 ? counted_bytes : bytes + *beside) > size_limit_of(queue, sending))
             return Refusal{Reason::body_too_large, "msgBody"};
         sum += bytes;
     }
@@ -303,17 +312,23 @@ std::optional<Refusal> check(const Properties& properties, FilterType type) {
 
 /// Puts a message straight into the queue that the subscription names, unless earlier ones still
 /// wait for room there.
-void deliver(Core& core, Subscription& subscription, const Arrival& message, std::size_t bytes) {
+void deliver(Core& core, Subscription& subscription, const Publish& publish, const Arrival& message,
+             std::size_t bytes) {
     const auto& waiting = core.waiting_for(subscription);
     if (subscription.protocol != Protocol::queue) {
         core.track(waiting, message.first.id, Happening::waits);
         return append_waiting(core, subscription, message, bytes);
     }
     auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
-    if (target && bytes > static_cast<std::size_t>(target->attributes.max_message_bytes)) {
+    if (!target && subscription.attributes.sns_rules) {
+        core.track(waiting, message.first.id, Happening::dropped, "there is no queue ",
+                   subscription.address);
+        return core.topics.count_dropped(subscription, 1);
+    }
+    if (target && bytes > static_cast<std::size_t>(size_limit_of(*target, publish))) {
         core.track(waiting, message.first.id, Happening::dropped, bytes, " bytes, queue ",
                    target->name, " takes ",
-                   static_cast<std::uint64_t>(target->attributes.max_message_bytes));
+                   static_cast<std::uint64_t>(size_limit_of(*target, publish)));
         return core.topics.count_dropped(subscription, 1);
     }
     if (target && expires_first(core, *target, target->attributes.delay)) {
@@ -357,7 +372,8 @@ std::optional<Refusal> begin_transaction(Core& core, const Context& context, con
 /// One message of a publish, for one subscription.
 struct Copy {
     Subscription* to = nullptr;
-    std::uint32_t place = 0;  // among the bodies
+    std::uint32_t place = 0;   // among the bodies
+    std::uint16_t number = 0;  // as Delivery::copy
 };
 
 /// Returns the copies to make, by subscription, then by place.
@@ -368,11 +384,13 @@ tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish
     Candidates candidates(publish.properties, messages, format);
     const auto chosen = topic.routes.match(publish.properties);
     copies.reserve(chosen.size() * messages.size());
-    for (const auto id : chosen) {
+    static_assert(subscriptions_max <= copies_max);
+    for (std::uint16_t number = 0; const auto id : chosen) {
         auto& subscription = topic.subscriptions.at(id);
         for (std::uint32_t at = 0; at < messages.size(); ++at)
             if (!subscription.policy || candidates.passes(at, *subscription.policy))
-                copies.push_back({&subscription, at});
+                copies.push_back({&subscription, at, number});
+        ++number;
     }
     if (candidates.is_too_much()) return refuse(Reason::out_of_range, "filterPolicy");
     if (copies.empty()) return refuse(Reason::nothing_matches);
@@ -473,7 +491,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
     const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages, core.format));
     const Subscription* last = nullptr;
-    for (const auto& [to, place] : copies) {  // first, as new dead letters need lower ids
+    for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
         if (auto* target = core.find(context.space, to->address))
             core.fire_due(*target, context.now);
@@ -484,11 +502,13 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         core.track(queue, behind(first, at).id, Happening::published, "for ",
                    count_subscriptions(copies, at), " of ", topic->subscriptions.size(),
                    " subscriptions", choice_of(publish.properties));
-    for (const auto& [to, place] : copies) {
+    for (const auto& [to, place, copy] : copies) {
         const bool is_wrapped = publish.has_envelope && to->wants_envelope();
         auto message = behind(first, place);
         message.body.slot += is_wrapped;  // the limits still count the message alone
-        deliver(core, *to, {1, message, 0, group}, messages[place].size());
+        Arrival arrival{1, message, 0, group};
+        if (core.format >= amazon_format) arrival.copy = copy;
+        deliver(core, *to, publish, arrival, messages[place].size());
     }
     const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
     remember(core, queue, context, publish, sent);

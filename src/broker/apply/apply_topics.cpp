@@ -298,6 +298,7 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return tl::unexpected(std::move(*refusal));
     auto its = queue.attributes;
     its.labels.reset();
+    its.sqs_sizes = false;
     auto& waiting = create(core, space, name, its, context.now);
     auto& subscription = core.topics.subscribe(topic, waiting.id(), filter);
     set(core, subscription, command.to);

@@ -32,6 +32,7 @@ Status load_state(Core& core) {
     core.next_queue = in.varint();
     core.next_message = in.varint();
     const bool timed = core.format < timed_format || core.store.time.decode(in, core.format);
+    if (core.format >= amazon_format && in.left() > 0) core.store.unsalted_ids = in.varint();
     if (!timed || !in.done() || stored_group != core.group) return corrupt("state", Key{});
     return {};
 }
@@ -116,6 +117,7 @@ Row Core::row() const {
     out.u8(byte_of(format)).varint(group).zigzag(milliseconds_of(clock)).varint(applied.value);
     out.text(secret).varint(next_queue).varint(next_message);
     if (format >= timed_format) store.time.encode(out, format);
+    if (store.unsalted_ids > 0) out.varint(store.unsalted_ids);
     return Row{Table::state, Key{}, std::move(bytes)};
 }
 

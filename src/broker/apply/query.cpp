@@ -330,6 +330,7 @@ Peeked::Item look_at(const Queue& queue, const Block& block, std::uint64_t seque
     item.enqueued = stored.born;
     item.receives = block.receives(sequence);
     item.origin = block.origin(sequence);
+    item.copy = block.extent(sequence)->copy;
     if (deleted) {
         item.phase = Phase::deleted;
         return item;

@@ -67,6 +67,20 @@ Outcome in_wall_time(Outcome outcome, const Timeline& time,
     return outcome;
 }
 
+/// A message from before amazon_format has no salt, as clients already know it by an id without.
+std::uint32_t salt_of(const Core& core, MessageId id) {
+    const auto counter = id.value & ((std::uint64_t{1} << 53) - 1);
+    if (core.format < amazon_format || counter <= core.store.unsalted_ids) return 0;
+    constexpr auto seed = UINT64_MAX;  // The keys of handles have the ids of queues as seeds.
+    return static_cast<std::uint32_t>(xxh3(core.secret, seed));
+}
+
+void add_salts(const Core& core, Reply& reply) {
+    if (auto* sent = std::get_if<Sent>(&reply)) sent->salt = salt_of(core, sent->first);
+    if (auto* received = std::get_if<Received>(&reply))
+        for (auto& one : received->deliveries) one.salt = salt_of(core, one.id);
+}
+
 PushTarget push_target(Core& core, QueueId id) {
     PushTarget target;
     target.id = id;
@@ -121,6 +135,7 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     auto outcome =
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
+    if (outcome) add_salts(core, *outcome);
     return in_wall_time(std::move(outcome), core.store.time);
 }
 

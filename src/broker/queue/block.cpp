@@ -11,7 +11,8 @@ namespace {
 bool continues(const Extent& last, const Extent& next) {
     return last.index == next.index && last.born == next.born &&
            last.offset + last.count == next.offset && last.slot + last.count == next.slot &&
-           last.first.value + last.count == next.first.value && last.earlier == next.earlier;
+           last.first.value + last.count == next.first.value && last.earlier == next.earlier &&
+           last.copy == next.copy;
 }
 
 }  // namespace
@@ -106,13 +107,15 @@ bool Block::says_more() const {
 std::string Block::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const bool is_new = says_more() || !sizes.empty();
+    const bool has_copies = std::ranges::any_of(extents, &Extent::copy);
+    const bool is_new = says_more() || !sizes.empty() || has_copies;
     const bool has_reasons = std::ranges::any_of(
         origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
-    const auto version = has_reasons || members.has_priorities() ? jobs_format
-                         : !sizes.empty()                        ? push_format
-                         : is_new                                ? topic_format
-                                                                 : oldest_format;
+    const auto version = has_copies                                ? amazon_format
+                         : has_reasons || members.has_priorities() ? jobs_format
+                         : !sizes.empty()                          ? push_format
+                         : is_new                                  ? topic_format
+                                                                   : oldest_format;
     out.u8(byte_of(version));
     out.varint(epoch).u64(done).u64(gone).varint(extents.size());
     Extent last;
@@ -122,6 +125,7 @@ std::string Block::encoded() const {
         out.varint(extent.first.value - last.first.value);
         out.zigzag((extent.born - last.born).count());
         if (is_new) out.varint(extent.earlier);
+        if (version >= amazon_format) out.varint(extent.copy);
         last = extent;
     }
     out.varint(receives_.size());
@@ -156,6 +160,7 @@ bool Block::decode(std::string_view bytes) {
         last.first.value += in.varint();
         last.born += std::chrono::milliseconds(in.zigzag());
         if (version >= topic_format.value) last.earlier = in.varint();
+        if (version >= amazon_format.value) last.copy = static_cast<std::uint16_t>(in.varint());
         if (last.count == 0 || last.offset + last.count > 64) return false;
         extents.push_back(last);
     }
@@ -168,7 +173,7 @@ bool Block::decode(std::string_view bytes) {
         for (auto count = in.varint(); count > 0 && in.ok(); --count)
             sizes.push_back(static_cast<std::uint32_t>(in.varint()));
     if (version >= jobs_format.value && !members.decode_runs(in)) return false;
-    return can_read_row(version, jobs_format) && in.done() && sizes.size() <= 64 &&
+    return can_read_row(version, amazon_format) && in.done() && sizes.size() <= 64 &&
            extents.size() <= 64 && receives_.size() <= 64 && origins_.size() <= 64;
 }
 

@@ -27,6 +27,7 @@ inline std::uint32_t ones(Bits bits) { return static_cast<std::uint32_t>(std::po
 struct Extent {
     std::uint8_t offset = 0;  // in the block
     std::uint8_t count = 0;
+    std::uint16_t copy = 0;  // as in Delivery; here it takes no memory. Since version 13
     std::uint32_t slot = 0;
     LogIndex index;
     MessageId first;            // rises within a queue, so that it can be searched by id

@@ -110,7 +110,7 @@ std::optional<Member> member_for(const Queue& queue, Grouping grouping) {
 }  // namespace
 
 void append(Store& store, Queue& queue, const Arrival& arrival) {
-    const auto& [count, first, earlier, grouping, origin] = arrival;
+    const auto& [count, first, earlier, grouping, origin, copy] = arrival;
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     store.stripes.add(first.body.index, count);
@@ -123,7 +123,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
         const auto some =
             static_cast<std::uint32_t>(std::min<std::uint64_t>(count - placed, 64 - offset));
         block.append(Extent{static_cast<std::uint8_t>(offset), static_cast<std::uint8_t>(some),
-                            first.body.slot + placed, first.body.index,
+                            copy, first.body.slot + placed, first.body.index,
                             MessageId{first.id.value + placed}, first.born, earlier});
         queue.recount(chunk, {}, {.undeleted = some});
         const auto begin = std::exchange(queue.next, queue.next + some);

@@ -24,6 +24,7 @@ struct Store {
     Totals totals;
     Timeline time;
     WatchedQueues watched;
+    std::uint64_t unsalted_ids = 0;  // message ids that were given out before version 13
 };
 
 /// Messages that come into a queue together.
@@ -33,6 +34,7 @@ struct Arrival {
     std::uint64_t earlier = 0;  // clients see ids this much lower: they were moved here
     Grouping grouping{};
     std::shared_ptr<const Origin> origin{};  // null: they are no dead letters
+    std::uint16_t copy = 0;                  // as in Delivery
 };
 
 /// Puts them at the end of `queue`; their sequences begin at its former `next`.

@@ -19,7 +19,8 @@ Peeked::Item removed_item(const Block& block, std::uint64_t sequence) {
             .enqueued = stored.born,
             .until = stored.born,
             .receives = block.receives(sequence),
-            .origin = block.origin(sequence)};
+            .origin = block.origin(sequence),
+            .copy = block.extent(sequence)->copy};
 }
 
 }  // namespace

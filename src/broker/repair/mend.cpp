@@ -535,7 +535,7 @@ private:
                             ? stored.id
                             : MessageId{(core_.group << 53) | core_.next_message++};
         block.gone &= ~block.bit(sequence);
-        block.append({static_cast<std::uint8_t>(sequence - block.base()), 1, stored.body.slot,
+        block.append({static_cast<std::uint8_t>(sequence - block.base()), 1, 0, stored.body.slot,
                       stored.body.index, id, stored.born});
         ++mended_.again;
     }

@@ -199,6 +199,18 @@ public:
         put_members(origin);
         if (version_ >= tagged_answers) put(origin.reason);
     }
+    void put(const broker::Sent& sent) {
+        put_members(sent);
+        if (version_ >= amazon_answers) put(sent.salt);
+    }
+    void put(const broker::Delivery& delivery) {
+        put_members(delivery);
+        if (version_ >= amazon_answers) out_.varint(delivery.copy).varint(delivery.salt);
+    }
+    void put(const broker::Peeked::Item& item) {
+        put_members(item);
+        if (version_ >= amazon_answers) put(item.copy);
+    }
     void put(const broker::NodeView& view) {
         put_members(view);
         if (version_ >= digest_answers) put(view.digest);
@@ -308,6 +320,20 @@ public:
     void get(broker::Origin& origin) {
         get_members(origin);
         if (version_ >= tagged_answers) get(origin.reason);
+    }
+    void get(broker::Sent& sent) {
+        get_members(sent);
+        if (version_ >= amazon_answers) get(sent.salt);
+    }
+    void get(broker::Delivery& delivery) {
+        get_members(delivery);
+        if (version_ < amazon_answers) return;
+        get(delivery.copy);
+        get(delivery.salt);
+    }
+    void get(broker::Peeked::Item& item) {
+        get_members(item);
+        if (version_ >= amazon_answers) get(item.copy);
     }
     void get(broker::NodeView& view) {
         get_members(view);

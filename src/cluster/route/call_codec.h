@@ -19,6 +19,7 @@
 //     10  why a dead letter failed; tagged attributes (broker/attribute_table.h). Later attributes
 //         need no new version: none is set before every node knows its format
 //         the view of a queue counts the messages that wait for a retry
+//     11  which copy of a published message it is; the salt of message ids
 #pragma once
 
 #include <algorithm>
@@ -34,8 +35,8 @@
 namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
-inline constexpr AnswerVersion first_answers{5}, tagged_answers{10};
-inline constexpr AnswerVersion newest_answers = tagged_answers;
+inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
+inline constexpr AnswerVersion newest_answers = amazon_answers;
 
 struct WaitingCall {
     Call call;
