@@ -18,9 +18,13 @@ std::chrono::milliseconds time_since(std::chrono::steady_clock::time_point start
     return std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start);
 }
 
-/// The id, which the dead letters of one publish share; for those, a blank and their source follow.
+/// The id, which the copies of one publish share. A blank and what distinguishes them follow: the
+/// source of a dead letter, and the number of the copy.
 std::string message_label(const client::PeekedMessage& message) {
-    return message.origin ? message.id + " from " + message.origin->queue : message.id;
+    auto label = message.id;
+    if (message.origin) label += " from " + message.origin->queue;
+    if (message.copy != 0) label += " (copy " + std::to_string(message.copy) + ')';
+    return label;
 }
 
 }  // namespace

@@ -7,8 +7,8 @@ namespace {
 
 /// Whether the node that was asked, or another one of its cluster, runs an earlier release.
 bool cannot_watch(const Error& error) {
-    constexpr std::string_view unknown_action = "(10430)", format_too_old = "(11032)";
-    return error.message.ends_with(unknown_action) || error.message.ends_with(format_too_old);
+    constexpr std::string_view unknown_action = "(10430)";
+    return error.message.ends_with(unknown_action) || is_format_too_old(error);
 }
 
 }  // namespace

@@ -136,12 +136,14 @@ public:
 private:
     using MessageKey = std::pair<std::uint64_t, std::uint64_t>;  // the id, and a digest
 
-    /// The digest tells apart messages that share an id, such as dead letters of one publish. The
-    /// time of the first receive would not do: releasing a message unseen resets it.
+    /// The digest tells apart the copies of one publish, which share an id. Older brokers do not
+    /// number them, but dead letters also differ in their origins. The time of the first receive
+    /// would not do: releasing a message unseen resets it.
     static MessageKey key_of(const client::Message& message) {
         const auto enqueued = static_cast<std::uint64_t>(milliseconds_of(message.enqueued));
         const std::string origin = message.origin ? message.origin->queue : "";
-        return {parse_digits(message.id).value_or(0), xxh3(message.body, xxh3(origin, enqueued))};
+        const auto seed = xxh3(origin, enqueued) + message.copy;
+        return {parse_digits(message.id).value_or(0), xxh3(message.body, seed)};
     }
 
     void remove(std::span<const OutgoingMessage> messages) {
