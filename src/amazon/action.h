@@ -47,6 +47,7 @@ struct Talk {
     std::string region;
     std::string origin;  // as the client sees it: "http://localhost:7801"
     std::string path;
+    std::string trace_header{};  // X-Amzn-Trace-Id; empty: none that a message can carry
     std::string random;
     bool development = false;
     Stamp now;  // of the present step

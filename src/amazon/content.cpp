@@ -132,6 +132,7 @@ Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool
                                 attribute.type);
     }
     CMQ_TRY(add_order(talk, input, is_fifo, content));
+    if (!talk.trace_header.empty()) stored.emplace_back(trace_note, talk.trace_header);
     return content;
 }
 

@@ -14,6 +14,7 @@ namespace cmq::amazon {
 
 inline constexpr std::int64_t delay_seconds_max = 900, wait_seconds_max = 20;
 
+inline constexpr std::size_t trace_bytes_max = 1'024;  // of AWSTraceHeader
 inline constexpr std::string_view trace_note = "AWS.TraceHeader",
                                   dedup_note = "AWS.DeduplicationId";
 /// The id that SNS gave to a message. Its envelope begins with envelope_head(id).

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "amazon/action.h"
+#include "amazon/content.h"
 #include "amazon/signature.h"
 #include "base/text.h"
 #include "protocol/form.h"
@@ -50,6 +51,15 @@ bool has_too_many_values(std::string_view json) {
     return values > values_max;
 }
 
+/// Tracers and proxies add this header without the sender's knowledge, so one that is too long or
+/// not printable ASCII is left out, and does not fail the request.
+std::string_view trace_header_of(const Request& request) {
+    const auto value = request.header("X-Amzn-Trace-Id");
+    const auto is_printable = [](char c) { return c >= ' ' && c <= '~'; };
+    if (value.size() > trace_bytes_max || !std::ranges::all_of(value, is_printable)) return {};
+    return value;
+}
+
 /// Where the client thinks that the broker is, also behind a port mapping or a proxy.
 std::string origin_of(const Request& request) {
     const bool is_secure = request.secure || request.header("X-Forwarded-Proto") == "https";
@@ -91,6 +101,7 @@ struct Conversation::Parts {
         talk.region = claim.region;
         talk.origin = origin_of(request);
         talk.path = request.path;
+        talk.trace_header = trace_header_of(request);
         talk.development = !options.development_key.empty();
         const auto name = CMQ_TRY(read(request, std::move(query)));
         action = find_action(talk.dialect, name);

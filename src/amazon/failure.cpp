@@ -50,9 +50,6 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
                           "(cmq queue set --retention), or messages expire before their delivery.");
         case dead_letters:
             return refuse(errors::invalid, "RedrivePolicy: " + refusal.field + '.');
-        case handle_invalid:
-            return refuse(errors::not_in_flight,
-                          "The message is not in flight under this receipt handle.");
         case too_many_queues:
         case too_many_topics:
         case too_many_subscriptions:

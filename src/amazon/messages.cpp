@@ -13,8 +13,9 @@ namespace cmq::amazon {
 namespace {
 
 constexpr std::size_t message_bytes_max = 1'048'576;  // and of a batch
-constexpr std::size_t trace_bytes_max = 1'024;
 constexpr std::int64_t receive_count_max = 10;
+constexpr std::string_view message_unavailable =
+    "Message does not exist or is not available for visibility timeout change";
 
 /// Our handle and a checksum, by which one that was never valid is told from one that no longer is.
 std::string receipt_of(std::string_view queue, std::uint64_t handle) {
@@ -49,7 +50,9 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
             return refuse(
                 errors::invalid,
                 "The only system attribute is AWSTraceHeader, a String of up to 1024 bytes.");
-        content.properties.attributes.emplace_back(trace_note, talk.keep(value));
+        auto& notes = content.properties.attributes;  // it replaces the request's header
+        std::erase_if(notes, [](const auto& one) { return one.first == trace_note; });
+        notes.emplace_back(trace_note, talk.keep(value));
         sums["MD5OfMessageSystemAttributes"] = md5_of(system);
     }
     broker::Send send{queue, delay.value_or(0), content.dedup_id, {content.body}};
@@ -74,6 +77,20 @@ Checked<Work> deleting(Talk&, std::string_view queue, Input input) {
     return Work{broker::DeleteMessages{queue, {handle}, true}, no_result};
 }
 
+/// Returns the result of ChangeMessageVisibility. Libraries recognise its error by the text.
+Checked<Json> visibility_result(const broker::Outcome& outcome, std::string_view receipt) {
+    if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
+    return refuse(errors::invalid, "Value " + std::string(receipt) +
+                                       " for parameter ReceiptHandle is invalid. Reason: " +
+                                       std::string(message_unavailable) + '.');
+}
+
+/// The same for an entry of a batch, for which Amazon has another code.
+Checked<Json> visibility_entry_result(const broker::Outcome& outcome) {
+    if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
+    return refuse(errors::handle, std::string(message_unavailable));
+}
+
 Checked<Work> changing_visibility(Talk&, std::string_view queue, Input input) {
     const auto handle = CMQ_TRY(handle_in(input, queue));
     const auto timeout =
@@ -82,7 +99,15 @@ Checked<Work> changing_visibility(Talk&, std::string_view queue, Input input) {
         return refuse(errors::missing, "The request must contain the parameter VisibilityTimeout.");
     broker::ChangeVisibility change{queue, handle, *timeout};
     if (timeout == 0) change.delay = 0;  // not the queue's retry delay
-    return Work{change, no_result};
+    return Work{change, [queue, handle](const broker::Outcome& outcome) {
+                    return visibility_result(outcome, receipt_of(queue, handle));
+                }};
+}
+
+Checked<Work> changing_visibility_in_batch(Talk& talk, std::string_view queue, Input input) {
+    auto work = CMQ_TRY(changing_visibility(talk, queue, input));
+    work.result = visibility_entry_result;
+    return work;
 }
 
 using WorkOf = Checked<Work> (*)(Talk&, std::string_view queue, Input);
@@ -216,7 +241,7 @@ std::span<const Action> message_actions() {
         Action{"DeleteMessage", for_one<deleting>, "DeleteMessage"},
         Action{"DeleteMessageBatch", for_batch<deleting>, "BatchDeleteMessage"},
         Action{"ChangeMessageVisibility", for_one<changing_visibility>, "ChangeMessageVisibility"},
-        Action{"ChangeMessageVisibilityBatch", for_batch<changing_visibility>,
+        Action{"ChangeMessageVisibilityBatch", for_batch<changing_visibility_in_batch>,
                "ChangeMessageVisibility"},
     };
     return all;
