@@ -767,8 +767,10 @@ std::vector<Difference> in_full(const client::QueueDetails& details) {
     Pairs if_absent{{"retry_delay", "0s"}, {"dead_letter", "''"}};
     if (queue.fifo)
         if_absent.insert(if_absent.end(), {{"dedup_by_content", "off"}, {"dedup_by_group", "off"}});
-    return in_full(settings_of(queue, details.transactions),
-                   with_defaults(if_absent, broker::queue_table));
+    if_absent = with_defaults(if_absent, broker::queue_table);
+    if (queue.dead_letters.empty())
+        std::erase_if(if_absent, [](const auto& one) { return one.first == "sqs_redrive"; });
+    return in_full(settings_of(queue, details.transactions), if_absent);
 }
 
 std::vector<Difference> in_full(const std::string& name, const client::TopicDetails& topic) {

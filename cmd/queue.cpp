@@ -217,6 +217,7 @@ Record queue_record(const client::QueueDetails& queue) {
     add("retry_delay", "retry delay", or_none(retry));
     add("dead_letter", "dead letters go to", or_none(attributes.dead_letters));
     add("dead_letter_sources", "dead-letter queue for", or_none(queue.dead_letter_sources));
+    add("sqs_redrive", attributes.sqs_redrive ? "redrive as in SQS" : "", attributes.sqs_redrive);
     add("fifo", "FIFO", attributes.fifo);
     add("priorities", "priorities", attributes.priorities);
     add("fair", "fair", attributes.fair);
