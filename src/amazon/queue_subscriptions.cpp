@@ -1,0 +1,107 @@
+#include "amazon/queue_subscriptions.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace cmq::amazon {
+namespace {
+
+/// One request, while it looks through the subscriptions of its topic.
+struct QueueSubscribing {
+    broker::Subscribe command;
+    broker::SetSubscription given;
+    CompareSubscription compare;
+    std::uint64_t offset = 0;
+    std::optional<broker::SubscriptionView> to_take_over{};
+};
+
+/// Makes a Subscribe or SetSubscription. While a cluster is being upgraded, the subscription is
+/// made without the rules of SNS.
+template <class Subscribing>
+Step attempt_with_sns_rules(const Talk& talk, const Subscribing& command,
+                            const std::function<Next(const broker::Outcome&)>& then) {
+    auto with_rules = command;
+    with_rules.attributes.sns_rules = true;
+    return attempt(broker::Command{talk.space, with_rules},
+                   [&talk, command, then](const broker::Outcome& outcome) -> Next {
+                       if (!is_refused(outcome, broker::Reason::format_too_old))
+                           return then(outcome);
+                       return attempt(broker::Command{talk.space, command}, then);
+                   });
+}
+
+Step add_queue_subscription(const Talk& talk, const std::shared_ptr<QueueSubscribing>& request) {
+    return attempt_with_sns_rules(
+        talk, request->command, [&talk, request](const broker::Outcome& outcome) -> Next {
+            const broker::GetSubscription named{request->command.topic, request->command.name};
+            if (is_refused(outcome, broker::Reason::subscription_exists))  // made meanwhile
+                return ask<broker::SubscriptionView>(broker::Query{talk.space, named},
+                                                     request->compare);
+            if (!outcome) return refuse(outcome.error());
+            return finish_subscribed(talk, named.topic, named.name);
+        });
+}
+
+/// The subscription keeps its name, and its filter policy unless the request has one. Its payload
+/// format is that of the request, because the application has to parse it.
+Step take_over_subscription(Talk& talk, const QueueSubscribing& request,
+                            const broker::SubscriptionView& present) {
+    auto set = request.given;
+    set.topic = request.command.topic;
+    set.name = talk.keep(present.name);
+    set.to = request.command.to;  // so that the queue must exist, as for a new subscription
+    set.content = request.command.content;
+    if (set.policy) set.policy_of_body = request.command.policy_of_body;
+    auto done = finish_subscribed(talk, set.topic, set.name);
+    return attempt_with_sns_rules(talk, set, [done](const broker::Outcome& outcome) -> Next {
+        if (!outcome) return refuse(outcome.error());
+        return done;
+    });
+}
+
+/// Tags and binding keys select nothing that SNS publishes, and a temporary subscription ends.
+bool can_be_taken_over(const broker::SubscriptionView& view) {
+    return view.tags.empty() && view.bindings.empty() && view.lifetime == 0;
+}
+
+Step look_for_queue_subscription(Talk& talk, const std::shared_ptr<QueueSubscribing>& request) {
+    broker::Describe page;
+    page.kind = broker::Kind::subscription;
+    page.topic = request->command.topic;
+    page.offset = request->offset;
+    page.limit = broker::subscription_page_max;
+    return ask<broker::Described>(
+        broker::Query{talk.space, page}, [&talk, request](const broker::Described& found) -> Next {
+            const auto& command = request->command;
+            for (const auto& one : found.subscriptions) {
+                const bool delivers_there =
+                    one.protocol == broker::Protocol::queue && one.address == command.to.address;
+                if (one.name == command.name || (delivers_there && one.attributes.sns_rules))
+                    return request->compare(one);
+                if (delivers_there && can_be_taken_over(one) && !request->to_take_over)
+                    request->to_take_over = one;
+            }
+            request->offset += found.subscriptions.size();
+            if (!found.subscriptions.empty() && request->offset < found.total)
+                return look_for_queue_subscription(talk, request);
+            if (const auto& present = request->to_take_over)
+                return take_over_subscription(talk, *request, *present);
+            return add_queue_subscription(talk, request);
+        });
+}
+
+}  // namespace
+
+Step finish_subscribed(const Talk& talk, std::string_view topic, std::string_view name) {
+    return finish({{"SubscriptionArn", (talk.arn_of("sns", topic) + ':').append(name)}});
+}
+
+Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
+                     const broker::SetSubscription& given, CompareSubscription compare) {
+    return look_for_queue_subscription(talk, std::make_shared<QueueSubscribing>(QueueSubscribing{
+                                                 command, given, std::move(compare)}));
+}
+
+}  // namespace cmq::amazon
