@@ -387,8 +387,10 @@ tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish
     static_assert(subscriptions_max <= copies_max);
     for (std::uint16_t number = 0; const auto id : chosen) {
         auto& subscription = topic.subscriptions.at(id);
+        const auto presence =
+            subscription.attributes.sns_rules ? Presence::as_in_sns : Presence::any_value;
         for (std::uint32_t at = 0; at < messages.size(); ++at)
-            if (!subscription.policy || candidates.passes(at, *subscription.policy))
+            if (!subscription.policy || candidates.passes(at, *subscription.policy, presence))
                 copies.push_back({&subscription, at, number});
         ++number;
     }
