@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <nlohmann/json.hpp>
 
 #include "base/text.h"
 #include "base/text_input.h"
@@ -85,6 +86,43 @@ private:
     std::uint64_t count_ = 0;
 };
 
+/// Returns what a value of `type` must be, if `value` is not that; empty: it fits.
+std::string_view unmet_by(const std::string& type, const std::string& value) {
+    if (type == "String.Array" || type == "Number.Array") {
+        const auto list = nlohmann::json::parse(value, nullptr, false);
+        if (!list.is_array()) return "a JSON list";
+        const auto is_number = [](const nlohmann::json& one) { return one.is_number(); };
+        return type == "String.Array" || std::ranges::all_of(list, is_number)
+                   ? ""
+                   : "a JSON list of numbers";
+    }
+    if (type.starts_with("Number")) return parse_decimal(value) ? "" : "a number";
+    if (type.starts_with("Binary")) return base64_decode(value) ? "" : "in base64";
+    return {};
+}
+
+/// Turns NAME:TYPE into the attribute NAME and the note with its type.
+Status split_types(client::MessageAttributes& attributes) {
+    client::MessageAttributes notes;
+    for (auto& [name, value] : attributes) {
+        const auto colon = name.find(':');
+        if (colon == name.npos) continue;
+        const auto option = "--attribute " + printable(name);
+        const auto type = name.substr(colon + 1);
+        const auto base = type.substr(0, type.find('.'));
+        if ((base != "String" && base != "Number" && base != "Binary") || type.ends_with('.'))
+            return fail(
+                Code::invalid,
+                option + ": the type must be String, Number, Binary, String.Array or Number.Array");
+        if (const auto wanted = unmet_by(type, value); !wanted.empty())
+            return fail(Code::invalid, option + ": the value must be " + std::string(wanted));
+        name.resize(colon);
+        if (type != "String") notes.emplace_back(std::string(broker::type_note) + name, type);
+    }
+    attributes.insert(attributes.end(), notes.begin(), notes.end());
+    return {};
+}
+
 /// The common part of `send` and `publish`: reads messages from arguments, files and the input.
 struct Putting : Command {
     Putting(std::string path_, std::string summary_, std::string object)
@@ -130,7 +168,8 @@ struct Putting : Command {
                          count_within(broker::priority_range));
         arguments.option("--attribute", common.attributes,
                          "message attribute; repeat for up to 10; names consist of letters, "
-                         "digits, '-', '_' and '.'");
+                         "digits, '-', '_' and '.'; NAME:TYPE=VALUE gives it a type of SQS and "
+                         "SNS, as in price:Number=12");
         arguments.flag("--exact", is_exact,
                        "send standard input byte for byte; by default it is read as text, and a "
                        "trailing newline is dropped");
@@ -144,6 +183,7 @@ struct Putting : Command {
     Status run(Context& context) override {
         CMQ_TRY(check(context));
         add_trace();
+        CMQ_TRY(split_types(common.attributes));
         auto form = CMQ_TRY(context.form());
         StoredIds ids(context.out, std::move(form));
         const auto sent = CMQ_TRY(put(context, context.progress_beside_results(),
