@@ -1,6 +1,8 @@
 // `cmq receive` takes messages out of a queue.
 #include <unistd.h>
 
+#include <cstdlib>
+
 #include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
@@ -18,6 +20,14 @@ using std::chrono::milliseconds;
 
 constexpr broker::Range programs_at_once{1, 256, 1};
 constexpr broker::Range failing_exit_statuses{1, 255, 1};
+constexpr broker::Range lambda_batch{1, 10, 10};
+
+/// The region that the program's AWS clients will use.
+std::string aws_region() {
+    for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"})
+        if (const char* region = std::getenv(name); region && *region) return region;
+    return "us-east-1";
+}
 
 /// The common part of `receive` and `subscribe`: prints messages, or runs a program for each.
 struct Taking : Command {
@@ -97,7 +107,8 @@ private:
         Consumer::Options options{queue};
         options.until = drains ? Until::drained : follows ? Until::interrupted : Until::counted;
         if (empties) options.until = Until::empty;
-        options.count = count.value_or(1);
+        options.takes_one_batch = rules.lambda && options.until == Until::counted && !count;
+        options.count = count.value_or(options.takes_one_batch ? rules.lambda->batch_size : 1);
         options.wait = wait;
         options.hides_for = hides_for;
         options.keeps = keeps;
@@ -126,6 +137,7 @@ private:
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
         if (program) return check_program(context);
+        if (rules.lambda) return fail(Code::invalid, "--lambda-event needs a program after --");
         if (parallel > 1) return fail(Code::invalid, "--parallel is for the programs of --exec");
         if (rules.timeout || rules.dead_letter_exit)
             return fail(Code::invalid,
@@ -145,6 +157,9 @@ private:
             return fail(
                 Code::invalid,
                 "--exec neither prints messages nor keeps them: leave out -o, --null and --no-ack");
+        if (rules.lambda && is_base64)
+            return fail(Code::invalid,
+                        "--lambda-event passes bodies as they are: leave out --base64");
         if (rules.timeout == milliseconds{0})
             return fail(Code::invalid,
                         "--job-timeout must be more than 0; for no limit, leave it out");
@@ -160,6 +175,24 @@ private:
 
 struct Receive final : Taking {
     Receive() : Taking("receive", "Receive, print and delete messages") {}
+    bool is_lambda = false;
+    std::optional<std::uint32_t> batch_size;
+
+    void describe_lambda(Arguments& arguments) {
+        arguments.about(
+            "With --lambda-event the program gets a batch of messages on its standard input, as "
+            "the "
+            "JSON event that AWS Lambda makes for SQS. Its output must be empty or end with a JSON "
+            "response. Messages listed in the response's batchItemFailures fail, and the others "
+            "are "
+            "deleted; an invalid response, or an exit status other than 0, fails the whole batch. "
+            "Without --count, --drain, --follow or --until-empty, one batch is processed.");
+        arguments.flag("--lambda-event", is_lambda,
+                       "give the program a batch as the SQS event of AWS Lambda");
+        arguments.option("--batch-size", batch_size,
+                         "most messages in one Lambda event (default: 10)",
+                         count_within(lambda_batch));
+    }
 
     static void describe_rules(Arguments& arguments) {
         arguments.about(
@@ -213,6 +246,7 @@ struct Receive final : Taking {
         arguments.option("--parallel", parallel,
                          "number of programs to run at once (one per group in a FIFO queue)",
                          count_within(programs_at_once));
+        describe_lambda(arguments);
         arguments.flag("--no-ack", keeps,
                        "do not delete messages; they are redelivered after the visibility timeout");
         arguments.option("--visibility-timeout", hides_for,
@@ -228,7 +262,14 @@ struct Receive final : Taking {
                           "save the next message to a file, then delete it from the queue");
     }
 
-    Status run(Context& context) override { return take_messages(context); }
+    Status run(Context& context) override {
+        if (batch_size && !is_lambda)
+            return fail(Code::invalid, "--batch-size is for --lambda-event");
+        if (is_lambda)
+            rules.lambda = LambdaRules{
+                batch_size.value_or(static_cast<std::uint32_t>(lambda_batch.usual)), aws_region()};
+        return take_messages(context);
+    }
 };
 
 struct Subscribe final : Taking {

@@ -50,6 +50,10 @@ struct Content {
 /// errors  missing, invalid, invalid_attribute, contents.
 Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool is_fifo);
 
+/// Returns a message as ReceiveMessage shows it, with all its attributes.
+Json whole_message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
+                      std::string_view body, const broker::Properties& properties);
+
 /// A group, a deduplication id or the like: 1 to 128 printable ASCII characters. errors  invalid.
 Checked<std::optional<std::string_view>> token_in(Input input, std::string_view name);
 

@@ -166,14 +166,11 @@ Json system_attributes_of(const Talk& talk, std::string_view queue,
 
 /// A body that XML cannot carry, which came through another API, is in Base64.
 Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
-                const broker::Body& body, const Wanted& wanted) {
-    const auto properties =
-        broker::decode_properties(body.properties).value_or(broker::Properties{});
+                std::string_view body, const broker::Properties& properties, const Wanted& wanted) {
     const auto notification = properties.find(notification_note);
-    const bool is_envelope =
-        !notification.empty() && body.text.starts_with(envelope_head(notification));
-    const bool is_text = is_xml_text(body.text);
-    const auto text = is_text ? std::string(body.text) : base64_encode(body.text);
+    const bool is_envelope = !notification.empty() && body.starts_with(envelope_head(notification));
+    const bool is_text = is_xml_text(body);
+    const auto text = is_text ? std::string(body) : base64_encode(body);
     Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
                  {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
                  {"MD5OfBody", hex_md5(text)},
@@ -223,15 +220,26 @@ Next receive_message(Talk& talk) {
         if (!outcome) return refuse(outcome.error());
         const auto& deliveries = std::get<broker::Received>(*outcome).deliveries;
         Json result;
-        for (std::size_t at = 0; at < deliveries.size(); ++at)
+        for (std::size_t at = 0; at < deliveries.size(); ++at) {
+            const auto properties =
+                broker::decode_properties(bodies[at].properties).value_or(broker::Properties{});
             result["Messages"].push_back(
-                message_of(talk, queue, deliveries[at], bodies[at], wanted));
+                message_of(talk, queue, deliveries[at], bodies[at].text, properties, wanted));
+        }
         return finish(std::move(result));
     };
     return step;
 }
 
 }  // namespace
+
+Json whole_message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
+                      std::string_view body, const broker::Properties& properties) {
+    Wanted all;
+    all.system.emplace_back("All");
+    all.own.emplace_back("All");
+    return message_of(talk, queue, delivery, body, properties, all);
+}
 
 std::span<const Action> message_actions() {
     static constexpr std::array all{

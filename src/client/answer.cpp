@@ -207,6 +207,7 @@ Result<Message> message_of(const Json& fields) {
     message.handle = CMQ_TRY(text(fields, "receiptHandle"));
     message.next_visible = CMQ_TRY(time(fields, "nextVisibleTime"));
     message.first_received = CMQ_TRY(time(fields, "firstDequeueTime"));
+    if (has(fields, "msgSalt")) message.salt = CMQ_TRY(count(fields, "msgSalt"));
     return message;
 }
 

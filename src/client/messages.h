@@ -44,6 +44,7 @@ struct Message : KnownMessage {
     std::string handle;
     Stamp next_visible;  // when it is delivered again unless deleted
     Stamp first_received;
+    std::uint64_t salt = 0;  // part of the id that SQS clients see
 };
 
 struct QueueCounts {

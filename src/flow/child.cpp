@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -69,10 +70,26 @@ int watch(pid_t id) {
     return ends[0];
 }
 
+/// Writes to our standard output. If that is closed the bytes are dropped: the work of the program
+/// does not depend on them.
+void pass_on(std::string_view bytes) {
+    while (!bytes.empty()) {
+        pollfd out{STDOUT_FILENO, POLLOUT, 0};
+        ::poll(&out, 1, -1);
+        const auto count = ::write(STDOUT_FILENO, bytes.data(), bytes.size());
+        if (count < 0 && errno != EINTR && errno != EAGAIN) return;
+        if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
+    }
+}
+
+void close_if_open(int descriptor) {
+    if (descriptor >= 0) ::close(descriptor);
+}
+
 class ChildProcess final : public Child {
 public:
-    ChildProcess(pid_t id, int feed, std::string input)
-        : id_(id), ended_(watch(id)), feed_(feed), input_(std::move(input)) {}
+    ChildProcess(pid_t id, int feed, int printed, std::string input)
+        : id_(id), ended_(watch(id)), feed_(feed), printed_(printed), input_(std::move(input)) {}
     ChildProcess(const ChildProcess&) = delete;
     ChildProcess& operator=(const ChildProcess&) = delete;
     ~ChildProcess() override;
@@ -80,17 +97,20 @@ public:
     bool is_watched() const { return ended_ >= 0; }
     std::optional<ChildEnd> wait_until(Steady until) override;
     void signal(int number) override;
+    std::string_view output() const override { return output_; }
     void reap();
 
 private:
     void wait_for_program(Steady until);
     void feed_some();
     void close_feed();
+    void record_pending();
 
     pid_t id_;
-    int ended_;  // poll() reports its end there
-    int feed_;   // its input; -1: all is written, or it reads no more
-    std::string input_;
+    int ended_;    // poll() reports its end there
+    int feed_;     // its input; -1: all is written, or it reads no more
+    int printed_;  // its output; -1: it is not recorded, or has ended
+    std::string input_, output_;
     std::size_t written_ = 0;
     std::optional<ChildEnd> end_;      // once it is reaped
     std::optional<ProcessTree> tree_;  // once it was signalled
@@ -169,20 +189,29 @@ std::string ChildEnd::reason() const {
 
 Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words,
                                            const std::map<std::string, std::string>& variables,
-                                           std::string input, Descendants descendants) {
-    std::array<int, 2> ends{};
+                                           std::string input, Descendants descendants,
+                                           ChildOutput output) {
+    std::array<int, 2> ends{}, printed{-1, -1};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
-    const auto id = start_program(words, variables, [from = ends[0], descendants] {
+    if (output == ChildOutput::recorded && ::pipe2(printed.data(), O_CLOEXEC) != 0) {
+        const auto failure = cannot("make a pipe");
+        for (const int end : ends) ::close(end);
+        return failure;
+    }
+    const auto id = start_program(words, variables, [from = ends[0], to = printed[1], descendants] {
+        if (to >= 0 && ::dup2(to, STDOUT_FILENO) != STDOUT_FILENO) return false;
         if (descendants == Descendants::tracked && ::prctl(PR_SET_CHILD_SUBREAPER, 1UL) != 0)
             return false;
         return ::dup2(from, STDIN_FILENO) == STDIN_FILENO;
     });
     ::close(ends[0]);
+    close_if_open(printed[1]);
     if (!id) {
         ::close(ends[1]);
+        close_if_open(printed[0]);
         return tl::unexpected(id.error());
     }
-    auto child = std::make_unique<ChildProcess>(*id, ends[1], std::move(input));
+    auto child = std::make_unique<ChildProcess>(*id, ends[1], printed[0], std::move(input));
     if (child->is_watched() && ::fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0)
         return std::unique_ptr<Child>(std::move(child));
     const auto why = cannot("watch " + words[0]);
@@ -193,7 +222,8 @@ Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words
 
 ChildProcess::~ChildProcess() {
     close_feed();
-    if (ended_ >= 0) ::close(ended_);
+    close_if_open(ended_);
+    close_if_open(printed_);
     // A program that outlasted SIGKILL must not stay a zombie when it finally ends.
     if (!end_) std::thread([id = id_] { ::waitpid(id, nullptr, 0); }).detach();
 }
@@ -203,7 +233,8 @@ std::optional<ChildEnd> ChildProcess::wait_until(Steady until) {
     if (!end_) wait_for_program(until);
     while (end_ && tree_ && !tree_->has_ended()) {
         if (SystemClock().steady() >= until) return {};
-        ::poll(nullptr, 0, between_scans_ms);
+        pollfd printed{printed_, POLLIN, 0};
+        if (::poll(&printed, 1, between_scans_ms) > 0) record_pending();
     }
     return end_;
 }
@@ -219,8 +250,10 @@ void ChildProcess::wait_for_program(Steady until) {
     using std::chrono::milliseconds;
     while (true) {
         const auto left = std::chrono::ceil<milliseconds>(until - SystemClock().steady());
-        std::array<pollfd, 2> watched{pollfd{ended_, POLLIN, 0}, pollfd{feed_, POLLOUT, 0}};
+        std::array<pollfd, 3> watched{pollfd{ended_, POLLIN, 0}, pollfd{feed_, POLLOUT, 0},
+                                      pollfd{printed_, POLLIN, 0}};
         ::poll(watched.data(), watched.size(), std::max(0, static_cast<int>(left.count())));
+        if (watched[0].revents != 0 || watched[2].revents != 0) record_pending();
         if (watched[0].revents != 0) return reap();
         if (watched[1].revents != 0) feed_some();
         if (left.count() <= 0) return;
@@ -233,6 +266,23 @@ void ChildProcess::feed_some() {
     if (count > 0) written_ += static_cast<std::size_t>(count);
     const bool is_gone = count < 0 && errno != EAGAIN && errno != EINTR;
     if (is_gone || written_ == input_.size()) close_feed();
+}
+
+/// Takes all that is in the pipe, and closes it if that is nothing: so call it only if the pipe is
+/// readable or the program has ended. A descendant may keep the pipe open for longer.
+void ChildProcess::record_pending() {
+    int pending = 0;
+    if (printed_ < 0 || ::ioctl(printed_, FIONREAD, &pending) != 0 || pending == 0) {
+        close_if_open(std::exchange(printed_, -1));
+        return;
+    }
+    std::string bytes(static_cast<std::size_t>(pending), '\0');
+    const auto count = ::read(printed_, bytes.data(), bytes.size());
+    bytes.resize(count > 0 ? static_cast<std::size_t>(count) : 0);
+    pass_on(bytes);
+    output_ += bytes;
+    if (output_.size() > 2 * recorded_bytes_max)
+        output_.erase(0, output_.size() - recorded_bytes_max);
 }
 
 void ChildProcess::close_feed() {

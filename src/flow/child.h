@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -46,7 +47,13 @@ public:
     /// Sends a signal to the program and its descendants. From then on `wait_until` waits for all
     /// of them. Call it only while that returns nothing, and with Descendants::tracked.
     virtual void signal(int number) = 0;
+    /// With ChildOutput::recorded: what it has printed, or at least the last recorded_bytes_max.
+    virtual std::string_view output() const = 0;
 };
+
+/// Recorded: its standard output passes through a pipe on the way to ours.
+enum class ChildOutput : std::uint8_t { shared, recorded };
+inline constexpr std::size_t recorded_bytes_max = std::size_t{6} << 20U;
 
 /// Tracked: the program adopts its descendants when their parents exit (flow/process_tree.h).
 enum class Descendants : std::uint8_t { ignored, tracked };
@@ -54,7 +61,8 @@ enum class Descendants : std::uint8_t { ignored, tracked };
 /// As start_program. SIGCHLD must not be ignored, or the system discards the exit status.
 Result<std::unique_ptr<Child>> start_child(const std::vector<std::string>& words,
                                            const std::map<std::string, std::string>& variables,
-                                           std::string input, Descendants descendants);
+                                           std::string input, Descendants descendants,
+                                           ChildOutput output);
 /// start_child, or what a test puts in its place.
 using StartChild = std::function<decltype(start_child)>;
 

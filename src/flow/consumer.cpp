@@ -70,6 +70,7 @@ Receiving::Options Consumer::plan(const Clock& clock) {
                                               options_.parallel);
     receiving.each_round = [this] { options_.each_round(clients_.front()); };
     receiving.was_reached = needs_details();
+    receiving.takes_one_batch = options_.takes_one_batch;
     receiving.wait = options_.wait;
     receiving.timeout = options_.timeout;
     receiving.deadline = options_.broker.deadline;

@@ -41,6 +41,7 @@ public:
         std::function<void(client::Client&)> each_round = [](client::Client&) {};
         std::function<Result<client::Client>(client::Options)> connect = client::Client::open;
         JobRules rules{};
+        bool takes_one_batch = false;  // `count` is only the limit of that batch
     };
 
     /// Asks the broker about the queue, if that is needed.

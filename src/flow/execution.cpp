@@ -65,48 +65,81 @@ bool ExecutionAccount::forget_failure(const std::string& id) {
 }
 
 Status Execution::take(const std::vector<client::Message>& messages) {
-    for (const auto& message : messages) {
-        leases_.hold(message);
-        const auto ran = run(message);
-        if (!ran) {
-            (void)cmd::give_back(client_, options_.queue, {&message.handle, 1}, Returned::unseen,
-                                 &leases_);
-            return tl::unexpected(ran.error());
-        }
-        count_run(message);
-        if (const auto& failure = *ran) {
-            count_failure(message, failure->reported);
-            progress_.say("message " + message.id + ": " + failure->text);
-            give_back(message, failure->reported);
-        } else {
-            remove(message);
-        }
+    CMQ_CHECK(messages.size() <= most());
+    if (messages.empty()) return {};
+    for (const auto& message : messages) leases_.hold(message);
+    const auto failures =
+        options_.rules.lambda ? run_for_batch(messages) : run_for_body(messages.front());
+    if (!failures) {
+        (void)cmd::give_back(client_, options_.queue, handles_of(messages), Returned::unseen,
+                             &leases_);
+        return tl::unexpected(failures.error());
     }
+    // Deletes come first: a release could bring the rest of a FIFO group to another consumer.
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+        count_run(messages[at]);
+        if (!(*failures)[at]) remove(messages[at]);
+    }
+    for (std::size_t at = 0; at < messages.size(); ++at)
+        if (const auto& failure = (*failures)[at]) {
+            count_failure(messages[at], failure->reported);
+            progress_.say("message " + messages[at].id + ": " + failure->text);
+            give_back(messages[at], failure->reported);
+        }
     return {};
 }
 
-/// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
-/// later. errors  io: it cannot be started.
-Result<std::optional<Execution::Failure>> Execution::run(const client::Message& message) const {
-    using Outcome = std::optional<Failure>;
-    const auto& rules = options_.rules;
+Result<Execution::Failures> Execution::run_for_body(const client::Message& message) const {
     auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
                                                   : Result<std::string>(message.body);
-    if (!body) return Outcome(Failure{{std::string(not_base64)}, body.error().message});
-    auto child = CMQ_TRY(
-        options_.start(options_.words, variables_of(options_.queue, message), *std::move(body),
-                       rules.timeout ? Descendants::tracked : Descendants::ignored));
+    if (!body) return Failures(1, Failure{{std::string(not_base64)}, body.error().message});
+    const auto child = CMQ_TRY(start(variables_of(options_.queue, message), *std::move(body)));
+    return Failures(1, await(*child));
+}
+
+Result<Execution::Failures> Execution::run_for_batch(
+    const std::vector<client::Message>& messages) const {
+    auto event = lambda_event_of(options_.queue, options_.rules.lambda->region, messages);
+    const auto child = CMQ_TRY(start({{"CMQ_QUEUE", options_.queue}}, std::move(event.text)));
+    if (const auto failure = await(*child)) return Failures(messages.size(), failure);
+    const auto& program = options_.words[0];
+    const auto failed = failed_items_in(child->output(), event.ids);
+    if (!failed)
+        return Failures(messages.size(),
+                        Failure{{"invalid response"},
+                                "the response of " + program + ' ' + failed.error().message});
+    Failures failures(messages.size());
+    for (std::size_t at = 0; at < messages.size(); ++at)
+        if (failed->contains(event.ids[at]))
+            failures[at] =
+                Failure{{"batch item failure"}, program + " listed it in batchItemFailures"};
+    return failures;
+}
+
+/// errors  io: it cannot be started.
+Result<std::unique_ptr<Child>> Execution::start(const std::map<std::string, std::string>& variables,
+                                                std::string input) const {
+    const auto& rules = options_.rules;
+    return options_.start(options_.words, variables, std::move(input),
+                          rules.timeout ? Descendants::tracked : Descendants::ignored,
+                          rules.lambda ? ChildOutput::recorded : ChildOutput::shared);
+}
+
+/// Returns nothing if the program succeeds. A lost lease does not stop it; the delete reports that
+/// later.
+std::optional<Execution::Failure> Execution::await(Child& child) const {
+    const auto& rules = options_.rules;
     const Steady limit = rules.timeout ? clock_.steady() + *rules.timeout : Steady::max();
     while (clock_.steady() < limit) {
         const auto end =
-            child->wait_until(std::min<Steady>(limit, clock_.steady() + std::chrono::hours{1}));
+            child.wait_until(std::min<Steady>(limit, clock_.steady() + std::chrono::hours{1}));
         if (!end) continue;
-        if (end->is_good()) return Outcome();
+        if (end->is_good()) return {};
         const bool is_final =
             end->how == ChildEnd::How::exited && end->number == rules.dead_letter_exit;
-        return Outcome(Failure{{end->reason(), is_final}, options_.words[0] + ' ' + end->text()});
+        return Failure{{end->reason(), is_final}, options_.words[0] + ' ' + end->text()};
     }
-    return Outcome(stop(*child));
+    return stop(child);
 }
 
 /// Ends a program whose time is up. It has failed, however it then exits.

@@ -8,6 +8,9 @@
 // One exit status may stand for "no retry", and makes the message a dead letter. A program that
 // runs for too long gets SIGTERM, and SIGKILL after a grace period; so do its descendants.
 //
+// With LambdaRules a program gets a batch, and its output may name the messages that failed
+// (flow/lambda_event.h).
+//
 // A program may also delete or release its message itself. Programs run one after the other, or
 // several at once: then each has an Execution with a client of its own, and they share the account.
 // A failed message is released for other consumers, but must not come back to us at once: when a
@@ -18,6 +21,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -27,6 +31,7 @@
 #include "base/result.h"
 #include "flow/child.h"
 #include "flow/environment.h"
+#include "flow/lambda_event.h"
 #include "flow/leases.h"
 #include "flow/receiving.h"
 
@@ -53,6 +58,7 @@ struct JobRules {
 
     std::optional<std::chrono::milliseconds> timeout{};  // of one run
     std::optional<int> dead_letter_exit{};               // the exit status that means "no retry"
+    std::optional<LambdaRules> lambda{};  // nothing: a program gets the body of one message
 };
 
 class Execution final : public Sink {
@@ -80,7 +86,9 @@ public:
           account_(account),
           options_(std::move(options)) {}
 
-    std::uint32_t most() const override { return 1; }
+    std::uint32_t most() const override {
+        return options_.rules.lambda ? options_.rules.lambda->batch_size : 1;
+    }
     Status take(const std::vector<client::Message>& messages) override;
     std::uint64_t taken() const override { return account_.taken; }
     Status finish() override;
@@ -95,7 +103,12 @@ private:
     bool retries() const {
         return options_.until == Until::empty || options_.until == Until::interrupted;
     }
-    Result<std::optional<Failure>> run(const client::Message& message) const;
+    using Failures = std::vector<std::optional<Failure>>;  // one for each message
+    Result<Failures> run_for_body(const client::Message& message) const;
+    Result<Failures> run_for_batch(const std::vector<client::Message>& messages) const;
+    Result<std::unique_ptr<Child>> start(const std::map<std::string, std::string>& variables,
+                                         std::string input) const;
+    std::optional<Failure> await(Child& child) const;
     Failure stop(Child& child) const;
     void count_run(const client::Message& message);
     void count_failure(const client::Message& message, const client::Failure& failure);

@@ -303,6 +303,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
     }
     if (messages) {
         CMQ_TRY(hand_over(sink, *messages));
+        if (options_.takes_one_batch && !messages->empty()) options_.quota->complete();
         return true;
     }
     if (is_empty && options_.until == Until::empty) CMQ_TRY(check_empty(sink));

@@ -160,6 +160,7 @@ public:
         std::function<bool()> is_reader_gone = [] { return false; };
         /// The broker has answered an earlier request of the command, so its address is right.
         bool was_reached = false;
+        bool takes_one_batch = false;  // it ends after the first answer with messages
     };
 
     Receiving(client::Client& client, const Environment& environment, Options options)

@@ -131,6 +131,7 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
     write_properties(json, body);
     write_origin(json, delivery.origin);
     if (delivery.copy != 0) json.count("msgCopy", delivery.copy);
+    if (delivery.salt != 0) json.count("msgSalt", delivery.salt);
 }
 
 /// Names the end of the present phase by what happens then.

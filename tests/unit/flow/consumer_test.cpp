@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <nlohmann/json.hpp>
+#include <set>
 #include <sstream>
 
 #include "tests/simulation/settings.h"
@@ -78,13 +80,17 @@ struct Job {
     Duration takes{};
     int status = 0;
     int ends_on = SIGTERM;  // with status 0; it ignores other signals
+    std::string output{};
 };
 
 class SimulatedChild final : public cmd::Child {
 public:
     /// on_end  is told whether the job did its work
     SimulatedChild(VirtualTime& time, Job job, std::function<void(bool)> on_end)
-        : time_(time), end_(time.steady() + job.takes), job_(job), on_end_(std::move(on_end)) {}
+        : time_(time),
+          end_(time.steady() + job.takes),
+          job_(std::move(job)),
+          on_end_(std::move(on_end)) {}
 
     std::optional<cmd::ChildEnd> wait_until(Steady until) override {
         time_.pass(std::min(until, end_) - time_.steady());
@@ -99,6 +105,8 @@ public:
         end_ = time_.steady();
         job_.status = 0;
     }
+
+    std::string_view output() const override { return job_.output; }
 
 private:
     VirtualTime& time_;
@@ -163,6 +171,8 @@ struct ConsumerRun {
     cmd::Consumer::Options options{"q"};
     Bodies started, succeeded;  // programs
     std::size_t most_at_once = 0;
+    std::set<std::string> failing;         // bodies that fail once in a Lambda event
+    std::vector<std::size_t> batch_sizes;  // of Lambda events
     std::ostringstream errors;
 
 private:
@@ -174,10 +184,11 @@ private:
         std::ostream out(&output);
         if (options.program.empty())
             return consumer.print(environment, output, {out, {}, cmd::Separator::line});
-        return consumer.execute(environment,
-                                [this](const auto&, const auto& variables, const auto& body, auto) {
-                                    return start(body, variables.at("CMQ_MESSAGE_HANDLE"));
-                                });
+        return consumer.execute(
+            environment, [this](const auto&, const auto& variables, const auto& body, auto, auto) {
+                if (options.rules.lambda) return start_for_batch(body);
+                return start(body, variables.at("CMQ_MESSAGE_HANDLE"));
+            });
     }
 
     Result<std::unique_ptr<cmd::Child>> start(const std::string& body, const std::string& handle) {
@@ -192,6 +203,28 @@ private:
             running.erase(place);
             if (!broker.is_leased(handle)) note("the lease of " + body + " ended during its job");
             if (is_done) succeeded.push_back(body);
+        };
+        return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
+    }
+
+    /// The job of a batch is that of its first message. Messages in `failing` are reported.
+    Result<std::unique_ptr<cmd::Child>> start_for_batch(const std::string& event) {
+        const auto records = nlohmann::json::parse(event).at("Records");
+        batch_sizes.push_back(records.size());
+        auto failures = nlohmann::json::array();
+        Bodies good;
+        for (const auto& record : records) {
+            const auto& body = started.emplace_back(record.at("body").get<std::string>());
+            if (failing.erase(body) == 0) {
+                good.push_back(body);
+            } else {
+                failures.push_back({{"itemIdentifier", record.at("messageId")}});
+            }
+        }
+        auto job = job_for(records.at(0).at("body").get<std::string>());
+        job.output = nlohmann::json{{"batchItemFailures", failures}}.dump();
+        const auto on_end = [this, good](bool is_done) {
+            if (is_done) succeeded.insert(succeeded.end(), good.begin(), good.end());
         };
         return std::unique_ptr<cmd::Child>(std::make_unique<SimulatedChild>(time, job, on_end));
     }
@@ -287,6 +320,30 @@ TEST_SUITE("unit/flow") {
             CHECK(it.broker.deleted == it.output.lines);
             CHECK(it.broker.view().ready == 200 - count);
         }
+    }
+
+    SCENARIO("the messages of a Lambda event stay hidden while it runs, and fail one by one") {
+        ConsumerRun it({25});
+        it.execute(2, 20s);  // longer than a lease
+        it.options.rules.lambda = cmd::LambdaRules{10, "eu-west-1"};
+        it.options.until = Until::empty;
+        it.failing = {numbered_bodies(25)[3], numbered_bodies(25)[17]};
+        CHECK(!it.run());
+        CHECK(it.started.size() == 27);
+        CHECK(std::ranges::max(it.batch_sizes) == 10);
+        CHECK(sorted(it.broker.deleted) == sorted(numbered_bodies(25)));
+    }
+
+    SCENARIO("one Lambda event ends the command at once, even if it is not full") {
+        ConsumerRun it({3});
+        it.execute(1, 1s);
+        it.options.rules.lambda = cmd::LambdaRules{10, "eu-west-1"};
+        it.options.count = 10;
+        it.options.takes_one_batch = true;
+        it.options.wait = 20s;
+        it.time.after(5s, [&] { it.broker.put({"late"}); });
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == numbered_bodies(3));
     }
 
     SCENARIO("--drain takes what is ready at the start, and nothing that comes later") {

@@ -1,0 +1,118 @@
+#include "flow/lambda_event.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+
+#include "amazon/content.h"
+#include "base/text.h"
+
+namespace cmq::cmd {
+namespace {
+
+using amazon::Json;
+
+broker::Delivery delivery_of(const client::Message& message) {
+    broker::Delivery delivery;
+    delivery.id = {parse_digits(message.id).value_or(0)};
+    delivery.handle = {parse_digits(message.handle).value_or(0)};
+    delivery.enqueued = message.enqueued;
+    delivery.first_received = message.first_received;
+    delivery.receives = static_cast<std::uint32_t>(message.receives);
+    delivery.copy = static_cast<std::uint16_t>(message.copy);
+    delivery.salt = static_cast<std::uint32_t>(message.salt);
+    if (const auto& origin = message.origin)
+        delivery.origin = std::make_shared<const broker::Origin>(broker::Origin{
+            origin->queue, origin->enqueued, static_cast<std::uint32_t>(origin->receives)});
+    return delivery;
+}
+
+Json lambda_attribute_of(const Json& attribute) {
+    Json renamed{{"dataType", attribute.at("DataType")},
+                 {"stringListValues", Json::array()},
+                 {"binaryListValues", Json::array()}};
+    if (attribute.contains("StringValue")) renamed["stringValue"] = attribute.at("StringValue");
+    if (attribute.contains("BinaryValue")) renamed["binaryValue"] = attribute.at("BinaryValue");
+    return renamed;
+}
+
+Json lambda_record_of(const amazon::Talk& talk, const std::string& queue,
+                      const client::Message& message) {
+    broker::Properties properties;
+    properties.group = message.group;
+    for (const auto& [name, value] : message.attributes)
+        properties.attributes.emplace_back(name, value);
+    const auto shown =
+        amazon::whole_message_of(talk, queue, delivery_of(message), message.body, properties);
+    Json record{{"messageId", shown.at("MessageId")},
+                {"receiptHandle", shown.at("ReceiptHandle")},
+                {"body", shown.at("Body")},
+                {"attributes", shown.at("Attributes")},
+                {"messageAttributes", Json::object()},
+                {"md5OfBody", shown.at("MD5OfBody")},
+                {"eventSource", "aws:sqs"},
+                {"eventSourceARN", talk.arn_of("sqs", queue)},
+                {"awsRegion", talk.region}};
+    if (!shown.contains("MessageAttributes")) return record;
+    record["md5OfMessageAttributes"] = shown.at("MD5OfMessageAttributes");
+    for (const auto& [name, value] : shown.at("MessageAttributes").get_ref<const Json::object_t&>())
+        record["messageAttributes"][name] = lambda_attribute_of(value);
+    return record;
+}
+
+/// Returns where the response begins in `output`, which is not empty and ends with no blank: at the
+/// start, at the last line, or at the last line that begins with a brace.
+std::optional<std::size_t> start_of_response(std::string_view output) {
+    // One past npos is 0.
+    for (const auto start : {std::size_t{0}, output.rfind('\n') + 1, output.rfind("\n{") + 1})
+        if (Json::accept(output.substr(start))) return start;
+    return {};
+}
+
+}  // namespace
+
+LambdaEvent lambda_event_of(const std::string& queue, const std::string& region,
+                            std::span<const client::Message> messages) {
+    amazon::Talk talk;
+    talk.region = region;
+    LambdaEvent event;
+    auto records = Json::array();
+    for (const auto& message : messages) {
+        records.push_back(lambda_record_of(talk, queue, message));
+        event.ids.push_back(records.back().at("messageId").get<std::string>());
+    }
+    event.text = amazon::to_text({{"Records", std::move(records)}}) + '\n';
+    return event;
+}
+
+Result<std::set<std::string>> failed_items_in(std::string_view output,
+                                              std::span<const std::string> ids) {
+    constexpr auto list = "batchItemFailures";
+    std::set<std::string> failed;
+    output = output.substr(0, output.find_last_not_of(" \t\r\n") + 1);
+    if (output.empty()) return failed;
+    const auto start = start_of_response(output);
+    if (!start)
+        return fail(Code::invalid,
+                    "is not JSON; print logs to standard error, or end with a line such as {}");
+    const auto response = Json::parse(output.substr(*start), nullptr, false);
+    if (response.is_array()) return fail(Code::invalid, "is a list instead of an object");
+    // A log line in JSON after the response would hide its failures, and they would be deleted.
+    if (!response.contains(list) && output.substr(0, *start).find(list) != output.npos)
+        return fail(Code::invalid, "must be the last thing that it prints");
+    if (!response.contains(list) || response.at(list).is_null()) return failed;
+    if (!response.at(list).is_array())
+        return fail(Code::invalid, "has batchItemFailures that are not a list");
+    for (const auto& item : response.at(list)) {
+        if (!item.contains("itemIdentifier") || !item.at("itemIdentifier").is_string())
+            return fail(Code::invalid, "has a failure without a string as its itemIdentifier");
+        const auto& id = item.at("itemIdentifier").get_ref<const std::string&>();
+        if (std::ranges::find(ids, id) == ids.end())
+            return fail(Code::invalid, "has an itemIdentifier that is no messageId of the batch: " +
+                                           printable(amazon::quoted_text(id)));
+        failed.insert(id);
+    }
+    return failed;
+}
+
+}  // namespace cmq::cmd

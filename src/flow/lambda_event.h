@@ -1,0 +1,43 @@
+// flow/lambda_event.h: the event that AWS Lambda gives a function for messages of SQS, and the
+// function's response. Pure.
+//
+//     {"Records": [{"messageId": "...", "body": "...", ...}]}
+//     {"batchItemFailures": [{"itemIdentifier": "..."}]}
+//
+// Source: AWS Lambda Developer Guide, "Using Lambda with Amazon SQS" and "Handling errors for an
+// SQS event source".
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "client/messages.h"
+
+namespace cmq::cmd {
+
+struct LambdaRules {
+    std::uint32_t batch_size = 1;  // at most
+    std::string region{};
+};
+
+struct LambdaEvent {
+    std::string text{};              // one line of JSON
+    std::vector<std::string> ids{};  // the messageId of each record
+};
+
+/// The records show the messages as ReceiveMessage of SQS would.
+LambdaEvent lambda_event_of(const std::string& queue, const std::string& region,
+                            std::span<const client::Message> messages);
+
+/// Returns those of `ids` that the response at the end of a program's `output` lists as failed.
+/// Lines before the response are taken for its log.
+/// errors  invalid: the whole batch has failed; the message continues "the response ...".
+Result<std::set<std::string>> failed_items_in(std::string_view output,
+                                              std::span<const std::string> ids);
+
+}  // namespace cmq::cmd
