@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "broker/apply/core.h"
 #include "broker/apply/subscription_limits.h"
+#include "broker/confirmation.h"
 #include "broker/limits.h"
 #include "broker/policy.h"
 #include "broker/routes.h"
@@ -25,10 +26,22 @@ struct AttributeLimits {
     bool become_headers = false;  // so they are short, and have no tabs or line breaks
     bool has_notes = true;
     bool counts_content_only = false;  // not trace context, nor the overhead of Base64
+    std::size_t count = message_attributes_max, note_count = notes_max;
+    std::int64_t note_bytes = note_bytes_max;
 };
 
-AttributeLimits limits_of(const Core& core, const Queue& queue) {
+/// A copy of a notification is one, too, so that an export or another cluster can carry it.
+bool is_notification(const Send& send) { return !send.properties.find(notification_note).empty(); }
+bool is_notification(const Publish& publish) { return publish.has_envelope; }
+
+template <class Sending>
+AttributeLimits limits_of(const Core& core, const Queue& queue, const Sending& sending) {
     if (core.format < sqs_format) return {64, true, false};
+    if (core.format >= amazon_format && is_notification(sending))
+        return {.counts_content_only = true,
+                .count = notification_attributes_max,
+                .note_count = notification_attributes_max + notes_max,
+                .note_bytes = notification_note_bytes_max};
     return {.become_headers = kind_of(queue.space) == Kind::topic,
             .counts_content_only = core.format >= content_format};
 }
@@ -79,14 +92,15 @@ tl::expected<std::int64_t, Refusal> check(const Properties& properties,
         auto& sum = is_note ? notes : is_trace ? trace : own;
         sum.bytes += static_cast<std::int64_t>(name.size() + value.size());
         const auto same = [&](const auto& other) { return other.first == at->first; };
-        if (++sum.count > (is_note ? notes_max : message_attributes_max) ||
+        if (++sum.count > (is_note ? limits.note_count : limits.count) ||
             !is_attribute_name(name, limits.name_bytes + (is_note ? type_note.size() : 0)) ||
             std::any_of(attributes.begin(), at, same))
             return refuse(Reason::out_of_range, "msgAttributeName");
         if (!is_attribute_value(value, limits))
             return refuse(Reason::out_of_range, "msgAttributeValue");
     }
-    if (notes.bytes > note_bytes_max || (limits.become_headers && own.bytes > attribute_bytes_max))
+    if (notes.bytes > limits.note_bytes ||
+        (limits.become_headers && own.bytes > attribute_bytes_max))
         return refuse(Reason::out_of_range, "msgAttributeValue");
     return own.bytes - (limits.counts_content_only ? base64_overhead(properties) : 0);
 }
@@ -106,7 +120,7 @@ template <class Sending>
 std::optional<Refusal> check(const Core& core, const Queue& queue, const Sending& sending,
                              std::span<const std::string_view> bodies,
                              std::int64_t counted_bytes = 0) {
-    const auto beside = check(sending.properties, limits_of(core, queue));
+    const auto beside = check(sending.properties, limits_of(core, queue, sending));
     if (!beside) return beside.error();
     if (!batch.holds(static_cast<std::int64_t>(bodies.size())))
         return Refusal{Reason::batch_size, "msgBody"};
@@ -310,6 +324,54 @@ std::optional<Refusal> check(const Properties& properties, FilterType type) {
     return std::nullopt;
 }
 
+/// A message cannot be delivered to the subscribed queue. It becomes a dead letter if the
+/// subscription has a redrive policy whose queue has room, and is dropped otherwise.
+void give_up_on(Core& core, Subscription& subscription, Arrival message, const std::string& why) {
+    const auto& waiting = core.waiting_for(subscription);
+    auto* to =
+        core.find(space_of(waiting.space, Kind::queue), subscription.attributes.redrive_queue);
+    if (!to || !takes(*to, message.grouping)) {
+        core.track(waiting, message.first.id, Happening::dropped, why);
+        return core.topics.count_dropped(subscription, 1);
+    }
+    ++core.dead_letters;
+    core.topics.count_dead_letter(subscription);
+    core.track(waiting, message.first.id, Happening::dead, "to ", to->name, ": ", why);
+    core.track(*to, message.first.id, Happening::arrived, "from ", waiting.name);
+    message.origin = std::make_shared<const Origin>(
+        Origin{waiting.name, message.first.born, 0, why.substr(0, reason_bytes_max)});
+    put(core, *to, message);
+}
+
+/// Whether a raw message would have more attributes than SQS takes.
+bool exceeds_sqs_attributes(const Subscription& subscription, const Publish& publish) {
+    if (!subscription.attributes.sns_rules || subscription.wants_envelope()) return false;
+    const auto count = std::ranges::count_if(publish.properties.attributes, [](const auto& one) {
+        return !one.first.starts_with(note_prefix) && !is_trace_context(one.first, one.second);
+    });
+    return static_cast<std::size_t>(count) > message_attributes_max;
+}
+
+/// Returns why `target` will never take a message of `bytes`; empty: it may. `target` is null if
+/// the subscribed queue does not exist.
+std::string why_undeliverable(const Core& core, const Subscription& subscription,
+                              const Queue* target, const Publish& publish, std::size_t bytes) {
+    if (!target) {
+        const auto& its = subscription.attributes;
+        const bool waits = !its.sns_rules && its.redrive_queue.empty();
+        return waits ? "" : "there is no queue " + subscription.address;
+    }
+    const auto most = size_limit_of(*target, publish);
+    if (bytes > static_cast<std::size_t>(most))
+        return std::to_string(bytes) + " bytes, queue " + target->name + " takes " +
+               std::to_string(most);
+    if (expires_first(core, *target, target->attributes.delay))
+        return "the delay of queue " + target->name + " is not shorter than its retention";
+    if (exceeds_sqs_attributes(subscription, publish))
+        return "raw delivery takes at most 10 attributes";
+    return {};
+}
+
 /// Puts a message straight into the queue that the subscription names, unless earlier ones still
 /// wait for room there.
 void deliver(Core& core, Subscription& subscription, const Publish& publish, const Arrival& message,
@@ -320,22 +382,9 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
         return append_waiting(core, subscription, message, bytes);
     }
     auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
-    if (!target && subscription.attributes.sns_rules) {
-        core.track(waiting, message.first.id, Happening::dropped, "there is no queue ",
-                   subscription.address);
-        return core.topics.count_dropped(subscription, 1);
-    }
-    if (target && bytes > static_cast<std::size_t>(size_limit_of(*target, publish))) {
-        core.track(waiting, message.first.id, Happening::dropped, bytes, " bytes, queue ",
-                   target->name, " takes ",
-                   static_cast<std::uint64_t>(size_limit_of(*target, publish)));
-        return core.topics.count_dropped(subscription, 1);
-    }
-    if (target && expires_first(core, *target, target->attributes.delay)) {
-        core.track(waiting, message.first.id, Happening::dropped, "the delay of queue ",
-                   target->name, " is not shorter than its retention");
-        return core.topics.count_dropped(subscription, 1);
-    }
+    if (const auto why = why_undeliverable(core, subscription, target, publish, bytes);
+        !why.empty())
+        return give_up_on(core, subscription, message, why);
     const auto now = message.first.born;
     if (target && waiting.tally.undeleted == 0 && takes(*target, message.grouping)) {
         if (target->attributes.trace)
@@ -387,6 +436,7 @@ tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish
     static_assert(subscriptions_max <= copies_max);
     for (std::uint16_t number = 0; const auto id : chosen) {
         auto& subscription = topic.subscriptions.at(id);
+        if (confirmation::is_missing(subscription.attributes.confirmation)) continue;
         const auto presence =
             subscription.attributes.sns_rules ? Presence::as_in_sns : Presence::any_value;
         for (std::uint32_t at = 0; at < messages.size(); ++at)

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "broker/apply/core.h"
+#include "broker/confirmation.h"
 #include "broker/limits.h"
 #include "broker/webhook.h"
 
@@ -86,6 +87,11 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
     if (!is_webhook(protocol)) attributes = without_webhook_settings(std::move(attributes));
     auto result = broker::changed(std::move(attributes), changes);
     if (!result) return result;
+    if (protocol != Protocol::http) {
+        result->confirmation.clear();
+        result->links.clear();
+    }
+    if (protocol != Protocol::queue) result->redrive_queue.clear();
     if (protocol == Protocol::stream && result->parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
     if (const auto problem = find_webhook_problem(*result, protocol))
@@ -154,8 +160,10 @@ Queue& create(Core& core, Namespace space, std::string_view name, const Attribut
     return queue;
 }
 
-/// When the subscription ends if nobody renews it.
+/// When the subscription ends if nobody renews or confirms it.
 Stamp end_of(const Core& core, const Subscription& subscription) {
+    if (confirmation::is_missing(subscription.attributes.confirmation))
+        return core.store.time.aged(subscription.renewed, seconds(confirmation_lifetime));
     if (subscription.lifetime == 0) return never;
     return core.store.time.aged(subscription.renewed, seconds(subscription.lifetime));
 }
@@ -367,6 +375,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         adapt_in(core, **found, subscription);
         core.wake(**found);
         (*found)->modified = context.now;
+        if (confirmation::is_missing(attributes->confirmation)) subscription.renewed = context.now;
     }
     core.topics.renew(subscription, context.now);
     core.attend_later(subscription);

@@ -49,6 +49,7 @@ const NameReasons& reasons_of(Namespace space) {
 
 /// The name of a subscription's queue has two parts, which were checked when it was created.
 bool is_name(Namespace space, std::string_view name) {
+    if (kind_of(space) == Kind::topic) return is_topic_name(name);
     return kind_of(space) == Kind::subscription || is_queue_name(name);
 }
 
@@ -145,6 +146,8 @@ std::optional<Refusal> Core::check_new(Namespace space, std::string_view name) c
     const auto& reasons = reasons_of(space);
     if (!is_name(space, name)) return Refusal{reasons.format, reasons.field};
     if (format < sqs_format && kind_of(space) != Kind::subscription && !is_plain_name(name))
+        return Refusal{Reason::format_too_old, {}};
+    if (format < amazon_format && kind_of(space) == Kind::topic && !is_queue_name(name))
         return Refusal{Reason::format_too_old, {}};
     if (names.contains(QueueName{space, name})) return Refusal{reasons.exists, reasons.field};
     const auto others = queues_of.find(space);

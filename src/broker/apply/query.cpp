@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "broker/apply/core.h"
+#include "broker/confirmation.h"
 #include "broker/limits.h"
 
 namespace cmq::broker {
@@ -45,8 +46,9 @@ Outcome on(Core& core, Namespace space, Stamp, const ListSchedulePage& question)
 /// result is cached, so that reading all pages takes linear time.
 const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_view search) {
     static const std::vector<Queue*> none;
+    constexpr auto longest = topic_name_bytes_max + 1 + plain_name_bytes_max;
     const auto entry = core.queues_of.find(space);
-    if (entry == core.queues_of.end() || std::ssize(search) > name_bytes_max) return none;
+    if (entry == core.queues_of.end() || std::ssize(search) > longest) return none;
     auto& cached = entry->second.listing;
     const bool is_new = !cached;
     auto& listing = is_new ? cached.emplace() : *cached;
@@ -201,6 +203,12 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
         view.failure = "the queue does not exist";
         view.failed_at = view.queue.oldest;
+    }
+    if (confirmation::is_missing(view.attributes.confirmation)) {
+        view.failure = view.attributes.confirmation == confirmation::pending
+                           ? "the endpoint has not confirmed the subscription"
+                           : "the endpoint has unsubscribed";
+        view.failed_at = view.queue.modified;
     }
     const auto& held = waiting.held.by_sequence();
     const auto first = held.lower_bound(waiting.floors.retention);

@@ -87,13 +87,15 @@ PushTarget push_target(Core& core, QueueId id) {
     const auto* subscription = core.topics.subscription(id);
     if (!subscription) return target;
     const auto& waiting = core.waiting_for(*subscription);
+    constexpr std::size_t source_name_bytes = stream_source_bytes_max - 21;  // '-' and 20 digits
     target = {id,
               waiting.space,
               waiting.name,
               subscription->protocol,
               subscription->address,
               subscription->secret,
-              waiting.name + '-' + std::to_string(xxh3(core.secret, id.value)),
+              waiting.name.substr(0, source_name_bytes) + '-' +
+                  std::to_string(xxh3(core.secret, id.value)),
               subscription->attributes.parallel,
               subscription->retry,
               subscription->content,
@@ -103,6 +105,8 @@ PushTarget push_target(Core& core, QueueId id) {
     target.headers = subscription->attributes.headers;
     target.basic_auth = subscription->attributes.basic_auth;
     target.content_type = subscription->attributes.content_type;
+    target.confirmation = subscription->attributes.confirmation;
+    target.links = subscription->attributes.links;
     return target;
 }
 
