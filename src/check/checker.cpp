@@ -134,11 +134,12 @@ void Checker::judge_first(const Received& event, Producer& from, Record& record)
 }
 
 void Checker::judge_order(const Received& event, Producer& from, const Record& record) {
-    const auto overtaker = from.order.delivered(event.name.sequence, event.answer, event.span);
+    auto& order = event.by_sqs && event.group != 0 ? from.order_in_group[event.group] : from.order;
+    const auto overtaker = order.delivered(event.name.sequence, event.answer, event.span);
     const bool certain =
         event.receives <= 1 && !record.is(Record::retried) && !record.is(Record::unknown);
     if (!overtaker || !certain) return;
-    if (may_have_been_given_back(from.order.next_in_line(event.name.sequence), record)) return;
+    if (may_have_been_given_back(order.next_in_line(event.name.sequence), record)) return;
     const bool may_overtake = options_.sends == Options::Sends::may_overtake;
     const bool was_over =
         record.is(Record::acknowledged) && from.records.find(*overtaker)->ready > record.held;
@@ -163,6 +164,9 @@ void Checker::judge_again(const Received& event, Record& record) {
     // An older delivery whose answer arrives after that of a newer one.
     const bool crossed = event.receives != 0 && event.receives < record.receives &&
                          whole_ms(event.span.asked) < record.answered;
+    // The delete may have come after this receive, with what was an earlier handle by then.
+    const bool crossed_delete = record.is(Record::deleted) && record.is(Record::sqs_lease) &&
+                                whole_ms(event.span.asked) < record.answered;
     if (record.is(Record::retried)) {
         ++so_far_.explained.lost_answer;
     } else if (crossed) {
@@ -171,6 +175,8 @@ void Checker::judge_again(const Received& event, Record& record) {
         return;
     } else if (may_have_returned(record, event.span.answered)) {
         ++so_far_.explained.rewind;
+    } else if (crossed_delete) {
+        ++so_far_.explained.lapsed_lease;
     } else if (record.is(Record::deleted)) {
         accuse(Violation::undeleted,
                words(event.name) + ": deleted, then received again at " + at(event.span.answered));
@@ -188,6 +194,7 @@ void Checker::judge_again(const Received& event, Record& record) {
         ++so_far_.explained.lapsed_lease;
     }
     take_lease(event, record);
+    if (crossed_delete && event.by_sqs) record.set(Record::delete_unknown);
 }
 
 /// Whether the broker's count of receives did not rise. A rewind resets some counts, so after one
@@ -204,6 +211,8 @@ void Checker::take_lease(const Received& event, Record& record) const {
     record.clear(Record::deleting);
     record.clear(Record::released);
     record.clear(Record::rewound);
+    record.clear(Record::sqs_lease);
+    if (event.by_sqs) record.set(Record::sqs_lease);
     record.handle = fold(event.handle);
     record.receives = capped(event.receives);
     record.held = whole_ms(event.span.asked + event.lease);
@@ -237,9 +246,13 @@ void Checker::add(const DeleteStarted& event) {
 void Checker::add(const DeleteAcknowledged& event) {
     auto* record = find(event.name);
     if (record == nullptr || !record->is(Record::received)) return;
+    const bool latest = record->handle == fold(event.handle);
+    if (!latest && event.by_sqs) {
+        if (record->is(Record::sqs_lease)) record->set(Record::delete_unknown);
+        return;
+    }
     if (!record->is(Record::was_deleted)) ++so_far_.deleted;
     record->set(Record::was_deleted);
-    const bool latest = record->handle == fold(event.handle);
     // Each copy has handles of its own, and there may have been a rewind.
     if (!latest && !record->is(Record::retried)) {
         if (rewound_since(whole_ms(event.span.asked), moment_max)) return;

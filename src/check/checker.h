@@ -13,11 +13,16 @@
 //     a delay is never cut short, what is ready is given   early, overlooked
 //     a producer's messages come in order                  out_of_order
 //
+// SQS leases are exempt from two of these rules. A delete with an earlier handle is acknowledged,
+// and may delete the message if the latest lease is of SQS, too. In a FIFO queue the order holds
+// only within each group, as an answer is filled from one group first.
+//
 // Events are added in the order in which the clients learnt of them, and are judged at once: each
 // message takes 28 bytes, whatever happens to it.
 #pragma once
 
 #include <deque>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -76,6 +81,7 @@ private:
     struct Producer {
         Records records;
         Order order;
+        std::map<std::uint64_t, Order> order_in_group;  // of SQS leases in a FIFO queue
         std::uint64_t out_of_order = 0;
     };
 

@@ -57,6 +57,8 @@ struct Received {
     std::uint64_t answer = 0;    // messages of one answer share it; given in the answer's order
     Span span;
     std::chrono::milliseconds lease{};  // how long the queue hides it
+    bool by_sqs = false;                // the lease has the rules of SQS
+    std::uint64_t group = 0;            // a hash of its group in a FIFO queue; 0: another queue
 };
 /// A body that no producer of this history made.
 struct ReceivedForeign {
@@ -83,6 +85,7 @@ struct DeleteAcknowledged {
     Name name;
     std::uint64_t handle = 0;
     Span span;
+    bool by_sqs = false;  // the handle is that of an SQS lease
 };
 struct DeleteRefused {
     Name name;

@@ -31,9 +31,10 @@ struct Record {
         delete_unknown = 128,  // since the latest receive
         was_deleted = 256,     // counted in Verdict::deleted
         delayed = 512,
-        deleting = 1024,  // since the latest receive, and not answered yet
-        released = 2048,  // since the latest receive
-        rewound = 4096,   // acknowledged, and not received since
+        deleting = 1024,   // since the latest receive, and not answered yet
+        released = 2048,   // since the latest receive
+        rewound = 4096,    // acknowledged, and not received since
+        sqs_lease = 8192,  // the latest receive came through SQS
     };
 
     std::uint32_t body = 0;      // low half of the hash
