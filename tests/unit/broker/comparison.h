@@ -35,10 +35,17 @@ private:
 /// `ranked`: the queues have priorities, fairness or both. It needs a seed that 3 does not divide.
 enum class Order : std::uint8_t { plain, ranked };
 
+/// `with_sqs`: most consumers are those of SQS, and so are the redrive policies. It needs the same.
+enum class Clients : std::uint8_t { cmq, with_sqs };
+
 class Comparison {
 public:
-    Comparison(std::uint64_t seed, Planted planted, Order order = Order::plain)
-        : random_(seed), model_(options_of(seed)), order_(order) {
+    Comparison(std::uint64_t seed, Planted planted, Order order = Order::plain,
+               Clients clients = Clients::cmq)
+        : random_(seed),
+          model_(options_of(seed)),
+          order_(order),
+          has_sqs_(clients == Clients::with_sqs) {
         options_ = options_of(seed);
         options_.planted = planted;
         state_ = std::make_unique<State>(7, rows_, options_);
@@ -53,6 +60,10 @@ public:
                                                        .max_retry_delay = 20,
                                                        .max_receives = 3,
                                                        .dead_letters = names[2]})});
+            if (has_sqs_)
+                for (const auto* name : {in_groups, retried})
+                    run(SetQueueAttributes{
+                        name, {.max_receives = 2, .dead_letters = names[2], .sqs_redrive = true}});
             run(AddSchedule{"now-and-then", names[0], "body", 60});
         }
         // Half of the runs work around the end of a chunk of 65,536.
@@ -130,6 +141,7 @@ private:
         if (chance == 0) return pass_time();
         if (chance == 1) return settle();
         if (chance == 2) return random_.below(2) == 0 ? rewind_twice(name) : consume(name);
+        if (chance >= 21 && has_sqs_) return retry(name);
         if (chance == 17 && has_more_) return void(run(on_single_messages(name)));
         if (chance < 18) {
             run(some_action(name, chance));
@@ -146,7 +158,8 @@ private:
                 return CreateQueue{name, ordered(name, {})};
             case 4:
                 if (random_.below(6) == 0) return ClearQueue{name};
-                if (random_.below(6) == 0 && name != retried && name != names[2])
+                if (random_.below(6) == 0 && name != retried && name != names[2] &&
+                    !(has_sqs_ && name == in_groups))
                     return DeleteQueue{name};
                 return Tick{};
             case 5:
@@ -163,10 +176,20 @@ private:
             case 9:
             case 10:
             case 11:
-                return Receive{name, static_cast<std::uint32_t>(1 + random_.below(16))};
+                return Receive{name, static_cast<std::uint32_t>(1 + random_.below(16)), 0,
+                               is_sqs()};
             default:
-                return DeleteMessages{name, some_handles()};
+                return DeleteMessages{name, some_handles(), is_sqs()};
         }
+    }
+
+    bool is_sqs() { return has_sqs_ && random_.below(4) != 0; }
+
+    /// Receives a few times and gives back some of the messages, so that they gather handles.
+    void retry(const char* name) {
+        for (auto left = 1 + random_.below(4); left > 0; --left)
+            for (const auto handle : handles_in(run(Receive{name, 3, 0, is_sqs()})))
+                if (random_.below(3) != 0) run(ChangeVisibility{name, handle, 0, 0});
     }
 
     MoveMessages redrive_all() {
@@ -474,6 +497,7 @@ private:
     Options options_;
     Model model_;
     Order order_;
+    bool has_sqs_;
     MapRows rows_;
     std::unique_ptr<State> state_;
     Stamp now_ = stamp_of(1'700'000'000'000);

@@ -132,17 +132,24 @@ std::size_t ModelQueue::count(Phase phase) const {
 std::size_t ModelQueue::ready() const {
     if (is_regrouping) return 0;
     if (!attributes.fifo) return count(Phase::fresh) + count(Phase::returned);
-    std::set<std::string> free;
-    for (const auto& message : messages)
-        if (message.ready() && !is_busy(message.group)) free.insert(message.group);
-    return free.size();
+    return free_groups().size();
 }
 
-bool ModelQueue::is_busy(const std::string& group) const {
-    return std::ranges::any_of(messages, [&](const auto& message) {
-        return message.group == group &&
-               (message.phase == Phase::leased || message.phase == Phase::delayed);
+/// A message that SQS received blocks only those behind it.
+std::map<std::string, std::deque<const ModelMessage*>> ModelQueue::free_groups() const {
+    std::map<std::string, std::deque<const ModelMessage*>> groups;
+    for (const auto& message : messages)
+        if (!is_regrouping && message.phase != Phase::done)
+            groups[message.group].push_back(&message);
+    const auto blocks_all = [](const ModelMessage* one) { return !one->ready() && !one->by_sqs; };
+    std::erase_if(groups, [&](const auto& group) {
+        return !group.second.front()->ready() || std::ranges::any_of(group.second, blocks_all);
     });
+    return groups;
+}
+
+bool ModelQueue::moves_at_receive(const ModelMessage& message) const {
+    return attributes.sqs_redrive && message.phase == Phase::returned && is_dead(message);
 }
 
 bool ModelQueue::is_dead(const ModelMessage& message) const {
@@ -175,11 +182,12 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
         if (!first) break;
         if (first->phase == Phase::delayed) {
             first->phase = Phase::returned;
-        } else if (is_dead(*first)) {
+        } else if (is_dead(*first) && !attributes.sqs_redrive) {
             dead.push_back(*first);
             dead.back().reason = "timeout";
             messages.erase(messages.begin() + (first - messages.data()));
         } else {
+            if (attributes.sqs_redrive) first->reason = "timeout";
             come_back(*first, first->until);
         }
     }
@@ -201,27 +209,76 @@ ModelMessage* ModelQueue::leased(std::uint64_t handle) {
     return nullptr;
 }
 
-std::vector<ModelMessage*> ModelQueue::next_in_groups(std::size_t most, std::size_t leased_max) {
-    std::map<std::string, std::deque<ModelMessage*>> groups;
+ModelMessage* ModelQueue::received(std::uint64_t handle) {
     for (auto& message : messages)
-        if (!is_regrouping && message.phase != Phase::done && !is_busy(message.group))
-            groups[message.group].push_back(&message);
-    std::vector<ModelMessage*> taken;
-    auto leased_now = count(Phase::leased);
-    while (taken.size() < most && !groups.empty()) {
-        const auto oldest = std::ranges::min_element(
-            groups, {}, [](const auto& group) { return group.second.front()->sequence; });
-        auto& rest = oldest->second;
-        auto* message = rest.front();
-        if (leased_now >= leased_max) break;
-        taken.push_back(message);
-        ++leased_now;
+        if (message.held() && handle != 0 && message.handle == handle) return &message;
+    return nullptr;
+}
+
+ModelMessage* ModelQueue::received_earlier(std::uint64_t handle) {
+    for (auto& message : messages)
+        if (message.held() && std::ranges::count(message.earlier_handles, handle) > 0)
+            return &message;
+    return nullptr;
+}
+
+std::deque<std::uint64_t> ModelQueue::next_in_groups(const Receive& receive,
+                                                     std::size_t leased_max) const {
+    auto groups = free_groups();
+    std::deque<std::uint64_t> taken;
+    auto room = std::min<std::size_t>(receive.count, leased_max - count(Phase::leased));
+    std::optional<std::string> begun;  // the group of the last message in the answer
+    while (room > 0 && !groups.empty()) {
+        auto chosen = receive.sqs_rules && begun ? groups.find(*begun) : groups.end();
+        if (chosen == groups.end())
+            chosen = std::ranges::min_element(
+                groups, {}, [](const auto& group) { return group.second.front()->sequence; });
+        auto& rest = chosen->second;
+        const auto& message = *rest.front();
+        taken.push_back(message.sequence);
         rest.pop_front();
-        const auto earlier = message->phase == Phase::fresh ? message->receives : message->earlier;
-        const bool is_new = message->receives == earlier;
-        if (!is_new || rest.empty() || rest.front()->phase != Phase::fresh) groups.erase(oldest);
+        bool goes_on = !rest.empty() && rest.front()->ready();
+        if (!moves_at_receive(message)) {
+            --room;
+            begun = message.group;
+            const bool is_new =
+                message.phase == Phase::fresh || message.receives == message.earlier;
+            if (goes_on && !receive.sqs_rules)
+                goes_on = is_new && rest.front()->phase == Phase::fresh;
+        }
+        if (!goes_on) groups.erase(chosen);
     }
     return taken;
+}
+
+/// Without ranks, the first message that has come back is moved even if a fresh one is older.
+ModelMessage* ModelQueue::next_for_receive(std::size_t leased_max) {
+    auto* next = next_ready(leased_max);
+    if (next == nullptr || is_ranked(attributes)) return next;
+    ModelMessage* first = nullptr;
+    for (auto& message : messages)
+        if (message.phase == Phase::returned && (!first || message.eligible < first->eligible))
+            first = &message;
+    return first && moves_at_receive(*first) ? first : next;
+}
+
+void ModelQueue::lease(ModelMessage& message, std::uint64_t handle, bool by_sqs, Stamp now) {
+    constexpr std::size_t handles_max = 8;
+    auto& handles = message.earlier_handles;
+    if (!by_sqs || !message.by_sqs || message.phase == Phase::fresh || attributes.fifo) {
+        handles.clear();
+    } else if (message.handle != 0) {
+        handles.push_back(message.handle);
+    }
+    if (handles.size() > handles_max) handles.erase(handles.begin());
+    message.handle = handle;
+    message.by_sqs = by_sqs;
+    if (message.phase == Phase::fresh) message.earlier = message.receives;
+    message.phase = Phase::leased;
+    message.until = now + seconds(attributes.visibility_timeout);
+    ++message.receives;
+    turns[lane_of(message)] = ++leases + 1;
+    if (!message.first_received) message.first_received = now;
 }
 
 ModelQueue::Lane ModelQueue::lane_of(const ModelMessage& message) const {
@@ -417,22 +474,24 @@ Outcome Model::on(ModelQueue& queue, const Receive& receive, Stamp now, const Ou
     const auto* given = actual ? std::get_if<Received>(&*actual) : nullptr;
     Received received;
     const auto leased_max = static_cast<std::size_t>(options_.held_per_queue_max);
-    auto in_groups = queue.next_in_groups(queue.attributes.fifo ? receive.count : 0, leased_max);
+    std::deque<std::uint64_t> in_groups;
+    if (queue.attributes.fifo) in_groups = queue.next_in_groups(receive, leased_max);
     while (received.deliveries.size() < receive.count) {
-        const auto so_far = received.deliveries.size();
-        auto* message = queue.attributes.fifo
-                            ? (so_far < in_groups.size() ? in_groups[so_far] : nullptr)
-                            : queue.next_ready(leased_max);
+        auto* message = queue.attributes.fifo ? nullptr : queue.next_for_receive(leased_max);
+        if (!in_groups.empty()) {
+            message =
+                &*std::ranges::find(queue.messages, in_groups.front(), &ModelMessage::sequence);
+            in_groups.pop_front();
+        }
         if (message == nullptr) break;
+        if (queue.moves_at_receive(*message)) {
+            bury(queue, *message, now);
+            continue;
+        }
         const auto place = received.deliveries.size();
         const bool known = given != nullptr && place < given->deliveries.size();
-        message->handle = known ? given->deliveries[place].handle.value : 0;
-        if (message->phase == ModelMessage::Phase::fresh) message->earlier = message->receives;
-        message->phase = ModelMessage::Phase::leased;
-        message->until = now + seconds(queue.attributes.visibility_timeout);
-        ++message->receives;
-        queue.turns[queue.lane_of(*message)] = ++queue.leases + 1;
-        if (!message->first_received) message->first_received = now;
+        queue.lease(*message, known ? given->deliveries[place].handle.value : 0, receive.sqs_rules,
+                    now);
         received.deliveries.push_back(Delivery{message->id, Handle{message->handle}, message->body,
                                                message->born, message->until,
                                                *message->first_received, message->receives});
@@ -444,7 +503,8 @@ Outcome Model::on(ModelQueue& queue, const Receive& receive, Stamp now, const Ou
 Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now) {
     Deleted deleted;
     for (const auto handle : command.handles) {
-        auto* message = queue.leased(handle);
+        auto* message = command.may_be_late ? queue.received(handle) : queue.leased(handle);
+        if (message == nullptr && command.may_be_late) message = queue.received_earlier(handle);
         if (message == nullptr) {
             deleted.failed.push_back(handle);
         } else if (queue.rewindable(*message, now)) {
@@ -457,19 +517,26 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now) {
 }
 
 Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) {
-    auto* message = queue.leased(change.handle);
+    auto* message = queue.received(change.handle);
+    if (message && !message->by_sqs) message = queue.leased(change.handle);
     if (message == nullptr) return refusal(Reason::handle_invalid);
     if (change.delay && change.timeout > 0) return refusal(Reason::delay_out_of_range);
     if (change.dead_letter && queue.attributes.dead_letters.empty())
         return refusal(Reason::dead_letters);
+    if (message->phase != ModelMessage::Phase::leased) {
+        const auto leased = static_cast<std::int64_t>(queue.count(ModelMessage::Phase::leased));
+        if (change.timeout > 0 && leased >= options_.held_per_queue_max)
+            return refusal(Reason::too_many_held);
+        message->phase = ModelMessage::Phase::leased;
+        queue.turns[queue.lane_of(*message)] = queue.leases + 1;
+    }
     const auto until = now + seconds(change.timeout);
     message->until = until;
     if (change.timeout != 0) return VisibilityChanged{until};
-    if (change.dead_letter || queue.is_dead(*message)) {
-        auto dead = *message;
-        dead.reason = change.reason.empty() ? "released" : change.reason;
-        queue.messages.erase(queue.messages.begin() + (message - queue.messages.data()));
-        bury(queue, {dead}, now);
+    if (!queue.attributes.dead_letters.empty())
+        message->reason = change.reason.empty() ? "released" : change.reason;
+    if (change.dead_letter || (queue.is_dead(*message) && !queue.attributes.sqs_redrive)) {
+        bury(queue, *message, now);
     } else {
         queue.come_back(*message, now, change.delay);
         return VisibilityChanged{message->until};
@@ -482,6 +549,7 @@ Outcome Model::on(ModelQueue& queue, const Unreceive& command) {
         auto* message = queue.leased(handle);
         if (message == nullptr) continue;
         message->phase = ModelMessage::Phase::returned;
+        message->handle = 0;
         if (--message->receives == message->earlier) message->first_received.reset();
     }
     return Done{};
@@ -509,6 +577,11 @@ void Model::bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now) {
         ++next_message_;
         target.add_moved(message, queue.name, now);
     }
+}
+
+void Model::bury(ModelQueue& queue, const ModelMessage& message, Stamp now) {
+    bury(queue, std::vector{message}, now);
+    queue.messages.erase(queue.messages.begin() + (&message - queue.messages.data()));
 }
 
 Outcome Model::on(ModelQueue& queue, const CancelMessage& command, Stamp now) {

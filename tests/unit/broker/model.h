@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -33,6 +34,8 @@ struct ModelMessage {
     std::uint8_t priority = 0;
     std::string reason{};     // of its last failure; of a dead letter, in the queue it came from
     std::uint32_t tried = 0;  // receives in that queue
+    bool by_sqs = false;      // its latest receive had the rules of SQS
+    std::vector<std::uint64_t> earlier_handles{};  // that still delete it
 
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
     bool held() const { return phase != Phase::fresh && phase != Phase::done; }
@@ -68,12 +71,19 @@ struct ModelQueue {
     std::vector<ModelMessage> pass(Stamp now);
     void come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait = {});
     bool is_dead(const ModelMessage& message) const;
-    bool is_busy(const std::string& group) const;
+    bool moves_at_receive(const ModelMessage& message) const;
+    /// The undeleted messages of each group that can give out its first.
+    std::map<std::string, std::deque<const ModelMessage*>> free_groups() const;
     bool rewindable(const ModelMessage& message, Stamp now) const;
     Stamp rewindable_from(Stamp now) const;  // the earliest time to which one may ask to rewind
     ModelMessage* leased(std::uint64_t handle);
+    ModelMessage* received(std::uint64_t handle);  // last, even if that lease has ended
+    ModelMessage* received_earlier(std::uint64_t handle);
     ModelMessage* next_ready(std::size_t leased_max);
-    std::vector<ModelMessage*> next_in_groups(std::size_t most, std::size_t leased_max);
+    ModelMessage* next_for_receive(std::size_t leased_max);  // to be leased or moved
+    /// The sequences of the messages that `receive` leases or moves, in its order.
+    std::deque<std::uint64_t> next_in_groups(const Receive& receive, std::size_t leased_max) const;
+    void lease(ModelMessage& message, std::uint64_t handle, bool by_sqs, Stamp now);
     QueueView view(Stamp now) const;
     Outcome peek_rewind(MessageId to, Stamp now) const;
 };
@@ -88,6 +98,7 @@ public:
 private:
     void pass(ModelQueue& queue, Stamp now);
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
+    void bury(ModelQueue& queue, const ModelMessage& message, Stamp now);  // and removes it
     Outcome on(ModelQueue& queue, const CancelMessage& command, Stamp now);
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
     Outcome on(ModelQueue& queue, const DeleteSelected& command);

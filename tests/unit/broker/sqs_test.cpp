@@ -33,7 +33,8 @@ struct Newest : Broker {
 /// A FIFO queue beside a plain model of it, under random commands.
 class ModelledQueue {
 public:
-    explicit ModelledQueue(unsigned seed) : chance_(seed) {}
+    ModelledQueue(unsigned seed, FormatVersion format)
+        : chance_(seed), format_(format), broker_({.fifo = true}, format) {}
 
     void step() {
         const auto kind = below(100);
@@ -71,15 +72,16 @@ private:
     }
 
     /// The oldest ten that are due, of groups with nothing in flight, up to the first that is not.
+    /// Since amazon_format the groups come one after another, by their oldest messages.
     void receive() {
-        std::map<MessageId, Message*> wanted;
+        std::map<std::pair<MessageId, MessageId>, Message*> wanted;
         for (auto& group : groups_) {
             const auto is_hidden = [&](const Message& one) {
                 return one.hidden_until > broker_.now;
             };
             if (std::ranges::any_of(group, is_hidden)) continue;
             for (auto at = group.begin(); at != group.end() && at->due <= broker_.now; ++at)
-                wanted[at->id] = &*at;
+                wanted[{format_ >= amazon_format ? group.front().id : at->id, at->id}] = &*at;
         }
         const std::int64_t timeout = below(3) * 4;
         const auto taken = broker_.take_as_sqs(timeout == 0 ? unhidden : timeout);
@@ -105,7 +107,8 @@ private:
     }
 
     std::mt19937 chance_;
-    Newest broker_{{.fifo = true}};
+    FormatVersion format_;
+    Newest broker_;
     std::int64_t delay_ = 0;
     std::array<std::deque<Message>, 3> groups_;
 };
@@ -123,7 +126,7 @@ TEST_SUITE("unit/broker") {
     SCENARIO("a FIFO queue with delays and late deletes gives out what its model does") {
         for (unsigned seed = 1; seed <= 40; ++seed) {
             CAPTURE(seed);
-            ModelledQueue queue(seed);
+            ModelledQueue queue(seed, seed % 2 == 0 ? jobs_format : latest_format);
             for (int step = 0; step < 1'000; ++step) queue.step();
             CHECK(queue.deliveries > 100);
         }
