@@ -75,6 +75,17 @@ TEST_SUITE("amazon") {
         CHECK(exported("again.yaml") == text);
     }
 
+    SCENARIO("a file for cmq apply keeps the rules of a redrive policy") {
+        const TemporaryDirectory home;
+        home.write("seed.yaml",
+                   "queues:\n  dead: {}\n"
+                   "  jobs: {dead_letter: dead, max_receives: 1, sqs_redrive: on}\n");
+        const auto text = passes({cmq_binary(), "with", "--seed", home.path() / "seed.yaml", "--",
+                                  cmq_binary(), "apply", "--export"});
+        CHECK(text.find("sqs_redrive: on") != std::string::npos);
+        CHECK(text.find("sqs_redrive: off") == std::string::npos);
+    }
+
     SCENARIO("the key and the region of the environment stay, as other services may need them") {
         const auto outcome =
             run({cmq_binary(), "with", "--", "sh", "-c",

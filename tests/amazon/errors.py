@@ -8,7 +8,7 @@ SQS_CODES = {
     "QueueNameExists": "QueueAlreadyExists",
     **{name: f"AWS.SimpleQueueService.{name}" for name in (
         "BatchEntryIdsNotDistinct", "BatchRequestTooLong", "EmptyBatchRequest", "InvalidBatchEntryId",
-        "MessageNotInflight", "TooManyEntriesInBatchRequest", "UnsupportedOperation")},
+        "TooManyEntriesInBatchRequest", "UnsupportedOperation")},
 }
 
 # Cases name an SNS error by its code. The SDK appends "Exception", except for this one.

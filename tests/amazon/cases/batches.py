@@ -1,7 +1,7 @@
 """The batch forms of send, delete and ChangeMessageVisibility. Queue.batch checks that each entry has one result."""
 
 from client import KiB, MiB, advance, binary, bodies, numbered, string
-from errors import SQS_CODES, refused
+from errors import refused
 
 NO_HANDLE = {"ReceiptHandle": "not a handle"}
 
@@ -123,6 +123,5 @@ def an_invalid_change_of_visibility_fails_alone(aws):
     _, failed = queue.batch("ChangeMessageVisibilityBatch", [
         _handle(NO_HANDLE, VisibilityTimeout=0), _handle(released, VisibilityTimeout=0),
         _handle(too_long, VisibilityTimeout=43201), _handle(deleted, VisibilityTimeout=10)])
-    assert failed.pop(3) in ("MessageNotInflight", SQS_CODES["MessageNotInflight"])
-    assert failed == {0: "ReceiptHandleIsInvalid", 2: "InvalidParameterValue"}
+    assert failed == {0: "ReceiptHandleIsInvalid", 2: "InvalidParameterValue", 3: "ReceiptHandleIsInvalid"}
     assert bodies(queue.receive()) == ["a"]

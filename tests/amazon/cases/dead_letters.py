@@ -106,6 +106,40 @@ def the_last_receive_can_still_be_extended_and_deleted(aws):
     assert source.receive() == dead.receive() == []
 
 
+def a_message_becomes_a_dead_letter_at_the_next_receive_and_not_before(aws):
+    for create in (aws.queue, aws.fifo_queue):
+        source, dead = _pair(create)
+        source.in_flight("poison", MessageGroupId="a")
+        advance(100)
+        assert (source.counts(), dead.counts()) == ((1, 0, 0), (0, 0, 0))
+        source.send("next", MessageGroupId="a")
+        assert bodies(source.receive()) == ["next"]
+        assert bodies(dead.drain()) == ["poison"]
+
+
+def a_late_delete_of_the_last_receive_leaves_no_dead_letter(aws):
+    for create in (aws.queue, aws.fifo_queue):
+        source, dead = _pair(create)
+        message = source.in_flight(MessageGroupId="a")
+        advance(100)
+        source.delete(message)
+        assert source.receive() == dead.receive() == []
+
+
+def a_redrive_policy_follows_the_api_that_made_it(aws):
+    (source, dead), other = _pair(aws.queue), aws.queue()
+    assert json.loads(cmq("queue", "show", source.name, "-o", "json"))["sqs_redrive"] is True
+    cmq("queue", "set", source.name, "--dead-letter", other.name)
+    assert json.loads(cmq("queue", "show", source.name, "-o", "json"))["sqs_redrive"] is False
+    source.hide(source.in_flight(), 0)
+    assert other.counts() == (1, 0, 0)
+    cmq("queue", "set", source.name, "--dead-letter", dead.name, "--sqs-redrive", "on")
+    source.hide(source.in_flight(), 0)
+    assert dead.counts() == (0, 0, 0)
+    cmq("queue", "set", source.name, "--sqs-redrive", "off")
+    assert len(dead.drain(1)) == 1
+
+
 def a_dead_letter_keeps_its_id_and_attributes_and_names_its_source(aws):
     source, dead = _pair(aws.queue)
     attributes = {"a": string("b"), "c": binary(b"\0")}

@@ -97,6 +97,31 @@ def one_receive_returns_several_messages_of_a_group_and_all_of_them_block_it(aws
     assert bodies(queue.receive()) == ["d"]
 
 
+def a_receive_takes_all_it_can_from_one_group_before_it_turns_to_the_next(aws):
+    queue = aws.fifo_queue()
+    for number in range(6):
+        queue.send_batch([{"MessageBody": f"{group}{number}", "MessageGroupId": group} for group in "abcde"])
+    assert bodies(queue.receive()) == "a0 a1 a2 a3 a4 a5 b0 b1 b2 b3".split()
+    for group in "cde":
+        assert bodies(queue.receive(6)) == [f"{group}{number}" for number in range(6)]
+    assert queue.receive() == []
+
+
+def a_message_in_flight_blocks_only_those_behind_it(aws):
+    queue = aws.fifo_queue()
+    queue.send_all(list("abcd"), MessageGroupId="g")
+    first, second, third = queue.receive(3)
+    queue.hide(third, 0)
+    assert queue.receive() == []
+    queue.hide(first, 0)
+    [again] = queue.receive()
+    assert again["Body"] == "a"
+    queue.delete(again)
+    assert queue.receive() == []
+    queue.delete(second)
+    assert bodies(queue.receive()) == ["c", "d"]
+
+
 def messages_that_time_out_or_are_released_come_first_again(aws):
     queue = aws.fifo_queue()
     queue.send_all(list("abcd"), MessageGroupId="g")

@@ -89,15 +89,27 @@ def a_changed_timeout_is_0_to_12_hours(aws):
     _check_hidden_for(queue, 43200)
 
 
-def the_timeout_of_a_message_that_is_not_in_flight_cannot_be_changed(aws):
+def the_timeout_can_be_changed_after_it_has_ended(aws):
+    for queue in (aws.queue(), aws.fifo_queue()):
+        message = queue.in_flight(MessageGroupId="a")
+        advance(31)
+        queue.hide(message, 0)
+        assert queue.counts() == (1, 0, 0)
+        queue.hide(message, 100)
+        assert queue.counts() == (0, 1, 0)
+        _check_hidden_for(queue, 100)
+
+
+def the_timeout_of_a_message_that_was_deleted_or_received_again_cannot_be_changed(aws):
     queue = aws.queue()
-    expired, deleted = queue.in_flight(), queue.in_flight()
+    superseded, deleted = queue.in_flight(), queue.in_flight()
     queue.delete(deleted)
     advance(31)
-    for message in (expired, deleted):
-        with refused("MessageNotInflight"):
-            queue.hide(message, 100)
-    assert queue.counts() == (1, 0, 0)
+    queue.receive_one()
+    for message in (superseded, deleted):
+        with refused("InvalidParameterValue"):
+            queue.hide(message, 0)
+    assert queue.counts() == (0, 1, 0)
 
 
 def a_malformed_handle_is_refused(aws):
@@ -125,9 +137,20 @@ def the_latest_handle_deletes_even_after_the_timeout(aws):
         assert queue.receive() == []
 
 
-def a_superseded_handle_deletes_nothing(aws):
+def the_handle_of_an_earlier_receive_deletes_in_a_standard_queue(aws):
     queue = aws.queue()
     first = queue.in_flight()
+    for _ in range(2):
+        advance(31)
+        latest = queue.receive_one()
+    queue.delete(first)
+    assert queue.counts() == (0, 0, 0)
+    queue.delete(latest)
+
+
+def the_handle_of_an_earlier_receive_deletes_nothing_in_a_fifo_queue(aws):
+    queue = aws.fifo_queue()
+    first = queue.in_flight(MessageGroupId="a")
     advance(31)
     second = queue.receive_one()
     queue.delete(first)
