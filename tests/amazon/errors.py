@@ -11,6 +11,10 @@ SQS_CODES = {
         "TooManyEntriesInBatchRequest", "UnsupportedOperation")},
 }
 
+# Cases name these two by their code. The SDK reports that or, in newer versions, the type of the JSON protocol.
+SQS_TYPES = {"InvalidParameterValue": "InvalidParameterValueException",
+             "MissingParameter": "MissingRequiredParameterException"}
+
 # Cases name an SNS error by its code. The SDK appends "Exception", except for this one.
 SNS_EXCEPTIONS = {"ParameterValueInvalid": "InvalidParameterValueException"}
 
@@ -33,6 +37,8 @@ class Refusal(Exception):
     def is_a(self, name):
         if self.service == "sqs":
             code, exception = SQS_CODES.get(name, name), name
+            if self.exception == SQS_TYPES.get(name):
+                exception = self.exception
         else:
             code, exception = name, SNS_EXCEPTIONS.get(name, f"{name}Exception")
         return self.code == code and self.exception in (None, exception) and self.status in STATUSES.get(name, {400})

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 from unittest import mock
 
-from botocore.auth import SigV4QueryAuth
+from botocore.auth import SigV4Auth, SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
@@ -44,8 +44,9 @@ def check_signatures(at):
     check_refused(listing(Credentials("test", "test")), 403, "InvalidClientTokenId")
     check_refused(listing(Credentials("AKIDdisabled", "secret")), 403, "InvalidClientTokenId")
     check_refused(signed(at, None, "Action=GetCallerIdentity", OWN, "sts"), 400, "InvalidAction")
-    assert ask(minutes_ago(4, listing))[0] == 200
-    for minutes in (6, -6):
+    assert ask(minutes_ago(13, listing))[0] == 200
+    assert ask(minutes_ago(-14, listing))[0] == 200
+    for minutes in (16, -17):
         check_refused(minutes_ago(minutes, listing), 400, "RequestExpired")
 
     other_body, other_action, added_action = listing(), listing(), signed(at, None, "{}", OWN)
@@ -68,6 +69,22 @@ def check_signatures(at):
     check_refused(longer, 403, "SignatureDoesNotMatch")
 
 
+def check_canonical_forms(at):
+    def listing(path="/", **headers):
+        request = AWSRequest("POST", at + path, {"X-Amz-Target": "AmazonSQS.ListQueues", **headers}, "{}")
+        SigV4Auth(OWN, "sqs", "eu-west-1").add_auth(request)
+        return request
+
+    for path in ("//", "//000000000000//a/", "/a/./b/../c%20d"):
+        assert ask(listing(path))[0] == 200, path
+    assert ask(listing(Note="a\tb \t c"))[0] == 200
+    dated = listing(Date="replaced when it is signed")
+    assert "X-Amz-Date" not in dated.headers and ask(dated)[0] == 200
+    date = dated.headers["Date"]
+    dated.headers.replace_header("Date", f"{date[:23]}{(int(date[23:25]) + 1) % 60:02}{date[25:]}")
+    check_refused(dated, 403, "SignatureDoesNotMatch")
+
+
 def check_namespaces(at):
     url = call(at, "CreateQueue", OWN, QueueName="private")["QueueUrl"]
     assert call(at, "ListQueues", TENANT) == {}
@@ -85,6 +102,7 @@ with subprocess.Popen([cmq, "serve", "--config", "broker/cmq.yaml", "--print-env
     try:
         endpoint = re.search(r"http://[\d.:]+", broker.stdout.readline().decode())[0]
         check_signatures(endpoint)
+        check_canonical_forms(endpoint)
         check_namespaces(endpoint)
     finally:
         broker.terminate()

@@ -1,8 +1,10 @@
 """Filter policies of subscriptions, on the attributes of a message and on its body."""
 
 import json
+import os
+import subprocess
 
-from client import binary, bodies, number, string
+from client import binary, bodies, cmq, number, string
 from errors import refused
 
 
@@ -69,6 +71,80 @@ def an_address_matches_its_network(aws):
 def a_key_can_be_required_to_be_present_or_absent(aws):
     _check_values(aws, [{"exists": True}], passing=["a", 0], blocked=[])
     _check_both_scopes(aws, {"k": [{"exists": False}]}, passing=[{"other": "a"}], blocked=[{"k": "a"}])
+
+
+def null_and_an_empty_string_do_not_exist(aws):
+    _check(aws, "MessageBody", {"k": [{"exists": True}]}, passing=[{"k": False}, {"k": ["", "a"]}],
+           blocked=[{"k": None}, {"k": ""}, {"k": []}, {"k": {"inner": 1}}])
+
+
+def a_message_without_attributes_does_not_lack_a_key_unless_cmq_subscribed(aws):
+    policy = {"k": [{"exists": False}]}
+    _check(aws, "MessageAttributes", policy, passing=[{"other": "a"}], blocked=[{}])
+    topic = aws.topic()
+    cmq("subscribe", topic.name, "own", "--filter-policy", json.dumps(policy))
+    topic.publish("bare")
+    assert cmq("receive", f"{topic.name}.own") == "bare\n"
+
+
+def case_is_ignored_beyond_ascii(aws):
+    _check_values(aws, [{"equals-ignore-case": "Café Łódź Київ Όρος"}], passing=["CAFÉ łÓDŹ кИЇВ όΡΟΣ"],
+                  blocked=["Cafè Łódź Київ Όρος"])
+
+
+def a_wildcard_stands_for_any_text_also_after_anything_but(aws):
+    _check_values(aws, [{"wildcard": "*/src/*.js"}], passing=["a/src/b/c.js", "/src/.js"], blocked=["a/src/c.jsx"])
+    _check_values(aws, [{"anything-but": {"wildcard": "t*t"}}], passing=["t", "tests"], blocked=["test"])
+    _check_values(aws, [{"anything-but": {"suffix": "ball"}}], passing=["rugby"], blocked=["baseball"])
+
+
+def anything_but_passes_a_list_with_one_other_value(aws):
+    _check_values(aws, [{"anything-but": ["a", "b"]}], passing=[["a", "c"]], blocked=[["a"], ["b", "a"]])
+    topic = aws.topic()
+    queue = topic.raw_queue(FilterPolicy={"k": [{"anything-but": [100, 500]}]})
+    for numbers in ("[100, 500]", "[100, 50]"):
+        topic.publish(numbers, MessageAttributes={"k": string(numbers, "Number.Array")})
+    assert bodies(queue.drain(1)) == ["[100, 50]"]
+
+
+def dots_and_nesting_are_alike_in_any_mix(aws):
+    def forms(leaf):
+        return [{"a.b.c": leaf}, {"a": {"b.c": leaf}}, {"a.b": {"c": leaf}}, {"a": {"b": {"c": leaf}}}]
+
+    for policy in forms(["paid"]):
+        _check(aws, "MessageBody", policy, passing=[*forms("paid"), {"a": [{"b.c": "open"}, {"b": {"c": "paid"}}]}],
+               blocked=[*forms("open"), {"a.b": "paid"}, {"a.bc": "paid"}, {"a.b.c.d": "paid"}])
+    _check(aws, "MessageBody", {"a.b.c": [{"exists": False}]}, passing=[{"a": []}, {"a.b": 1}], blocked=forms(1))
+
+
+def keys_with_one_parent_must_match_in_one_element_of_a_list(aws):
+    _check(aws, "MessageBody", {"a.b": [1], "a": {"c": [2]}},
+           passing=[{"a": [{"b": 1, "c": 2}]}, {"a": {"b": 1}, "a.c": 2}], blocked=[{"a": [{"b": 1}, {"c": 2}]}])
+
+
+def a_dot_in_the_name_of_an_attribute_is_part_of_it(aws):
+    _check(aws, "MessageAttributes", {"a.b": ["1"]}, passing=[{"a.b": "1"}], blocked=[{"a": [{"b": "1"}]}])
+
+
+def or_with_plain_values_is_an_ordinary_key(aws):
+    _check(aws, "MessageBody", {"$or": ["a", {"prefix": "b"}]}, passing=[{"$or": "bc"}], blocked=[{"prefix": "b"}])
+
+
+def cmq_gives_an_attribute_its_type(aws):
+    topic = aws.topic()
+    queue = topic.raw_queue(FilterPolicy={"price": [{"numeric": [">", 10]}]})
+    for attribute in ("price=12", "price:String=12", "price:Number=9", "price:Number=12", "price:Number.Array=[1,12]"):
+        subprocess.run([os.environ["CMQ_BINARY"], "publish", topic.name, attribute, "--attribute", attribute],
+                       capture_output=True)  # it fails if nothing matches
+    assert bodies(queue.drain(2)) == ["price:Number=12", "price:Number.Array=[1,12]"]
+    for attribute in ("n:Number=twelve", "n:Integer=12", "n:Binary=?", "n:String.Array=a", 'n:Number.Array=["a"]'):
+        done = subprocess.run([os.environ["CMQ_BINARY"], "send", queue.name, "a", "--attribute", attribute],
+                              capture_output=True, encoding="utf-8")
+        assert done.returncode == 2 and "must be" in done.stderr, done.stderr
+    cmq("send", queue.name, "a", "--attribute", "n:Number.int=1", "--attribute", "b:Binary=/w==",
+        "--attribute", "s=c:d")
+    [message] = queue.drain(1)
+    assert message["MessageAttributes"] == {"n": string("1", "Number.int"), "b": binary(b"\xff"), "s": string("c:d")}
 
 
 def an_array_matches_if_one_element_does(aws):

@@ -84,6 +84,16 @@ def an_error_in_json_carries_its_query_code_in_a_header(aws):
     assert response.getheader("x-amzn-query-error") == "AWS.SimpleQueueService.NonExistentQueue;Sender"
 
 
+def the_types_of_two_errors_in_json_are_not_their_query_codes(aws):
+    url = aws.queue().url
+    for parameters, kind, code in (({}, "MissingRequiredParameterException", "MissingParameter"),
+                                   ({"MessageBody": "a", "DelaySeconds": 901}, "InvalidParameterValueException",
+                                    "InvalidParameterValue")):
+        response, document = _json("SendMessage", QueueUrl=url, **parameters)
+        assert document["__type"] == f"com.amazonaws.sqs#{kind}"
+        assert response.getheader("x-amzn-query-error") == f"{code};Sender"
+
+
 @only("cli")
 def the_aws_command_creates_sends_and_receives(aws):
     url = _aws("sqs", "create-queue", "--queue-name", fresh_name(), "--attributes", "DelaySeconds=0").stdout.strip()

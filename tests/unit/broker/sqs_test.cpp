@@ -222,6 +222,35 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.take().at(0).body.slot == 1);
     }
 
+    SCENARIO("a dot is part of a key until the policy is set under the format that has paths") {
+        constexpr std::string_view policy = R"({"a.b":[1]})";
+        Newest broker({}, jobs_format);
+        REQUIRE(broker.apply(CreateTopic{"t", {}}));
+        REQUIRE(broker.apply(
+            Subscribe{.topic = "t", .name = "s", .policy = policy, .policy_of_body = true}));
+        const auto matches_nested = [&] {
+            REQUIRE(broker.apply(Publish{"t", {}, {}, {R"({"a.b":1})"}}));
+            return broker.apply(Publish{"t", {}, {}, {R"({"a":{"b":1}})"}}).has_value();
+        };
+        CHECK_FALSE(matches_nested());
+        REQUIRE(broker.apply(RaiseFormat{amazon_format, {}}));
+        broker.restart();
+        CHECK_FALSE(matches_nested());
+        SetSubscription again{"t", "s"};
+        again.policy = policy;
+        REQUIRE(broker.apply(again));
+        CHECK(matches_nested());
+        broker.restart();
+        CHECK(matches_nested());
+    }
+
+    SCENARIO("a key has up to 64 names") {
+        std::string key = "a";
+        for (int names = 1; names < 64; ++names) key += ".a";
+        CHECK(passes("{\"" + key + "\":[1]}", "{\"" + key + "\":1}"));
+        CHECK_FALSE(Policy::parse("{\"a." + key + "\":[1]}", true));
+    }
+
     SCENARIO("policies look into lists and nested objects") {
         CHECK(passes(R"({"a":{"b":[2]}})", R"({"a":[{"b":1},{"b":[[2]]}]})"));
         CHECK_FALSE(passes(R"({"a":{"b":[2]}})", R"({"a":2})"));

@@ -72,6 +72,7 @@ TEST_SUITE("unit/config") {
         CHECK(options->key == folder.directory.path() / "k.pem");
         CHECK(options->ca_file == folder.directory.path() / "ca.pem");
         CHECK(options->timestamp_window == 0s);
+        CHECK(options->amazon_timestamp_window == 0s);
         CHECK(options->loops == 4);
         CHECK(options->disk_reserve_bytes == 2ull << 30);
         CHECK(options->in_flight_bytes_max == 8u << 20);

@@ -1,0 +1,113 @@
+"""`cmq receive --lambda-event` on messages that SQS clients sent."""
+
+import json
+import os
+import subprocess
+import sys
+
+from client import binary, bodies, cmq, number, only, string
+
+# Reports the messages whose bodies are its arguments, after a line of log.
+HANDLER = """
+import json, sys
+records = json.load(sys.stdin)["Records"]
+print("got", len(records))
+failed = [{"itemIdentifier": record["messageId"]} for record in records if record["body"] in sys.argv[1:]]
+print(json.dumps({"batchItemFailures": failed}, indent=2))
+"""
+
+
+def _run(queue, *words):
+    return subprocess.run([os.environ["CMQ_BINARY"], "receive", queue.name, *words], capture_output=True,
+                          encoding="utf-8")
+
+
+def _records(queue):
+    return json.loads(cmq("receive", queue.name, "--lambda-event", "--", "cat"))["Records"]
+
+
+@only("boto3")
+def a_record_has_what_the_sender_gave_and_was_told(aws):
+    queue = aws.queue()
+    sent = queue.send("é\n", MessageAttributes={"n": number(1), "b": binary(b"\xff")})
+    [record] = _records(queue)
+    lists = {"stringListValues": [], "binaryListValues": []}
+    assert record.items() >= {
+        "messageId": sent["MessageId"], "body": "é\n", "md5OfBody": sent["MD5OfMessageBody"],
+        "md5OfMessageAttributes": sent["MD5OfMessageAttributes"], "eventSource": "aws:sqs",
+        "eventSourceARN": queue.arn, "awsRegion": os.environ["AWS_REGION"],
+        "messageAttributes": {"n": {"dataType": "Number", "stringValue": "1", **lists},
+                              "b": {"dataType": "Binary", "binaryValue": "/w==", **lists}}}.items()
+    assert record["attributes"]["ApproximateReceiveCount"] == "1"
+    assert record["attributes"].keys() >= {"SentTimestamp", "SenderId", "ApproximateFirstReceiveTimestamp"}
+    queue.delete({"ReceiptHandle": record["receiptHandle"]})  # SQS takes it for one of its own
+    assert queue.counts() == (0, 0, 0)
+
+
+@only("boto3")
+def a_notification_is_an_envelope_without_attributes(aws):
+    topic = aws.topic()
+    queue = topic.subscribe().queue
+    topic.publish("news", MessageAttributes={"a": string("1")})
+    [record] = _records(queue)
+    assert (json.loads(record["body"])["Message"], record["messageAttributes"]) == ("news", {})
+
+
+@only("boto3")
+def a_fifo_batch_is_in_order_and_its_failed_end_comes_again(aws):
+    queue = aws.fifo_queue()
+    queue.send_all(list("abcd"), MessageGroupId="g")
+    assert _run(queue, "--lambda-event", "--", sys.executable, "-c", HANDLER, "c", "d").returncode == 10
+    records = _records(queue)
+    assert [(record["body"], record["attributes"]["MessageGroupId"]) for record in records] == [("c", "g"), ("d", "g")]
+    assert records[0]["attributes"].keys() >= {"SequenceNumber", "MessageDeduplicationId"}
+
+
+@only("boto3")
+def one_batch_of_ten_is_taken_and_only_reported_messages_stay(aws):
+    queue = aws.queue()
+    queue.send_all(list("abcdefghijk"))
+    done = _run(queue, "--lambda-event", "--", sys.executable, "-c", HANDLER, "b", "j")
+    assert done.returncode == 10 and done.stdout.startswith("got 10\n") and "2 of 10 messages failed" in done.stderr
+    assert sorted(bodies(queue.drain())) == ["b", "j", "k"]
+
+
+@only("boto3")
+def the_size_of_a_batch_can_be_chosen_and_large_events_and_outputs_pass(aws):
+    queue = aws.queue()
+    for _ in range(5):
+        queue.send("x" * 100_000)
+    events = cmq("receive", queue.name, "--drain", "--lambda-event", "--batch-size", "2", "--", "cat").splitlines()
+    assert [len(json.loads(event)["Records"]) for event in events] == [2, 2, 1]
+
+
+@only("boto3")
+def a_response_without_failures_deletes_the_batch(aws):
+    queue = aws.queue()
+    for response in ("", "null", "{}", '{"batchItemFailures":null}', 'log\n{"batchItemFailures":[]}\n', '"done"'):
+        queue.send()
+        cmq("receive", queue.name, "--lambda-event", "--", "printf", "%s", response)
+        assert queue.counts() == (0, 0, 0), response
+
+
+@only("boto3")
+def an_invalid_response_or_a_failing_program_keeps_the_batch(aws):
+    queue = aws.queue()
+    queue.send_all(["a", "b"])
+    failures = ([{"itemIdentifier": ""}], [{"itemIdentifier": None}], [{"itemIdentifier": "other"}], [{"id": "a"}], "a")
+    responses = ["{", "[]", '{"batchItemFailures":[]}\n{"log":1}', *(json.dumps({"batchItemFailures": each})
+                                                                     for each in failures)]
+    for program in (["sh", "-c", "echo {}; exit 3"], *(["printf", "%s", response] for response in responses)):
+        done = _run(queue, "--lambda-event", "--", *program)
+        assert done.returncode == 1 and "2 of 2 messages failed" in done.stderr, (program, done.stderr)
+        assert queue.counts() == (2, 0, 0)
+
+
+@only("boto3")
+def options_that_do_not_fit_are_refused(aws):
+    queue = aws.queue()
+    queue.send()
+    for words in (["--lambda-event"], ["--batch-size", "2", "--", "cat"], ["--lambda-event", "--base64", "--", "cat"],
+                  ["--lambda-event", "--batch-size", "11", "--", "cat"]):
+        assert _run(queue, *words).returncode == 2, words
+    assert queue.counts() == (1, 0, 0)
