@@ -92,6 +92,30 @@ bool goes_on() {
     return sigismember(&pending, SIGINT) == 0 && sigismember(&pending, SIGTERM) == 0;
 }
 
+/// Returns the origin as browsers write it. errors  invalid.
+Result<std::string> parse_origin(const std::string& text) {
+    if (text == "*") return text;
+    const auto url = parse_url(text);
+    if (!url || url->target != "/" || text.find('*') != text.npos)
+        return fail(Code::invalid,
+                    "--cors must be '*' or an origin such as http://localhost:3000, "
+                    "not " +
+                        shell_quoted(text));
+    return (url->secure ? "https://" : "http://") + net::Endpoint::of(*url).host_header();
+}
+
+/// errors  invalid: another listener has that port.
+Status move_http_port(node::Options& options, std::uint16_t port) {
+    for (const auto other :
+         {options.https_port, options.tcp_port, options.peer_port, options.tcps_port})
+        if (port != 0 && other == port)
+            return fail(Code::invalid,
+                        "--http-port " + std::to_string(port) +
+                            " is the port of another listener; move those with --port");
+    options.http_port = port;
+    return {};
+}
+
 /// A broker that this process has started, and that is ready.
 struct StartedBroker {
     std::unique_ptr<node::Node> node;
@@ -109,9 +133,12 @@ struct Serve final : Command {
     std::optional<std::uint16_t> port;
     std::vector<std::string> names;
     struct {
-        std::string join, token, peer;
-    } cluster;  // how this node finds the others
-    std::string zone;
+        std::string join, token, peer, zone;
+    } cluster;  // how this node finds the others, and where it is
+    struct {
+        std::optional<std::uint16_t> port;
+        std::vector<std::string> cors;
+    } plain_http;  // with --dev
     std::string copies;
     std::string secret_id;
     fs::path secret_key_file;
@@ -212,7 +239,19 @@ struct Serve final : Command {
         arguments
             .option("--name", names,
                     "with --dev: host name or address to add to the certificate, besides "
-                    "localhost, this machine's name and --listen; repeatable")
+                    "localhost, this machine's name and --listen; unsigned requests may name it, "
+                    "too; repeatable")
+            .goes_with("--dev");
+        arguments
+            .option("--http-port", plain_http.port,
+                    "with --dev: plain HTTP port, such as 4566 or 9324, instead of the one after "
+                    "--port")
+            .goes_with("--dev");
+        arguments
+            .option("--cors", plain_http.cors,
+                    "with --dev: let web pages from this origin, such as http://localhost:3000, "
+                    "use SQS and SNS without a key; '*' allows every page; repeatable")
+            .placeholder("ORIGIN")
             .goes_with("--dev");
         arguments
             .option("--secret-id", secret_id,
@@ -231,7 +270,7 @@ struct Serve final : Command {
                     "directory is new")
             .placeholder("ADDRESS");
         arguments.option("--token", cluster.token, "token from `cmq cluster token`, for --join");
-        arguments.option("--zone", zone,
+        arguments.option("--zone", cluster.zone,
                          "availability zone of this node; replicas are spread across zones");
     }
 
@@ -321,6 +360,8 @@ struct Serve final : Command {
         const auto chain = config::read_text(data / "identity" / "certificate.pem").value_or("");
         std::vector<const char*> options;
         if (port.value_or(0) != 0 && port != served.ports.https) options.push_back("--port");
+        if (plain_http.port.value_or(0) != 0 && plain_http.port != served.ports.http)
+            options.push_back("--http-port");
         if (!listen.empty() && listen != served.listen) options.push_back("--listen");
         if (!names.empty() && !net::is_for(chain, names)) options.push_back("--name");
         if (!secret_id.empty() && bare_value(secret_id) != access.secret_id)
@@ -383,7 +424,7 @@ struct Serve final : Command {
         options.on_removed = [] { ::kill(::getpid(), SIGTERM); };
         if (!listen.empty()) options.listen = listen;
         if (!dev) CMQ_TRY(config::check_reachable(options));
-        if (!zone.empty()) options.zone = zone;
+        if (!cluster.zone.empty()) options.zone = cluster.zone;
         if (!cluster.peer.empty() && !node::peer_address_of(cluster.peer))
             return fail(Code::invalid, "--peer must be like 10.0.0.2:7803");
         options.peer = cluster.peer;
@@ -444,8 +485,8 @@ struct Serve final : Command {
             const auto all = CMQ_TRY(with_tcps(*stored, options));
             renumber(options, all);
         }
-        keeps_ports = port == 0 || (dev && (port || stored));
-        return {};
+        keeps_ports = port == 0 || (dev && (port || plain_http.port || stored));
+        return dev && plain_http.port ? move_http_port(options, *plain_http.port) : Status{};
     }
 
     /// The last start may have had no TLS port for the TCP protocol. One that the kernel picks
@@ -483,7 +524,7 @@ struct Serve final : Command {
         Joining joining{cluster.join, cluster.token, directory};
         if (!listen.empty()) joining.listen = listen;
         joining.port = port;
-        joining.zone = zone;
+        joining.zone = cluster.zone;
         const auto id = CMQ_TRY(join_cluster(*files, joining));
         log::info("joined", {{"node", id.value}});
         return {};
@@ -535,6 +576,11 @@ struct Serve final : Command {
         node::Options options;
         options.dev = true;
         options.listen = "localhost";
+        options.names = names;
+        for (const auto& origin : plain_http.cors) {
+            auto parsed = CMQ_TRY(parse_origin(origin));
+            options.cors_origins.push_back(std::move(parsed));
+        }
         CMQ_TRY(prepare_dev_directory());
         options.data = data;
         CMQ_TRY(node::check_disk(*files, options.data));

@@ -191,7 +191,8 @@ struct With final : Command {
             "file. `cmq serve --dev --print-env` sets the same variables.");
         arguments.about(
             "Amazon SQS and SNS clients find the broker through AWS_ENDPOINT_URL_SQS and "
-            "AWS_ENDPOINT_URL_SNS. AWS credentials and a region are also set, unless the "
+            "AWS_ENDPOINT_URL_SNS, and ask it for their account through AWS_ENDPOINT_URL_STS. AWS "
+            "credentials and a region are also set, unless the "
             "environment already has them; any credentials are accepted. See cmq-sqs(7).");
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "

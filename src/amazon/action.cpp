@@ -406,11 +406,17 @@ Checked<bool> truth_in(std::string_view name, std::string_view value) {
 }
 
 Checked<Json> object_in(std::string_view name, std::string_view value) {
+    constexpr int depth_max = 32;  // copying and comparing are recursive
+    bool is_too_deep = false;
+    const auto limit_depth = [&is_too_deep](int depth, Json::parse_event_t, Json&) {
+        is_too_deep = is_too_deep || depth > depth_max;
+        return !is_too_deep;
+    };
     auto object =
-        value.size() <= policy_text_bytes_max ? Json::parse(value, nullptr, false) : Json();
-    if (object.is_object()) return object;
+        value.size() <= policy_text_bytes_max ? Json::parse(value, limit_depth, false) : Json();
+    if (object.is_object() && !is_too_deep) return object;
     return refuse(errors::attribute_value,
-                  std::string(name) + " must be a JSON object of up to 20480 bytes.");
+                  std::string(name) + " must be a JSON object of up to 20480 bytes and 32 levels.");
 }
 
 Checked<void> check_encryption(const Talk& talk, std::string_view name, std::string_view value) {

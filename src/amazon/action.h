@@ -175,5 +175,6 @@ std::span<const Action> queue_actions();
 std::span<const Action> message_actions();
 std::span<const Action> move_actions();
 std::span<const Action> topic_actions();
+bool has_action(Dialect dialect, std::string_view name);
 
 }  // namespace cmq::amazon

@@ -1,9 +1,12 @@
 #include "amazon/conversation.h"
 
 #include <algorithm>
+#include <array>
 
 #include "amazon/action.h"
+#include "amazon/browsers.h"
 #include "amazon/content.h"
+#include "amazon/kept.h"
 #include "amazon/signature.h"
 #include "base/text.h"
 #include "protocol/form.h"
@@ -12,6 +15,7 @@ namespace cmq::amazon {
 namespace {
 
 constexpr std::string_view sqs_version = "Version=2012-11-05", sns_version = "Version=2010-03-31";
+constexpr std::string_view sts_version = "Version=2011-06-15";
 constexpr std::string_view sqs_target = "AmazonSQS.";
 
 /// Requests of CMQ cannot match: they encode '=' in values.
@@ -20,12 +24,20 @@ bool begins_with_parameter(const Request& request, std::string_view parameter) {
     return form.substr(0, 1'024).find(parameter) != form.npos;
 }
 
+/// Set-up tools ask this first, to learn the account.
+Next get_caller_identity(Talk&) {
+    return finish({{"Account", account}, {"Arn", root_arn_of(account)}, {"UserId", account}});
+}
+constexpr std::array identity_actions{
+    Action{"GetCallerIdentity", get_caller_identity, "DescribeCluster"}};
+
 const Action* find_action(Dialect dialect, std::string_view name) {
     const auto among = [name](std::span<const Action> actions) {
         const auto found = std::ranges::find(actions, name, &Action::name);
         return found == actions.end() ? nullptr : &*found;
     };
     if (dialect == Dialect::sns_query) return among(topic_actions());
+    if (dialect == Dialect::sts_query) return among(identity_actions);
     for (const auto actions : {message_actions(), queue_actions(), move_actions()})
         if (const auto* found = among(actions)) return found;
     return nullptr;
@@ -35,6 +47,44 @@ Checked<auth::Parameters> form_in(std::string_view text) {
     auto parameters = protocol::parse_form(text);
     if (!parameters) return refuse(errors::malformed, parameters.error().text);
     return *std::move(parameters);
+}
+
+/// Returns the parameters of the query and the body, with only the beginning of each value.
+auth::Parameters outline_of(const Request& request) {
+    constexpr std::size_t value_bytes_max = 64;
+    auth::Parameters all;
+    for (const auto form : {request.query, request.body})
+        if (const auto some = protocol::parse_form(form, value_bytes_max))
+            all.insert(all.end(), some->begin(), some->end());
+    return all;
+}
+
+/// Returns the service that an unsigned form is for; empty: none of ours.
+std::string_view service_of(const auth::Parameters& parameters) {
+    const protocol::Fields fields(parameters);
+    if (const auto number = fields.find("Version")) {
+        const auto version = std::string("Version=").append(*number);
+        if (version == sqs_version) return "sqs";
+        return version == sns_version ? "sns" : version == sts_version ? "sts" : "";
+    }
+    const auto name = fields.find("Action").value_or("");
+    if (has_action(Dialect::sqs_query, name) && !fields.names("TopicArn")) return "sqs";
+    if (has_action(Dialect::sns_query, name)) return "sns";
+    return has_action(Dialect::sts_query, name) ? "sts" : "";
+}
+
+/// In development a request without a signature counts as one with any signature.
+Checked<Claim> claim_or_default(const Request& request, const auth::Parameters& query,
+                                const Options& options) {
+    if (auto given = claim_of(request, query); given || !given.error().is(errors::no_signature))
+        return given;
+    CMQ_TRY(check_unsigned(request, options));
+    Claim claim;
+    claim.key_id = options.development_key;
+    claim.region = "us-east-1";
+    if (request.header("X-Amz-Target").empty()) claim.service = service_of(outline_of(request));
+    if (claim.service.empty()) claim.service = "sqs";
+    return claim;
 }
 
 /// Parsed, a value takes up to a hundred times its size.
@@ -80,7 +130,28 @@ bool is_amazon(const Request& request) {
            !request.header("X-Amz-Target").empty() ||
            request.query.find("X-Amz-Algorithm=") != request.query.npos ||
            begins_with_parameter(request, sqs_version) ||
-           begins_with_parameter(request, sns_version);
+           begins_with_parameter(request, sns_version) ||
+           begins_with_parameter(request, sts_version);
+}
+
+/// Some actions have the same name in the CMQ API, whose parameters begin in lower case.
+bool is_bare_call(const Request& request) {
+    if (request.path == "/v2/index.php" || !request.header("Authorization").empty() ||
+        !request.header("X-TC-Action").empty())
+        return false;
+    for (const auto form : {request.query, request.body})
+        if (form.find("SecretId=") != form.npos) return false;
+    const auto parameters = outline_of(request);
+    const auto is_of_cmq = [](const auto& parameter) {
+        const auto& name = parameter.first;
+        return name.empty() || (name[0] >= 'a' && name[0] <= 'z') || name == "Signature" ||
+               name == "Nonce";
+    };
+    return std::ranges::none_of(parameters, is_of_cmq) && !service_of(parameters).empty();
+}
+
+bool has_action(Dialect dialect, std::string_view name) {
+    return find_action(dialect, name) != nullptr;
 }
 
 struct Conversation::Parts {
@@ -88,12 +159,15 @@ struct Conversation::Parts {
                const Options& options) {
         if (!request.header("X-Amz-Target").empty()) talk.dialect = Dialect::sqs_json;
         auto query = CMQ_TRY(form_in(request.query));
-        const auto claim = CMQ_TRY(claim_of(request, query));
+        const auto claim = CMQ_TRY(claim_or_default(request, query, options));
         if (claim.service == "sns" && talk.dialect != Dialect::sqs_json)
             talk.dialect = Dialect::sns_query;
+        if (claim.service == "sts" && talk.dialect != Dialect::sqs_json)
+            talk.dialect = Dialect::sts_query;
         const auto caller = CMQ_TRY(verify(claim, request, query, credentials, options, talk.now));
         key = caller.id;
-        if (claim.service != (talk.dialect == Dialect::sns_query ? "sns" : "sqs"))
+        if (talk.dialect != Dialect::sts_query &&
+            claim.service != (talk.dialect == Dialect::sns_query ? "sns" : "sqs"))
             return refuse(errors::unknown_action,
                           "This is a cmq broker. Of Amazon's services it has SQS and SNS, not " +
                               quoted_text(claim.service) + '.');

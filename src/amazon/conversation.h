@@ -9,6 +9,7 @@
 //     signature   who asks                    queues, messages, moves   the actions of SQS
 //     wire        JSON, forms and XML         topics                    those of SNS
 //     action      what all actions share      content                   what a message carries
+//     browsers    which web pages may ask     kept, permissions         what has no effect
 //
 // Source: the API references of SQS (2012-11-05) and SNS (2010-03-31); cmq-sqs(7) has the
 // differences.
@@ -40,6 +41,8 @@ struct Request {
 
 /// Whether a client of Amazon's sent it, for whichever service.
 bool is_amazon(const Request& request);
+/// Whether it has no more than the action and its parameters, as people write it for curl.
+bool is_bare_call(const Request& request);
 
 /// Returns our id for a MessageId that SQS clients were given; nothing: it is none.
 std::optional<std::string> own_id_in(std::string_view message_id);
@@ -62,8 +65,11 @@ struct Turn {
 
 struct Options {
     std::chrono::seconds timestamp_window{900};  // 0: any timestamp
-    /// Not empty in development: any signature is accepted, and an unknown key stands for this one.
+    /// Not empty in development: any signature or none is accepted, and an unknown key stands for
+    /// this one.
     std::string development_key{};
+    std::vector<std::string> cors_origins{};  // of web pages that may use that key; "*": all
+    std::vector<std::string> names{};         // of this host; see amazon/browsers.h
 };
 
 /// Used by one thread at a time.

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "amazon/content.h"
+#include "amazon/kept.h"
 #include "base/text.h"
 #include "broker/attributes.h"
 
@@ -70,13 +71,14 @@ tl::unexpected<Failure> unknown_attribute(std::string_view name) {
     return refuse(errors::attribute_name, "Unknown Attribute " + protocol::echo(name) + '.');
 }
 
-Checked<void> set_redrive_policy(Talk& talk, std::string_view queue, std::string_view value,
-                                 AttributeChanges& changes) {
+/// Returns the ARN of the dead-letter queue; empty: there is none.
+Checked<std::string> set_redrive_policy(Talk& talk, std::string_view queue, std::string_view value,
+                                        AttributeChanges& changes) {
     changes.dead_letters = "";
-    if (value.empty()) return {};
+    if (value.empty()) return std::string();
     const auto policy = object_in("RedrivePolicy", value);
     if (!policy) return refuse(errors::invalid, policy.error().message);
-    if (policy->empty()) return {};
+    if (policy->empty()) return std::string();
     const auto arn = CMQ_TRY(Input(*policy).text("deadLetterTargetArn"));
     const auto target = name_in(arn.value_or(""), "sqs");
     changes.max_receives = CMQ_TRY(Input(*policy).number(
@@ -90,7 +92,7 @@ Checked<void> set_redrive_policy(Talk& talk, std::string_view queue, std::string
                       "RedrivePolicy: a queue and its dead-letter queue must both be FIFO queues, "
                       "or neither.");
     changes.dead_letters = talk.keep(std::string(*target));
-    return {};
+    return std::string(*arn);
 }
 
 /// Returns whether the RedriveAllowPolicy `value` lets `source` send its dead letters.
@@ -156,7 +158,8 @@ Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
         if (number != number_attributes.end()) {
             changes.*number->change = CMQ_TRY(number_in(name, value, number->least, number->most));
         } else if (name == "RedrivePolicy") {
-            CMQ_TRY(set_redrive_policy(talk, queue, value, changes));
+            const auto arn = CMQ_TRY(set_redrive_policy(talk, queue, value, changes));
+            keep_target_arn(talk, changes, arn);
         } else if (name == "FifoQueue") {
             changes.fifo = CMQ_TRY(truth_in(name, value));
             if (!is_fifo && changes.fifo == false) return unknown_attribute(name);
@@ -176,6 +179,8 @@ Checked<AttributeChanges> changes_in(Talk& talk, std::string_view queue) {
 Json settings_of(const Talk& talk, std::string_view queue, const Attributes& attributes) {
     auto all = labels_of(attributes, attribute_label);
     all.emplace("SqsManagedSseEnabled", "false");
+    if (all.contains("KmsMasterKeyId"))
+        all.emplace("KmsDataKeyReusePeriodSeconds", usual_key_reuse_seconds);
     for (const auto& number : number_attributes)
         all[std::string(number.name)] =
             std::to_string(std::min(attributes.*number.value, number.most));
@@ -224,12 +229,11 @@ Step compare_queue(const Talk& talk, std::string_view queue, const AttributeChan
             if (!wanted)
                 return refuse(errors::name_taken,
                               "The queue exists already, with other attributes.");
-            const auto differences =
-                Json::diff(settings_of(talk, queue, present), settings_of(talk, queue, *wanted));
-            if (differences.empty()) return finish({{"QueueUrl", talk.url_of(queue)}});
-            return refuse(errors::name_taken, "The queue exists already, with another value for " +
-                                                  differences[0].value("path", "/").substr(1) +
-                                                  '.');
+            const auto difference = first_difference(settings_of(talk, queue, present),
+                                                     settings_of(talk, queue, *wanted));
+            if (!difference) return finish({{"QueueUrl", talk.url_of(queue)}});
+            return refuse(errors::name_taken,
+                          "The queue exists already, with another value for " + *difference + '.');
         });
 }
 
@@ -306,6 +310,7 @@ Next get_queue_attributes(Talk& talk) {
     const auto names = CMQ_TRY(talk.input().texts("AttributeNames"));
     return ask_for_queue(talk, queue, [&talk, names](const QueueView& view) -> Next {
         auto all = settings_of(talk, view.name, view.attributes);
+        show_target_arn(view.attributes, all);
         all["QueueArn"] = talk.arn_of("sqs", view.name);
         all["ApproximateNumberOfMessages"] = std::to_string(view.ready);
         all["ApproximateNumberOfMessagesNotVisible"] = std::to_string(view.in_flight);
@@ -401,12 +406,6 @@ Next list_queue_tags(Talk& talk) {
     });
 }
 
-Next change_permission(Talk&) {
-    return refuse(
-        errors::unsupported,
-        "A key has all rights in its namespace and none in others; there are no permissions.");
-}
-
 }  // namespace
 
 std::span<const Action> queue_actions() {
@@ -422,8 +421,8 @@ std::span<const Action> queue_actions() {
         Action{"TagQueue", tag_queue, "SetQueueAttributes"},
         Action{"UntagQueue", untag_queue, "SetQueueAttributes"},
         Action{"ListQueueTags", list_queue_tags, "GetQueueAttributes"},
-        Action{"AddPermission", change_permission, "SetQueueAttributes"},
-        Action{"RemovePermission", change_permission, "SetQueueAttributes"},
+        Action{"AddPermission", add_permission, "SetQueueAttributes"},
+        Action{"RemovePermission", remove_permission, "SetQueueAttributes"},
     };
     return all;
 }

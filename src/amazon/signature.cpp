@@ -4,6 +4,7 @@
 #include <set>
 
 #include "amazon/action.h"
+#include "amazon/browsers.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "protocol/form.h"
@@ -117,9 +118,10 @@ Checked<void> check_coverage(const Claim& claim, const Request& request) {
 }
 
 /// Any web page can make a browser send a request to this machine, with a signature in the query.
-bool may_come_from_web_page(const Claim& claim, const Request& request) {
-    return claim.lifetime && (request.header("User-Agent").starts_with("Mozilla/") ||
-                              !request.header("Origin").empty());
+/// It can set a header only for a host that it takes for its own.
+bool may_come_from_web_page(const Claim& claim, const Request& request, const Options& options) {
+    return is_from_foreign_page(request, options) &&
+           (claim.lifetime || !names_own_host(request, options));
 }
 
 }  // namespace
@@ -147,9 +149,7 @@ Checked<Claim> claim_of(const Request& request, const auth::Parameters& query) {
         claim.lifetime.emplace(
             std::min(parse_digits(field("X-Amz-Expires")).value_or(0), lifetime_max));
     } else {
-        return refuse(errors::no_signature,
-                      "The request must be signed with Signature Version 4. For a broker in "
-                      "development any key will do.");
+        return refuse(errors::no_signature, "The request must be signed with Signature Version 4.");
     }
     const auto scope = split(credential, '/');
     if (scope.size() != 5 || !is_region(scope[2]) || scope[4] != scope_end)
@@ -166,7 +166,7 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
                              const auth::Parameters& query, const auth::Credentials& credentials,
                              const Options& options, Stamp now) {
     const bool takes_any =
-        !options.development_key.empty() && !may_come_from_web_page(claim, request);
+        !options.development_key.empty() && !may_come_from_web_page(claim, request, options);
     const auto* known = credentials.find(claim.key_id);
     if (!known && takes_any) known = credentials.find(options.development_key);
     if (!known)

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "amazon/content.h"
+#include "amazon/kept.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
@@ -13,7 +14,7 @@ namespace cmq::amazon {
 namespace {
 
 constexpr std::size_t notification_bytes_max = 262'144;  // and of a batch
-constexpr std::size_t subject_bytes_max = 100, display_name_bytes_max = 100;
+constexpr std::size_t subject_bytes_max = 100;
 constexpr std::size_t list_size = 100;
 
 broker::Namespace topics_of(const Talk& talk) { return space_of(talk.space, broker::Kind::topic); }
@@ -49,22 +50,18 @@ Checked<broker::AttributeChanges> topic_changes(Talk& talk, std::string_view top
                               "The name of a FIFO topic, and of no other, ends in .fifo.");
         } else if (name == "ContentBasedDeduplication" && broker::is_fifo_name(topic)) {
             changes.dedup_by_content = CMQ_TRY(truth_in(name, value));
-        } else if (name == "DisplayName" || name == "Policy" || name == "KmsMasterKeyId") {
-            if (name == "DisplayName" && value.size() > display_name_bytes_max)
-                return refuse(errors::invalid, "DisplayName may have 100 bytes.");
-            if (name == "Policy" && !value.empty()) CMQ_TRY(object_in(name, value));
-            if (name == "KmsMasterKeyId") CMQ_TRY(check_encryption(talk, name, value));
-            keep_attribute(talk, changes, name, value);
         } else {
-            return refuse(errors::invalid,
-                          "Here a topic of this type has no attribute " + quoted_text(name) + '.');
+            CMQ_TRY(check_topic_attribute(talk, topic, name, value));
+            keep_attribute(talk, changes, name, value);
         }
     return changes;
 }
 
-Json topic_settings(std::string_view topic, const broker::Attributes& attributes) {
+Json topic_settings(const Talk& talk, std::string_view topic,
+                    const broker::Attributes& attributes) {
     auto all = labels_of(attributes, attribute_label);
     all.emplace("DisplayName", "");
+    add_topic_policies(talk.arn_of("sns", topic), all);
     if (!broker::is_fifo_name(topic)) return all;
     all["FifoTopic"] = "true";
     all["ContentBasedDeduplication"] = attributes.dedup_by_content ? "true" : "false";
@@ -110,11 +107,12 @@ Next create_topic(Talk& talk) {
     create.attributes.max_message_bytes = notification_bytes_max;
     CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
     const Json result{{"TopicArn", talk.arn_of("sns", topic)}};
-    const auto compare = [=](const broker::TopicView& view) -> Next {
+    const auto compare = [=, &talk](const broker::TopicView& view) -> Next {
         const auto& present = view.queue.attributes;
         CMQ_TRY(compare_tags(tags, present));
         const auto wanted = broker::changed(present, given);
-        if (wanted && topic_settings(topic, *wanted) == topic_settings(topic, present))
+        if (wanted && !first_difference(topic_settings(talk, topic, *wanted),
+                                        topic_settings(talk, topic, present)))
             return finish(result);
         return refuse(errors::name_taken, "The topic exists already, with other attributes.");
     };
@@ -165,8 +163,9 @@ Next list_topics(Talk& talk) {
 Next get_topic_attributes(Talk& talk) {
     const auto topic = CMQ_TRY(topic_in(talk));
     return ask_for_topic(talk, topic, [&talk, topic](const broker::TopicView& view) -> Next {
-        auto all = topic_settings(topic, view.queue.attributes);
-        all.update(Json{{"TopicArn", talk.arn_of("sns", topic)},
+        auto all = topic_settings(talk, topic, view.queue.attributes);
+        const auto arn = CMQ_TRY(talk.input().required("TopicArn"));
+        all.update(Json{{"TopicArn", arn},
                         {"Owner", account},
                         {"SubscriptionsConfirmed", std::to_string(view.subscriptions)},
                         {"SubscriptionsPending", "0"},
@@ -276,7 +275,7 @@ Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attrib
                 return refuse(errors::invalid,
                               "FilterPolicyScope must be MessageAttributes or MessageBody.");
             set.policy_of_body = value == "MessageBody";
-        } else {
+        } else if (!is_kept_for_subscription(name)) {
             return refuse(errors::invalid,
                           "Here a subscription has no attribute " + quoted_text(name) + '.');
         }
@@ -300,15 +299,17 @@ Next subscribe(Talk& talk) {
     command.content = given.content.value_or(broker::Content::envelope);
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
+    command.attributes.kept = CMQ_TRY(kept_by_subscribe(talk));
     const Json result{{"SubscriptionArn", (talk.arn_of("sns", topic) + ':').append(name)}};
-    const auto compare = [given, result, queue](const broker::SubscriptionView& present) -> Next {
+    const auto compare = [=](const broker::SubscriptionView& present) -> Next {
         if (present.protocol != broker::Protocol::queue || present.address != *queue)
             return refuse(
                 errors::name_taken,
                 "The subscription " + present.name +
                     " was made for this queue, but delivers elsewhere now. Delete it first.");
         if (given.content.value_or(present.content) == present.content &&
-            given.policy.value_or(present.policy) == present.policy &&
+            !contradicts(present.attributes.kept, attributes) &&
+            (!given.policy || is_same_json(*given.policy, present.policy)) &&
             given.policy_of_body.value_or(present.policy_of_body) == present.policy_of_body)
             return finish(result);
         return refuse(errors::name_taken,
@@ -344,6 +345,7 @@ Next get_subscription_attributes(Talk& talk) {
             if (!view.policy.empty() || view.policy_of_body)
                 all["FilterPolicyScope"] =
                     view.policy_of_body ? "MessageBody" : "MessageAttributes";
+            show_kept(view.attributes.kept, all);
             return finish({{"Attributes", all}});
         });
 }
@@ -356,10 +358,12 @@ Next set_subscription_attributes(Talk& talk) {
     set.name = named.name;
     const broker::Query query{talk.space, broker::GetSubscription{named.topic, named.name}};
     return ask<broker::SubscriptionView>(
-        query, [&talk, set](const broker::SubscriptionView& view) -> Next {
+        query, [&talk, set, attribute](const broker::SubscriptionView& view) mutable -> Next {
             if (set.content && view.protocol != broker::Protocol::queue)
                 return refuse(errors::invalid,
                               "Here only the subscription of a queue has RawMessageDelivery.");
+            if (is_kept_for_subscription(attribute.front().first))
+                set.attributes.kept = CMQ_TRY(with_kept(talk, view.attributes.kept, attribute));
             return finish_with(broker::Command{talk.space, set});
         });
 }
@@ -517,6 +521,8 @@ std::span<const Action> topic_actions() {
         Action{"ListTopics", list_topics, "ListTopic"},
         Action{"GetTopicAttributes", get_topic_attributes, "GetTopicAttributes"},
         Action{"SetTopicAttributes", set_topic_attributes, "SetTopicAttributes"},
+        Action{"AddPermission", add_permission, "SetTopicAttributes"},
+        Action{"RemovePermission", remove_permission, "SetTopicAttributes"},
         Action{"TagResource", tag_resource, "SetTopicAttributes"},
         Action{"UntagResource", untag_resource, "SetTopicAttributes"},
         Action{"ListTagsForResource", list_tags_for_resource, "GetTopicAttributes"},

@@ -22,6 +22,8 @@ constexpr std::array flat_members{
     Flat{"MessageSystemAttributes", "MessageSystemAttribute", "Name"},
     Flat{"Tags", "Tag", "Key"},
     Flat{"TagKeys", "TagKey"},
+    Flat{"AWSAccountIds", "AWSAccountId"},
+    Flat{"Actions", "ActionName"},
     Flat{"AttributeNames", "AttributeName"},
     Flat{"MessageAttributeNames", "MessageAttributeName"},
     Flat{"MessageSystemAttributeNames", "MessageSystemAttributeName"},
@@ -96,9 +98,10 @@ public:
     XmlWriter(Dialect dialect, std::string_view action) : dialect_(dialect), action_(action) {}
 
     std::string document(const std::string& root, const Json& members) && {
-        const auto* space = dialect_ == Dialect::sns_query
-                                ? "http://sns.amazonaws.com/doc/2010-03-31/"
-                                : "http://queue.amazonaws.com/doc/2012-11-05/";
+        const auto* space =
+            dialect_ == Dialect::sns_query   ? "http://sns.amazonaws.com/doc/2010-03-31/"
+            : dialect_ == Dialect::sts_query ? "https://sts.amazonaws.com/doc/2011-06-15/"
+                                             : "http://queue.amazonaws.com/doc/2012-11-05/";
         out_ = "<?xml version=\"1.0\"?><" + root + " xmlns=\"" + space + "\">";
         for (const auto& [name, value] : members.items()) element(name, value);
         return std::move(out_) + "</" + root + '>';

@@ -12,7 +12,7 @@ namespace cmq::amazon {
 
 using Json = nlohmann::json;
 
-enum class Dialect { sqs_json, sqs_query, sns_query };
+enum class Dialect { sqs_json, sqs_query, sns_query, sts_query };
 
 /// The parameters of the Query protocol. Numbers stay texts. errors  malformed.
 Checked<Json> input_of(const auth::Parameters& parameters, Dialect dialect);

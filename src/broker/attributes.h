@@ -166,6 +166,8 @@ inline constexpr std::array subscription_texts{
                      "application/json, or '' for the default",
                      content_type_bytes_max, Secrecy::open, &SubscriptionChanges::content_type,
                      &SubscriptionAttributes::content_type, jobs_format, 12},
+    SubscriptionText{"snsKeptAttributes", "", "", "", sns_kept_bytes_max, Secrecy::open,
+                     &SubscriptionChanges::kept, &SubscriptionAttributes::kept, amazon_format, 40},
     SubscriptionText{"snsConfirmation", "", "", "", sns_setting_bytes_max, Secrecy::open,
                      &SubscriptionChanges::confirmation, &SubscriptionAttributes::confirmation,
                      amazon_format, 45},

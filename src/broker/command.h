@@ -146,6 +146,7 @@ struct SubscriptionChanges {
     std::optional<std::string_view> redrive_queue{};
     /// It follows Amazon's rules: no message waits for a queue that does not exist.
     std::optional<bool> sns_rules{};
+    std::optional<std::string_view> kept{};  // amazon/kept.h
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);

@@ -75,7 +75,8 @@ inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int6
 inline constexpr Range subscription_lifetime{60, 86'400, 300};  // s
 inline constexpr std::int64_t confirmation_lifetime = 172'800;  // s; see broker/confirmation.h
 inline constexpr std::size_t sns_setting_bytes_max = 2'048;     // of a subscription
-inline constexpr Range parallel{1, 64, 1};  // concurrent pushes per subscription
+inline constexpr std::size_t sns_kept_bytes_max = 8'192;  // of a subscription; see amazon/kept.h
+inline constexpr Range parallel{1, 64, 1};                // concurrent pushes per subscription
 inline constexpr std::size_t endpoint_bytes_max = 500;
 inline constexpr std::size_t secret_bytes_max = 128;
 inline constexpr std::size_t webhook_headers_max = 20;

@@ -199,6 +199,7 @@ struct SubscriptionAttributes {
     std::string headers{}, basic_auth{}, content_type{};  // broker/webhook.h
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
     bool sns_rules = false;
+    std::string kept{};
 };
 
 struct AttributesSet {

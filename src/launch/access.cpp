@@ -16,6 +16,7 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
     if (!access.secret_key.empty() && !access.http_endpoint.empty()) {
         all.emplace_back("AWS_ENDPOINT_URL_SQS", access.http_endpoint);
         all.emplace_back("AWS_ENDPOINT_URL_SNS", access.http_endpoint);
+        all.emplace_back("AWS_ENDPOINT_URL_STS", access.http_endpoint);
         if (!is_set("AWS_ACCESS_KEY_ID") && !is_set("AWS_PROFILE")) {
             all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
             all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);

@@ -213,7 +213,9 @@ Status Node::Parts::start_listeners() {
         credentials, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon_api = std::make_unique<server::AmazonApi>(
-        amazon::Options{options.amazon_timestamp_window, any_key}, credentials, *service, *loops);
+        amazon::Options{options.amazon_timestamp_window, any_key, options.cors_origins,
+                        options.names},
+        credentials, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, neighbours ? &neighbours->links() : nullptr,
         [this](std::chrono::milliseconds pause, std::function<void()> task) {
@@ -231,7 +233,7 @@ Status Node::Parts::start_listeners() {
     show_cluster(registry, identity.cluster);
     show_process(registry, started, options.version);
     show_certificates(registry, clock, [this] { return certificate_ends(); });
-    pages = {[this] { return ready(); }};
+    pages = {[this] { return ready(); }, options.dev, options.version};
     limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
@@ -353,10 +355,11 @@ std::optional<std::uint16_t> Node::Parts::port_of(std::string_view name) const {
 }
 
 void Node::Parts::on_request(net::Request request, net::Responder answer) {
+    if (auto allowed = amazon_api->preflight(request)) return answer.send(*std::move(allowed));
     if (auto page = pages.find(request)) return answer.send(*std::move(page));
     if (request.path == "/metrics" && (request.method == "GET" || request.method == "HEAD"))
         return show_metrics(request, answer);
-    if (server::AmazonApi::is_for(request))
+    if (amazon_api->takes(request))
         return amazon_api->on_request(std::move(request), std::move(answer));
     if (server::JoinApi::is_for(request))
         return join_api->on_request(

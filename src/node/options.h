@@ -53,6 +53,8 @@ struct Options {
     std::uint64_t disk_reserve_bytes = 1ull << 30;    // below it sends are refused; not with `dev`
     std::uint64_t in_flight_bytes_max = 64ull << 20;  // beyond it sends are throttled
     cluster::RateLimits rates;
+    std::vector<std::string> cors_origins;  // with `dev`: web pages that may use SQS and SNS
+    std::vector<std::string> names;         // with `dev`: hosts that unsigned requests may name
     PushOptions push;
     net::Limits limits;
     /// Called once, on a thread of the node, when it learns that it was removed from its cluster.

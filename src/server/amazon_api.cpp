@@ -3,6 +3,7 @@
 #include <atomic>
 #include <utility>
 
+#include "amazon/browsers.h"
 #include "base/log.h"
 
 namespace cmq::server {
@@ -11,6 +12,12 @@ namespace {
 amazon::Request amazon_request_of(const net::Request& request) {
     return {request.method, request.path,    request.query,
             request.body,   request.headers, request.secure};
+}
+
+net::Response net_response_of(amazon::Response response) {
+    net::Response made{response.status, std::move(response.content_type), std::move(response.body)};
+    made.fields = std::move(response.fields);
+    return made;
 }
 
 }  // namespace
@@ -36,7 +43,7 @@ private:
     const Steady asked_at_ = service_.clock.steady();
     amazon::Conversation conversation_{random_bytes(16)};
     std::optional<net::Responder> answer_;  // until it is used
-    std::string remote_;
+    std::string remote_, cors_fields_;
     std::shared_ptr<const void> memory_;  // the request's share of the budget
     std::vector<broker::Answer> answers_;
     std::atomic<std::size_t> unanswered_ = 0;
@@ -64,6 +71,7 @@ void AmazonApi::Visit::begin(net::Request request) {
     using enum protocol::Fault::Kind;
     auto turn = conversation_.begin(amazon_request_of(request), api_.credentials_, api_.options_,
                                     service_.clock.wall());
+    cors_fields_ = amazon::cors_fields(amazon_request_of(request), api_.options_);
     remote_ = std::move(request.remote);
     memory_ = std::move(request.memory);
     if (!conversation_.failure().empty())
@@ -120,15 +128,26 @@ void AmazonApi::Visit::respond(amazon::Response response) {
                    : service_.figures.count(action, response.status == 200,
                                             service_.clock.steady() - asked_at_);
     if (loses_answer_) return answer.cut();
-    net::Response made{response.status, std::move(response.content_type), std::move(response.body)};
+    auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();
-    made.fields = std::move(response.fields);
+    made.fields += cors_fields_;
     answer.send(std::move(made),
                 leases_ ? service_.giving_back(*std::move(leases_), action) : nullptr);
 }
 
 bool AmazonApi::is_for(const net::Request& request) {
     return amazon::is_amazon(amazon_request_of(request));
+}
+
+bool AmazonApi::takes(const net::Request& request) const {
+    return is_for(request) ||
+           (!options_.development_key.empty() && amazon::is_bare_call(amazon_request_of(request)));
+}
+
+std::optional<net::Response> AmazonApi::preflight(const net::Request& request) const {
+    auto response = amazon::answer_preflight(amazon_request_of(request), options_);
+    if (!response) return std::nullopt;
+    return net_response_of(*std::move(response));
 }
 
 void AmazonApi::on_request(net::Request request, net::Responder answer) {

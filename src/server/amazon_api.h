@@ -2,6 +2,8 @@
 // amazon::Conversation for each request.
 #pragma once
 
+#include <optional>
+
 #include "amazon/conversation.h"
 #include "net/server.h"
 #include "server/service.h"
@@ -19,6 +21,10 @@ public:
           loops_(loops) {}
 
     static bool is_for(const net::Request& request);
+    /// The same, but in development also for a request that has neither a signature nor a version.
+    bool takes(const net::Request& request) const;
+    /// Returns the response if it is the CORS preflight request of an allowed origin.
+    std::optional<net::Response> preflight(const net::Request& request) const;
     void on_request(net::Request request, net::Responder answer);
 
 private:

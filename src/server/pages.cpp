@@ -18,6 +18,16 @@ net::Response readiness_page(const Status& ready) {
     return {ready ? 200 : 503, "application/json", page.dump() + "\n", false};
 }
 
+/// Scripts search this for text such as `"sqs": "running"`, so the blanks matter.
+net::Response localstack_page(const Status& ready, const std::string& version) {
+    nlohmann::json page{{"edition", "cmq"}, {"version", version}};
+    for (const auto* service : {"sns", "sqs", "sts"})
+        page["services"][service] = ready ? "running" : "starting";
+    auto text = page.dump(0);
+    std::erase(text, '\n');
+    return {ready ? 200 : 503, "application/json", text + "\n", false};
+}
+
 /// Decodes no values. A malformed form counts if it looks like a call: the API names its fault.
 bool form_names_action(std::string_view form) {
     if (form.starts_with("Action=")) return true;
@@ -68,6 +78,8 @@ std::optional<net::Response> Pages::find(const net::Request& request) const {
                              false};
     if (reads && path == "/healthz") return liveness_page();
     if (reads && path == "/readyz") return readiness_page(ready());
+    if (reads && development && path == "/_localstack/health")
+        return localstack_page(ready(), version);
     if ((reads && path == "/metrics") || is_for_cmq_api(request) || AmazonApi::is_for(request) ||
         JoinApi::is_for(request))
         return {};

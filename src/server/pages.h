@@ -36,6 +36,8 @@ private:
 
 struct Pages {
     std::function<Status()> ready;  // an error says why not
+    bool development = false;       // then there is /_localstack/health, too
+    std::string version{};          // of the program
 
     /// Returns the page that `request` asks for, or status 404. Returns nothing if it is for an API
     /// or for /metrics.
