@@ -53,6 +53,7 @@ Step take_over_subscription(Talk& talk, const QueueSubscribing& request,
     set.name = talk.keep(present.name);
     set.to = request.command.to;  // so that the queue must exist, as for a new subscription
     set.content = request.command.content;
+    set.attributes = request.command.attributes;
     if (set.policy) set.policy_of_body = request.command.policy_of_body;
     auto done = finish_subscribed(talk, set.topic, set.name);
     return attempt_with_sns_rules(talk, set, [done](const broker::Outcome& outcome) -> Next {

@@ -184,6 +184,7 @@ Json settings_of(const Talk& talk, std::string_view queue, const Attributes& att
     for (const auto& number : number_attributes)
         all[std::string(number.name)] =
             std::to_string(std::min(attributes.*number.value, number.most));
+    all["MaximumMessageSize"] = std::to_string(broker::sqs_message_bytes_max(attributes));
     if (attributes.max_receives > 0)
         all["RedrivePolicy"] =
             to_text({{"deadLetterTargetArn", talk.arn_of("sqs", attributes.dead_letters)},
@@ -362,16 +363,41 @@ broker::Action without_dead_letters(std::string_view source) {
     return set;
 }
 
-/// Ours refuses while others send their dead letters there. Those lose their redrive policy.
+/// Takes the dead-letter queue from the sources whose link cannot outlive it, and goes on with
+/// `last`. `answers` has the view of each source.
+Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
+    std::vector<Call> calls;
+    for (const auto& answer : answers) {
+        if (is_refused(answer.outcome, broker::Reason::queue_missing) ||
+            is_refused(answer.outcome, broker::Reason::subscription_missing))
+            continue;
+        if (!answer.outcome) return refuse(answer.outcome.error());
+        const auto& source = std::get<QueueView>(*answer.outcome);
+        if (!source.attributes.sqs_redrive)
+            calls.emplace_back(
+                broker::Command{talk.space, without_dead_letters(talk.keep(source.name))});
+    }
+    return after_removing(std::move(calls), last);
+}
+
+/// Ours refuses while others send their dead letters there by the rules of another API. Those lose
+/// their dead-letter queue.
 Next delete_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
     return ask_for_queue(talk, queue, [&talk, queue](const QueueView& view) -> Next {
         auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
-        std::vector<Call> calls;
-        for (const auto& [id, source] : view.sources)
-            calls.emplace_back(
-                broker::Command{talk.space, without_dead_letters(talk.keep(source))});
-        return after_removing(std::move(calls), std::move(last));
+        if (view.sources.empty()) return last;
+        Step step;
+        for (const auto& [id, source] : view.sources) {
+            const auto kind =
+                broker::subscription_in(source) ? broker::Kind::subscription : broker::Kind::queue;
+            step.calls.emplace_back(
+                broker::Query{space_of(talk.space, kind), broker::GetQueue{talk.keep(source)}});
+        }
+        step.then = [&talk, last](const Answers& answers) {
+            return unlink_sources(talk, answers, last);
+        };
+        return step;
     });
 }
 

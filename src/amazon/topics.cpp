@@ -5,6 +5,7 @@
 
 #include "amazon/content.h"
 #include "amazon/kept.h"
+#include "amazon/queue_subscriptions.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
@@ -300,8 +301,7 @@ Next subscribe(Talk& talk) {
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
     command.attributes.kept = CMQ_TRY(kept_by_subscribe(talk));
-    const Json result{{"SubscriptionArn", (talk.arn_of("sns", topic) + ':').append(name)}};
-    const auto compare = [=](const broker::SubscriptionView& present) -> Next {
+    const auto compare = [=, &talk](const broker::SubscriptionView& present) -> Next {
         if (present.protocol != broker::Protocol::queue || present.address != *queue)
             return refuse(
                 errors::name_taken,
@@ -311,18 +311,11 @@ Next subscribe(Talk& talk) {
             !contradicts(present.attributes.kept, attributes) &&
             (!given.policy || is_same_json(*given.policy, present.policy)) &&
             given.policy_of_body.value_or(present.policy_of_body) == present.policy_of_body)
-            return finish(result);
+            return finish_subscribed(talk, topic, present.name);
         return refuse(errors::name_taken,
                       "The subscription exists already, with other attributes.");
     };
-    return attempt(
-        broker::Command{talk.space, command}, [=, &talk](const broker::Outcome& outcome) -> Next {
-            if (is_refused(outcome, broker::Reason::subscription_exists))
-                return ask<broker::SubscriptionView>(
-                    broker::Query{talk.space, broker::GetSubscription{topic, name}}, compare);
-            if (!outcome) return refuse(outcome.error());
-            return finish(result);
-        });
+    return subscribe_queue(talk, command, given, compare);
 }
 
 Next unsubscribe(Talk& talk) {
