@@ -86,6 +86,29 @@ TEST_SUITE("amazon") {
         CHECK(text.find("sqs_redrive: off") == std::string::npos);
     }
 
+    SCENARIO("a queue from --queue takes the sizes of SQS, and no two brokers give out one id") {
+        const auto first_id = [] {
+            return passes({cmq_binary(), "with", "--queue", "jobs", "--", python({"botocore"}),
+                           "tests/amazon/first_message.py"});
+        };
+        const auto one = first_id();
+        CHECK(one != first_id());
+    }
+
+    SCENARIO("a file for cmq apply keeps which queues and topics take the sizes of SQS") {
+        const TemporaryDirectory home;
+        const auto exported = [&](const std::string& seed) {
+            home.write("seed.yaml", seed);
+            return passes({cmq_binary(), "with", "--seed", home.path() / "seed.yaml", "--",
+                           cmq_binary(), "apply", "--export"});
+        };
+        const auto open = exported("queues: {a: {}}\ntopics: {t: {}}\n");
+        CHECK(open.find("sqs_sizes: off") == std::string::npos);
+        CHECK(exported(open) == open);
+        const auto given = exported("topics: {t: {max_message_size: 64KiB}}\n");
+        CHECK(given.find("sqs_sizes: off") != std::string::npos);
+    }
+
     SCENARIO("the key and the region of the environment stay, as other services may need them") {
         const auto outcome =
             run({cmq_binary(), "with", "--", "sh", "-c",

@@ -18,6 +18,8 @@ sent = call(other, "SendMessageBatch", QueueUrl=queue, Entries=entries)["Success
 receive = {"QueueUrl": queue, "MaxNumberOfMessages": 4, "ReceiveRequestAttemptId": "first"}
 first = call(one, "ReceiveMessage", **receive)
 assert [message["Body"] for message in first["Messages"]] == list("0123")
+assert [message["MessageId"] for message in first["Messages"]] == [entry["MessageId"] for entry in sent[:4]]
+assert not sent[0]["MessageId"].startswith("00000000-")
 
 cmq("cluster", "transfer", "1")
 os.kill(int(Path(os.environ["CMQ_WITH"], "1/lock").read_text().split()[0]), signal.SIGKILL)

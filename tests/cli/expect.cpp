@@ -249,6 +249,18 @@ TEST_SUITE("cli") {
               "fanned.e\n");
     }
 
+    SCENARIO("two copies of one publish in the same queue count as two") {
+        good({"queue", "create", "doubled"});
+        good({"topic", "create", "twice"});
+        for (const auto* name : {"a", "b"})
+            good({"subscribe", "twice", name, "--to", "queue:doubled"});
+        good({"publish", "twice", "x"});
+        CHECK(broker().cmq({"expect", "doubled", "--count", "1", "--no-extra"}).status ==
+              exit_unmet);
+        good({"expect", "doubled", "--count", "2", "--no-extra", "--consume"});
+        CHECK(good({"queue", "show", "doubled", "-o", "template={ready}"}) == "0\n");
+    }
+
     SCENARIO("--consume sees the whole of a group, also after it failed") {
         REQUIRE(broker().cmq({"queue", "create", "ordered", "--fifo"}).status == 0);
         std::string lines;

@@ -184,6 +184,17 @@ TEST_SUITE("cli") {
         CHECK(two.received() == "x\nx\nx\nx\n");
     }
 
+    TEST_CASE("two copies of one publish are both moved when two receives bring them") {
+        const Two two;
+        good(two.here, {"topic", "create", "news"});
+        for (const auto* name : {"a", "b"})
+            good(two.here, {"subscribe", "news", name, "--to", "queue:orders"});
+        good(two.here, {"send", "orders", "--lines"}, numbers(15));  // a receive takes 16
+        good(two.here, {"publish", "news", "x"});
+        good(two.here, drain);
+        CHECK(two.received() == numbers(15) + "x\nx\n");
+    }
+
     TEST_CASE("a target that dies half way gets each message once, when it is back") {
         Two two;
         const auto lines = numbers(5000);

@@ -59,6 +59,8 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("an answer comes with its bodies, and says which are damaged") {
         broker::Delivery delivery;
         delivery.handle = {77};
+        delivery.copy = 499;
+        delivery.salt = UINT32_MAX;
         delivery.origin =
             std::make_shared<const broker::Origin>(broker::Origin{"jobs", stamp_of(5), 3});
         const auto owner = make_blob("hello");
@@ -69,6 +71,9 @@ TEST_SUITE("unit/cluster") {
         const auto& received = std::get<broker::Received>(*read->outcome);
         CHECK(received.deliveries.at(1).origin->queue == "jobs");
         CHECK(received.deliveries.at(0).handle == broker::Handle{77});
+        CHECK(received.deliveries.at(0).copy == 499);
+        CHECK(received.deliveries.at(0).salt == UINT32_MAX);
+        CHECK(decode_answer(encode(answer, tagged_answers)));
         CHECK(read->bodies.at(0).text == "hello");
         CHECK(read->bodies.at(0).properties == "p");
         CHECK(read->bodies.at(1).is_damaged());

@@ -1,0 +1,88 @@
+"""Queues, topics and subscriptions from a file, as `--seed` and `cmq apply` make them."""
+
+import json
+import tempfile
+
+from client import KiB, MiB, Subscription, Topic, arn_of, bodies, cmq, fresh_name, string
+from errors import refused
+
+
+def _apply(description):
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+        json.dump(description, file)
+        file.flush()
+        return cmq("apply", file.name)
+
+
+def _description(topic, queue, settings=None, **subscription):
+    return {"queues": {queue: settings or {}},
+            "topics": {topic: {"subscriptions": {"seeded": {"to": f"queue:{queue}", **subscription}}}}}
+
+
+def _seeded(aws, settings=None, **subscription):
+    """Returns a topic and a queue that is subscribed to it."""
+    topic, queue = fresh_name(), fresh_name()
+    _apply(_description(topic, queue, settings, **subscription))
+    return Topic(aws, arn_of("sns", topic)), aws.existing_queue(queue)
+
+
+def without_a_size_in_the_file_the_sizes_of_amazon_hold(aws):
+    topic, queue = _seeded(aws)
+    assert queue.attributes()["MaximumMessageSize"] == str(MiB)
+    topic.publish("p" * 100 * KiB)
+    queue.send("s" * MiB)
+    assert [len(body) for body in bodies(queue.drain(2))] == [100 * KiB, MiB]
+    assert aws.queue(queue.name, MaximumMessageSize=MiB).url == queue.url
+    shown = json.loads(cmq("queue", "show", queue.name, "-o", "json"))
+    assert (shown["max_message_size"], shown["sqs_sizes"]) == (64 * KiB, True)
+
+
+def a_size_that_is_given_holds_even_if_it_is_the_default(aws):
+    _, given = _seeded(aws, {"max_message_size": "64KiB"})
+    _, applied = _seeded(aws)
+    _apply({"queues": {applied.name: {"max_message_size": "64KiB"}}})
+    _, changed = _seeded(aws)
+    changed.set(MaximumMessageSize=64 * KiB)
+    for queue in (given, applied, changed):
+        assert queue.attributes()["MaximumMessageSize"] == str(64 * KiB)
+        with refused("InvalidParameterValue"):
+            queue.send("x" * (64 * KiB + 1))
+
+
+def subscribe_takes_over_the_subscription_of_the_file(aws):
+    topic, queue = _seeded(aws)
+    arn = topic.subscribe(queue).arn
+    assert arn == f"{topic.arn}:seeded" == topic.subscribe(queue).arn
+    assert [one["SubscriptionArn"] for one in topic.subscriptions()] == [arn]
+    assert "changed " not in _apply(_description(topic.name, queue.name)).replace("unchanged ", "")
+    topic.publish("once")
+    assert [json.loads(body)["Message"] for body in bodies(queue.drain(1))] == ["once"]
+    with refused("InvalidParameter"):
+        topic.subscribe(queue, RawMessageDelivery=True)
+    Subscription(aws, arn, queue).call("Unsubscribe")
+    assert topic.subscriptions() == []
+
+
+def a_subscription_that_is_taken_over_keeps_its_filter_unless_one_is_given(aws):
+    for given, expected in (({}, ["red"]), ({"FilterPolicy": {"color": ["blue"]}}, ["blue"])):
+        topic, queue = _seeded(aws, filter_policy='{"color": ["red"]}')
+        topic.raw_queue(queue, **given)
+        for color in ("red", "blue"):
+            topic.publish(color, MessageAttributes={"color": string(color)})
+        assert bodies(queue.drain(1)) == expected
+
+
+def a_subscription_with_tags_is_not_taken_over(aws):
+    topic, queue = _seeded(aws, tag=["sport"])
+    assert topic.subscribe(queue, RawMessageDelivery=True).arn != f"{topic.arn}:seeded"
+    topic.publish("once")
+    assert bodies(queue.drain(1)) == ["once"]
+
+
+def a_file_can_be_applied_while_a_redrive_policy_names_a_deleted_queue(aws):
+    (_, source), dead = _seeded(aws), aws.queue()
+    source.set(RedrivePolicy={"deadLetterTargetArn": dead.arn, "maxReceiveCount": 1})
+    dead.call("DeleteQueue")
+    _apply({"queues": {source.name: {"visibility_timeout": "5s"}}})
+    assert source.attributes()["VisibilityTimeout"] == "5"
+    assert json.loads(source.attributes()["RedrivePolicy"])["deadLetterTargetArn"] == dead.arn
