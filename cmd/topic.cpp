@@ -58,7 +58,7 @@ struct TopicCreate final : TopicCommand {
             "If the topic already exists with these attributes, nothing changes; if its attributes "
             "differ, the exit status is 7.");
         arguments.required("topic", topic,
-                           "topic name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
+                           "topic name: up to 256 letters, digits, '-' or '_'; may end in .fifo");
         arguments.flag("--by-routing-key", by_routing_key,
                        "filter by routing key instead of tags; cannot be changed later");
         attributes.describe(arguments);

@@ -32,10 +32,6 @@ Checked<const Json*> members_in(const Json* all, std::string_view name, Json::va
                                 Json(each).type_name() + 's');
 }
 
-std::ptrdiff_t characters_in(std::string_view text) {
-    return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
-}
-
 Step ask_for_more_names(broker::Namespace space, std::string_view prefix, std::uint64_t offset,
                         std::set<std::string> found,
                         std::function<Next(std::vector<std::string>)> then) {
@@ -233,8 +229,10 @@ Checked<std::vector<std::pair<std::string_view, Input>>> Input::map_of_objects(
     return all;
 }
 
-std::string Talk::new_uuid() {
-    const auto digits = hex_sha256(random + std::to_string(++uuids));
+std::string Talk::new_uuid() { return uuid_of(random + std::to_string(++uuids)); }
+
+std::string uuid_of(std::string_view seed) {
+    const auto digits = hex_sha256(seed);
     return digits.substr(0, 8) + '-' + digits.substr(8, 4) + "-4" + digits.substr(12, 3) + "-8" +
            digits.substr(15, 3) + '-' + digits.substr(18, 12);
 }
@@ -348,7 +346,7 @@ Step ask_for_names(broker::Namespace space, std::string_view prefix,
 Checked<std::string> cut_page(std::vector<std::string>& names, std::string_view token,
                               std::size_t size) {
     const auto first = base64url_decode(token);
-    if (!first || (!token.empty() && !broker::is_queue_name(*first)))
+    if (!first || (!token.empty() && !broker::is_topic_name(*first)))
         return refuse(errors::invalid, "NextToken is not one that was given out.");
     names.erase(names.begin(), std::ranges::lower_bound(names, *first));
     if (names.size() <= size) return std::string();
@@ -428,6 +426,10 @@ Checked<void> check_encryption(const Talk& talk, std::string_view name, std::str
         errors::attribute_value,
         std::string(name) +
             ": the broker does not encrypt what it stores. Use an encrypted file system.");
+}
+
+std::ptrdiff_t characters_in(std::string_view text) {
+    return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
 }
 
 std::vector<std::string_view> split(std::string_view text, char separator) {

@@ -63,6 +63,10 @@ struct Talk {
 
     std::deque<std::string> kept{};
     std::uint64_t uuids = 0;
+    const Options* options = nullptr;  // only for the first step
+    const auth::Credentials* credentials = nullptr;
+    std::string_view key_id{};  // of the client
+    bool is_link = false;       // the request has a token instead of a signature (link_token.h)
 };
 
 /// The key decides the namespace, so this is the only account; others in a request are ignored.
@@ -162,6 +166,9 @@ Checked<Json> object_in(std::string_view name, std::string_view value);
 /// Nothing is encrypted, so only a broker in development accepts the attributes that ask for it.
 Checked<void> check_encryption(const Talk& talk, std::string_view name, std::string_view value);
 
+/// Returns a UUID that looks random, and follows from `seed`.
+std::string uuid_of(std::string_view seed);
+std::ptrdiff_t characters_in(std::string_view text);  // of UTF-8
 std::vector<std::string_view> split(std::string_view text, char separator);
 /// Whether it is not empty, and has only ASCII letters, digits and `others`.
 bool has_only(std::string_view text, std::string_view others);

@@ -8,7 +8,7 @@
 namespace cmq::amazon {
 namespace {
 
-constexpr std::size_t type_bytes_max = 256, token_bytes_max = 128;
+constexpr std::size_t type_bytes_max = 256, token_bytes_max = 128, list_bytes_max = 262'144;
 
 bool is_attribute_name(std::string_view name) {
     if (name.size() > broker::attribute_name_bytes_max || !has_only(name, "-_.")) return false;
@@ -24,7 +24,13 @@ bool is_type(std::string_view type) {
            type.size() <= type_bytes_max && !type.ends_with('.') && is_xml_text(type);
 }
 
-Checked<Attribute> attribute_in(std::string_view name, Input input) {
+bool is_number_list(std::string_view text) {
+    const auto list = Json::parse(text, nullptr, false);
+    return list.is_array() &&
+           std::ranges::all_of(list, [](const Json& one) { return one.is_number(); });
+}
+
+Checked<Attribute> attribute_in(std::string_view name, Input input, Dialect dialect) {
     const auto wrong = [name](const char* why) {
         return refuse(errors::invalid_attribute,
                       "The message attribute " + quoted_text(name) + why);
@@ -42,7 +48,10 @@ Checked<Attribute> attribute_in(std::string_view name, Input input) {
     auto value = attribute.is_binary() ? base64_decode(given) : std::string(given);
     if (!value) return wrong(" is not Base64.");
     if (!is_xml_text(given)) return wrong(" has characters that a message may not have.");
-    if (type.starts_with("Number") && !parse_decimal(given)) return wrong(" is not a number.");
+    const bool is_list = dialect == Dialect::sns_query && type == "Number.Array" &&
+                         given.size() <= list_bytes_max && is_number_list(given);
+    if (type.starts_with("Number") && !is_list && !parse_decimal(given))
+        return wrong(" is not a number.");
     attribute.value = *std::move(value);
     return attribute;
 }
@@ -75,13 +84,17 @@ std::string envelope_head(std::string_view id) {
 
 std::string Attribute::text() const { return is_binary() ? base64_encode(value) : value; }
 
-Checked<MessageAttributes> attributes_in(Input input, std::string_view name) {
+Checked<MessageAttributes> attributes_in(Input input, std::string_view name, Dialect dialect) {
     const auto given = CMQ_TRY(input.map_of_objects(name));
-    if (given.size() > broker::message_attributes_max)
-        return refuse(errors::invalid_attribute, "A message may have 10 attributes, and this has " +
+    const auto most = dialect == Dialect::sns_query ? broker::notification_attributes_max
+                                                    : broker::message_attributes_max;
+    if (given.size() > most)
+        return refuse(errors::invalid_attribute, "A message may have " + std::to_string(most) +
+                                                     " attributes, and this has " +
                                                      std::to_string(given.size()) + '.');
     MessageAttributes all;
-    for (const auto& [own, value] : given) all.push_back(CMQ_TRY(attribute_in(own, value)));
+    for (const auto& [own, value] : given)
+        all.push_back(CMQ_TRY(attribute_in(own, value, dialect)));
     return all;
 }
 
@@ -121,7 +134,7 @@ Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool
         return refuse(errors::contents,
                       "A message may have the characters #x9, #xA, #xD, #x20 to #xD7FF, #xE000 to "
                       "#xFFFD, and #x10000 to #x10FFFF.");
-    content.attributes = CMQ_TRY(attributes_in(input, "MessageAttributes"));
+    content.attributes = CMQ_TRY(attributes_in(input, "MessageAttributes", talk.dialect));
     content.bytes = content.body.size();
     auto& stored = content.properties.attributes;
     for (const auto& attribute : content.attributes) {

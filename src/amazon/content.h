@@ -17,8 +17,8 @@ inline constexpr std::int64_t delay_seconds_max = 900, wait_seconds_max = 20;
 inline constexpr std::size_t trace_bytes_max = 1'024;  // of AWSTraceHeader
 inline constexpr std::string_view trace_note = "AWS.TraceHeader",
                                   dedup_note = "AWS.DeduplicationId";
-/// The id that SNS gave to a message. Its envelope begins with envelope_head(id).
-inline constexpr std::string_view notification_note = "AWS.NotificationId";
+using broker::notification_note;
+/// Returns how the envelope of the notification with this id begins.
 std::string envelope_head(std::string_view id);
 
 struct Attribute {
@@ -30,8 +30,10 @@ struct Attribute {
 };
 using MessageAttributes = std::vector<Attribute>;  // sorted by name
 
-/// Returns the attributes in the parameter `name`. errors  invalid_attribute.
-Checked<MessageAttributes> attributes_in(Input input, std::string_view name);
+/// Returns the attributes in the parameter `name`. SNS takes more of them than SQS, and the type
+/// Number.Array. errors  invalid_attribute.
+Checked<MessageAttributes> attributes_in(Input input, std::string_view name,
+                                         Dialect dialect = Dialect::sqs_json);
 /// Returns the attributes of a stored message. A value that is not valid in XML is made binary.
 MessageAttributes attributes_in(const broker::Properties& properties);
 /// The checksum that clients compare. Source: SQS Developer Guide, "Message metadata".

@@ -7,6 +7,7 @@
 #include "amazon/browsers.h"
 #include "amazon/content.h"
 #include "amazon/kept.h"
+#include "amazon/link_token.h"
 #include "amazon/signature.h"
 #include "base/text.h"
 #include "protocol/form.h"
@@ -131,6 +132,8 @@ bool is_amazon(const Request& request) {
            request.query.find("X-Amz-Algorithm=") != request.query.npos ||
            begins_with_parameter(request, sqs_version) ||
            begins_with_parameter(request, sns_version) ||
+           begins_with_parameter(request, "Action=ConfirmSubscription&") ||
+           begins_with_parameter(request, "Action=Unsubscribe&SubscriptionArn=") ||
            begins_with_parameter(request, sts_version);
 }
 
@@ -159,6 +162,9 @@ struct Conversation::Parts {
                const Options& options) {
         if (!request.header("X-Amz-Target").empty()) talk.dialect = Dialect::sqs_json;
         auto query = CMQ_TRY(form_in(request.query));
+        talk.options = &options;
+        talk.credentials = &credentials;
+        if (const auto link = link_in(request, query)) return follow(*link, credentials);
         const auto claim = CMQ_TRY(claim_or_default(request, query, options));
         if (claim.service == "sns" && talk.dialect != Dialect::sqs_json)
             talk.dialect = Dialect::sns_query;
@@ -182,6 +188,21 @@ struct Conversation::Parts {
         if (!action)
             return refuse(errors::unknown_action,
                           "This broker has no action " + quoted_text(name) + ". See cmq-sqs(7).");
+        talk.key_id = key;
+        return action->begin(talk);
+    }
+
+    /// Serves a SubscribeURL or an UnsubscribeURL.
+    Next follow(const auth::Parameters& link, const auth::Credentials& credentials) {
+        talk.dialect = Dialect::sns_query;
+        const auto owner = CMQ_TRY(verify_link(link, credentials));
+        talk.key_id = key = owner.id;
+        talk.space = owner.space;
+        talk.is_link = true;
+        talk.parameters = CMQ_TRY(input_of(link, talk.dialect));
+        const auto name = CMQ_TRY(talk.input().required("Action"));
+        if (name != "ConfirmSubscription" && name != "Unsubscribe") return refuse_token();
+        action = find_action(talk.dialect, name);
         return action->begin(talk);
     }
 

@@ -16,6 +16,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,6 +71,10 @@ struct Options {
     std::string development_key{};
     std::vector<std::string> cors_origins{};  // of web pages that may use that key; "*": all
     std::vector<std::string> names{};         // of this host; see amazon/browsers.h
+    /// Whether subscriptions may not push to a host. Null: they may push to any.
+    std::function<bool(const std::string& host)> refuses_host{};
+    /// Returns the version that is in force. Null: the latest.
+    std::function<broker::FormatVersion()> format{};
 };
 
 /// Used by one thread at a time.
@@ -80,6 +85,7 @@ public:
     ~Conversation();
 
     /// Checks the signature first: a request without a valid one learns nothing else.
+    /// `credentials` outlive the conversation.
     Turn begin(const Request& request, const auth::Credentials& credentials, const Options& options,
                Stamp now);
     /// `answers` are those to the calls of the last turn, in their order.

@@ -43,7 +43,8 @@ inline constexpr Kind no_signature{"MissingAuthenticationToken", 403},
     long_batch{"BatchRequestTooLong", 400, "AWS.SimpleQueueService.BatchRequestTooLong"},
     entry_id{"InvalidBatchEntryId", 400, "AWS.SimpleQueueService.InvalidBatchEntryId"},
     same_ids{"BatchEntryIdsNotDistinct", 400, "AWS.SimpleQueueService.BatchEntryIdsNotDistinct"},
-    over_limit{"OverLimit", 403}, throttled{"RequestThrottled", 403, {}, "Throttling"},
+    not_authorized{"AuthorizationError", 403}, over_limit{"OverLimit", 403},
+    throttled{"RequestThrottled", 403, {}, "Throttling"},
     unknown_outcome{"InternalFailure", 500, {}, "InternalError"},
     unavailable{"ServiceUnavailable", 503};
 

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "amazon/content.h"
+#include "amazon/envelope.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
@@ -170,7 +171,9 @@ Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery
     const auto notification = properties.find(notification_note);
     const bool is_envelope = !notification.empty() && body.starts_with(envelope_head(notification));
     const bool is_text = is_xml_text(body);
-    const auto text = is_text ? std::string(body) : base64_encode(body);
+    const auto text = !is_text      ? base64_encode(body)
+                      : is_envelope ? addressed_to_queue(body, properties, queue, delivery)
+                                    : std::string(body);
     Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
                  {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
                  {"MD5OfBody", hex_md5(text)},

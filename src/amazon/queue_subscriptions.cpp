@@ -1,4 +1,5 @@
 #include "amazon/queue_subscriptions.h"
+#include "amazon/envelope.h"
 
 #include <memory>
 #include <optional>
@@ -93,7 +94,41 @@ Step look_for_queue_subscription(Talk& talk, const std::shared_ptr<QueueSubscrib
         });
 }
 
+Step end_by_queue(Talk& talk, broker::SubscriptionName named, std::uint64_t offset) {
+    broker::Describe page{broker::Kind::subscription, named.topic, {}};
+    page.offset = offset;
+    page.limit = broker::subscription_page_max;
+    const auto look = [&talk, named, offset](const broker::Outcome& outcome) -> Next {
+        if (is_refused(outcome, broker::Reason::topic_missing)) return finish();
+        if (!outcome) return refuse(outcome.error());
+        const auto& found = std::get<broker::Described>(*outcome);
+        for (const auto& one : found.subscriptions)
+            if (one.protocol == broker::Protocol::queue &&
+                one.content == broker::Content::envelope &&
+                subscription_name_for(one.address) == named.name)
+                return after_removing(
+                    {broker::Command{talk.space,
+                                     broker::Unsubscribe{named.topic, talk.keep(one.name)}}},
+                    finish());
+        const auto next = offset + found.subscriptions.size();
+        if (next == offset || next >= found.total) return finish();
+        return end_by_queue(talk, named, next);
+    };
+    return attempt(broker::Query{talk.space, page}, look);
+}
+
 }  // namespace
+
+Step end_subscription(Talk& talk, broker::SubscriptionName named) {
+    return attempt(broker::Command{talk.space, broker::Unsubscribe{named.topic, named.name}},
+                   [&talk, named](const broker::Outcome& outcome) -> Next {
+                       if (is_refused(outcome, broker::Reason::subscription_missing))
+                           return end_by_queue(talk, named, 0);
+                       if (outcome || is_refused(outcome, broker::Reason::topic_missing))
+                           return finish();
+                       return refuse(outcome.error());
+                   });
+}
 
 Step finish_subscribed(const Talk& talk, std::string_view topic, std::string_view name) {
     return finish({{"SubscriptionArn", (talk.arn_of("sns", topic) + ':').append(name)}});

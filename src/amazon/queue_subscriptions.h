@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "amazon/action.h"
+#include "broker/attributes.h"
 
 namespace cmq::amazon {
 
@@ -21,5 +22,9 @@ using CompareSubscription = std::function<Next(const broker::SubscriptionView&)>
 /// the request names.
 Step subscribe_queue(Talk& talk, const broker::Subscribe& command,
                      const broker::SetSubscription& given, CompareSubscription compare);
+
+/// Unsubscribe; a subscription that does not exist is no error. The envelopes in a queue call its
+/// subscription by subscription_name_for, so that name also finds one that another API made.
+Step end_subscription(Talk& talk, broker::SubscriptionName named);
 
 }  // namespace cmq::amazon

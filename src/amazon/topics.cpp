@@ -1,28 +1,32 @@
-// The actions of SNS: topics, subscriptions of queues, and publishing.
+// The actions of SNS: topics, subscriptions, and publishing.
 #include <algorithm>
 #include <array>
 #include <set>
 
 #include "amazon/content.h"
+#include "amazon/envelope.h"
 #include "amazon/kept.h"
 #include "amazon/queue_subscriptions.h"
+#include "amazon/redrive_policy.h"
+#include "amazon/web_subscriptions.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
+#include "broker/confirmation.h"
 #include "broker/policy.h"
 
 namespace cmq::amazon {
 namespace {
 
 constexpr std::size_t notification_bytes_max = 262'144;  // and of a batch
-constexpr std::size_t subject_bytes_max = 100;
+constexpr std::ptrdiff_t subject_characters_max = 100;
 constexpr std::size_t list_size = 100;
 
 broker::Namespace topics_of(const Talk& talk) { return space_of(talk.space, broker::Kind::topic); }
 
 Checked<std::string_view> topic_in(const Talk& talk, const std::string& parameter = "TopicArn") {
     const auto name = name_in(CMQ_TRY(talk.input().required(parameter)), "sns");
-    if (name && broker::is_queue_name(*name)) return *name;
+    if (name && broker::is_topic_name(*name)) return *name;
     return refuse(errors::invalid, parameter + " must be the ARN of a topic.");
 }
 
@@ -95,10 +99,10 @@ Checked<void> compare_tags(const Input::Pairs& given, const broker::Attributes& 
 
 Next create_topic(Talk& talk) {
     const auto topic = CMQ_TRY(talk.input().required("Name"));
-    if (!broker::is_queue_name(topic))
+    if (!broker::is_topic_name(topic))
         return refuse(
             errors::invalid,
-            "Name has 1 to 80 letters, digits, hyphens or underscores, and may end in .fifo.");
+            "Name has 1 to 256 letters, digits, hyphens or underscores, and may end in .fifo.");
     auto attributes = CMQ_TRY(talk.input().map_of_texts("Attributes"));
     if (std::ranges::count(attributes, "FifoTopic", &Input::Pairs::value_type::first) == 0)
         attributes.emplace_back("FifoTopic", "false");
@@ -166,12 +170,8 @@ Next get_topic_attributes(Talk& talk) {
     return ask_for_topic(talk, topic, [&talk, topic](const broker::TopicView& view) -> Next {
         auto all = topic_settings(talk, topic, view.queue.attributes);
         const auto arn = CMQ_TRY(talk.input().required("TopicArn"));
-        all.update(Json{{"TopicArn", arn},
-                        {"Owner", account},
-                        {"SubscriptionsConfirmed", std::to_string(view.subscriptions)},
-                        {"SubscriptionsPending", "0"},
-                        {"SubscriptionsDeleted", "0"}});
-        return finish({{"Attributes", all}});
+        all.update(Json{{"TopicArn", arn}, {"Owner", account}});
+        return finish_with_counts(talk, topic, all);
     });
 }
 
@@ -227,29 +227,35 @@ Next list_tags_for_resource(Talk& talk) {
 Checked<broker::SubscriptionName> subscription_in(const Talk& talk) {
     const auto parts =
         split(name_in(CMQ_TRY(talk.input().required("SubscriptionArn")), "sns").value_or(""), ':');
-    if (parts.size() == 2 && broker::is_queue_name(parts[0]) && has_only(parts[1], "-_"))
+    if (parts.size() == 2 && broker::is_topic_name(parts[0]) && has_only(parts[1], "-_"))
         return broker::SubscriptionName{parts[0], parts[1]};
     return refuse(errors::invalid, "SubscriptionArn must be the ARN of a subscription.");
 }
 
-/// It follows from the queue, so that subscribing again finds the same subscription.
-std::string subscription_name_for(std::string_view queue) {
-    return "sqs-" + std::string(queue.substr(0, std::min<std::size_t>(queue.find('.'), 40))) + '-' +
-           hex_sha256(queue).substr(0, 12);
-}
-
 /// Subscriptions made through another API may have protocols that SNS does not have.
-Json subscription_of(const Talk& talk, std::string_view topic, const std::string& name,
-                     broker::Protocol protocol, const std::string& address) {
-    const bool is_queue = protocol == broker::Protocol::queue;
-    const bool is_web = protocol == broker::Protocol::http;
-    return {{"SubscriptionArn", talk.arn_of("sns", topic) + ':' + name},
+Json subscription_of(const Talk& talk, std::string_view topic,
+                     const broker::SubscriptionView& view) {
+    const bool is_queue = view.protocol == broker::Protocol::queue;
+    const bool is_web = view.protocol == broker::Protocol::http;
+    return {{"SubscriptionArn", talk.arn_of("sns", topic) + ':' + view.name},
             {"TopicArn", talk.arn_of("sns", topic)},
             {"Owner", account},
             {"Protocol", is_queue ? "sqs"
-                         : is_web ? address.substr(0, address.find(':'))
+                         : is_web ? view.address.substr(0, view.address.find(':'))
                                   : "cmq"},
-            {"Endpoint", is_queue ? talk.arn_of("sqs", address) : address}};
+            {"Endpoint", is_queue ? talk.arn_of("sqs", view.address) : shown_endpoint(view)}};
+}
+
+/// A subscription that its endpoint has ended does not exist for SNS.
+Step ask_for_subscription(const Talk& talk, broker::SubscriptionName named,
+                          const std::function<Next(const broker::SubscriptionView&)>& then) {
+    return ask<broker::SubscriptionView>(
+        broker::Query{talk.space, broker::GetSubscription{named.topic, named.name}},
+        [then](const broker::SubscriptionView& view) -> Next {
+            if (view.attributes.confirmation != broker::confirmation::unsubscribed)
+                return then(view);
+            return refuse({broker::Reason::subscription_missing, {}});
+        });
 }
 
 /// Checks what only SNS limits. The broker checks the rest, and knows the scope.
@@ -262,12 +268,15 @@ Checked<void> check_filter_policy(std::string_view text) {
     return refuse(errors::invalid, "Invalid parameter: FilterPolicy: " + checked.error().message);
 }
 
-Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attributes) {
+Checked<broker::SetSubscription> subscription_changes(Talk& talk, std::string_view topic,
+                                                      const Input::Pairs& attributes) {
     broker::SetSubscription set;
     for (const auto& [name, value] : attributes)
         if (name == "RawMessageDelivery") {
             set.content = CMQ_TRY(truth_in(name, value)) ? broker::Content::simplified
                                                          : broker::Content::envelope;
+        } else if (name == "RedrivePolicy") {
+            CMQ_TRY(set_redrive_policy(talk, topic, value, set.attributes));
         } else if (name == "FilterPolicy") {
             CMQ_TRY(check_filter_policy(value));
             set.policy = value == "{}" ? "" : value;
@@ -285,18 +294,20 @@ Checked<broker::SetSubscription> subscription_changes(const Input::Pairs& attrib
 
 Next subscribe(Talk& talk) {
     const auto topic = CMQ_TRY(topic_in(talk));
-    if (CMQ_TRY(talk.input().required("Protocol")) != "sqs")
-        return refuse(errors::invalid,
-                      "The only Protocol here is sqs. For a web server: cmq subscribe --to URL.");
+    const auto protocol = CMQ_TRY(talk.input().required("Protocol"));
+    if (protocol != "sqs" && protocol != "http" && protocol != "https")
+        return refuse(errors::invalid, "Protocol must be sqs, http or https here.");
+    const auto attributes = CMQ_TRY(talk.input().map_of_texts("Attributes"));
+    const auto given = CMQ_TRY(subscription_changes(talk, topic, attributes));
+    if (protocol != "sqs") return subscribe_by_web(talk, topic, protocol, given);
     const auto queue = name_in(CMQ_TRY(talk.input().required("Endpoint")), "sqs");
     if (!queue || !broker::is_queue_name(*queue))
         return refuse(errors::invalid, "Endpoint must be the ARN of a queue.");
     if (broker::is_fifo_name(*queue) && !broker::is_fifo_name(topic))
         return refuse(errors::invalid, "A FIFO queue can subscribe only to a FIFO topic.");
-    const auto attributes = CMQ_TRY(talk.input().map_of_texts("Attributes"));
-    const auto given = CMQ_TRY(subscription_changes(attributes));
     const auto name = talk.keep(subscription_name_for(*queue));
     broker::Subscribe command{topic, name, {broker::Protocol::queue, *queue, {}}};
+    command.attributes = given.attributes;
     command.content = given.content.value_or(broker::Content::envelope);
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
@@ -310,7 +321,8 @@ Next subscribe(Talk& talk) {
         if (given.content.value_or(present.content) == present.content &&
             !contradicts(present.attributes.kept, attributes) &&
             (!given.policy || is_same_json(*given.policy, present.policy)) &&
-            given.policy_of_body.value_or(present.policy_of_body) == present.policy_of_body)
+            given.policy_of_body.value_or(present.policy_of_body) == present.policy_of_body &&
+            has_redrive_policy(present, given.attributes))
             return finish_subscribed(talk, topic, present.name);
         return refuse(errors::name_taken,
                       "The subscription exists already, with other attributes.");
@@ -318,22 +330,28 @@ Next subscribe(Talk& talk) {
     return subscribe_queue(talk, command, given, compare);
 }
 
+Next confirm_subscription(Talk& talk) { return confirm_by_token(talk, CMQ_TRY(topic_in(talk))); }
+
 Next unsubscribe(Talk& talk) {
     const auto [topic, name] = CMQ_TRY(subscription_in(talk));
-    return after_removing({broker::Command{talk.space, broker::Unsubscribe{topic, name}}},
-                          finish());
+    if (talk.is_link) return unsubscribe_by_link(talk, {topic, name});
+    return end_subscription(talk, {topic, name});
 }
 
 Next get_subscription_attributes(Talk& talk) {
     const auto named = CMQ_TRY(subscription_in(talk));
-    const broker::Query query{talk.space, broker::GetSubscription{named.topic, named.name}};
-    return ask<broker::SubscriptionView>(
-        query, [&talk, named](const broker::SubscriptionView& view) -> Next {
-            auto all = subscription_of(talk, named.topic, view.name, view.protocol, view.address);
+    return ask_for_subscription(
+        talk, named, [&talk, named](const broker::SubscriptionView& view) -> Next {
+            auto all = subscription_of(talk, named.topic, view);
             all["RawMessageDelivery"] =
                 view.content == broker::Content::simplified ? "true" : "false";
-            all["PendingConfirmation"] = "false";
-            all["ConfirmationWasAuthenticated"] = "true";
+            const auto& state = view.attributes.confirmation;
+            const bool is_pending = state == broker::confirmation::pending;
+            all["PendingConfirmation"] = is_pending ? "true" : "false";
+            all["ConfirmationWasAuthenticated"] =
+                is_pending || state == broker::confirmation::confirmed ? "false" : "true";
+            if (const auto redrive = redrive_policy_of(talk, view); !redrive.empty())
+                all["RedrivePolicy"] = redrive;
             if (!view.policy.empty()) all["FilterPolicy"] = view.policy;
             if (!view.policy.empty() || view.policy_of_body)
                 all["FilterPolicyScope"] =
@@ -346,17 +364,21 @@ Next get_subscription_attributes(Talk& talk) {
 Next set_subscription_attributes(Talk& talk) {
     const auto named = CMQ_TRY(subscription_in(talk));
     const auto attribute = CMQ_TRY(attribute_to_set(talk));
-    auto set = CMQ_TRY(subscription_changes(attribute));
+    auto set = CMQ_TRY(subscription_changes(talk, named.topic, attribute));
     set.topic = named.topic;
     set.name = named.name;
-    const broker::Query query{talk.space, broker::GetSubscription{named.topic, named.name}};
-    return ask<broker::SubscriptionView>(
-        query, [&talk, set, attribute](const broker::SubscriptionView& view) mutable -> Next {
-            if (set.content && view.protocol != broker::Protocol::queue)
-                return refuse(errors::invalid,
-                              "Here only the subscription of a queue has RawMessageDelivery.");
+    return ask_for_subscription(
+        talk, named, [&talk, set, attribute](const broker::SubscriptionView& view) mutable -> Next {
             if (is_kept_for_subscription(attribute.front().first))
                 set.attributes.kept = CMQ_TRY(with_kept(talk, view.attributes.kept, attribute));
+            if (view.protocol == broker::Protocol::queue)
+                return finish_with(broker::Command{talk.space, set});
+            if (set.content && view.attributes.confirmation.empty())
+                return refuse(errors::invalid,
+                              "RawMessageDelivery is for the subscription of a queue, or one that "
+                              "was made through SNS.");
+            if (set.content == broker::Content::envelope) set.content = broker::Content::json;
+            set.attributes = with_dead_letters(set.attributes, view.attributes);
             return finish_with(broker::Command{talk.space, set});
         });
 }
@@ -374,17 +396,21 @@ Step list_on(Talk& talk, std::shared_ptr<Listing> listing) {
     if (found.size() == list_size)
         return finish({{"Subscriptions", found},
                        {"NextToken", topics.front() + ':' + std::to_string(offset)}});
-    const broker::ListSubscriptions page{topics.front(), {}, offset, list_size - found.size()};
+    const broker::Describe page{broker::Kind::subscription, topics.front(), {}, {}, offset,
+                                list_size - found.size()};
     return attempt(
         broker::Query{talk.space, page}, [&talk, listing](const broker::Outcome& outcome) -> Next {
             const bool is_gone = is_refused(outcome, broker::Reason::topic_missing) &&
                                  !talk.input().find("TopicArn");
             if (!outcome && !is_gone) return refuse(outcome.error());
-            const auto list =
-                is_gone ? broker::SubscriptionList{} : std::get<broker::SubscriptionList>(*outcome);
-            for (const auto& one : list.subscriptions)
-                listing->found.push_back(subscription_of(talk, listing->topics.front(), one.name,
-                                                         one.protocol, one.address));
+            const auto list = is_gone ? broker::Described{} : std::get<broker::Described>(*outcome);
+            for (const auto& one : list.subscriptions) {
+                const auto& state = one.attributes.confirmation;
+                if (state == broker::confirmation::unsubscribed) continue;
+                listing->found.push_back(subscription_of(talk, listing->topics.front(), one));
+                if (state == broker::confirmation::pending)
+                    listing->found.back()["SubscriptionArn"] = "PendingConfirmation";
+            }
             listing->offset += list.subscriptions.size();
             if (listing->offset >= list.total) {
                 listing->topics.pop_front();
@@ -420,12 +446,14 @@ Next list_subscriptions(Talk& talk) {
 
 // Publishing.
 
-/// With the MessageStructure json a message has a text for each protocol.
-Checked<std::string_view> text_for_queues(Talk& talk, Input input, std::string_view message) {
+/// With the MessageStructure json a message has a text for each protocol. The one for queues
+/// becomes its body, and those for web servers become notes.
+Checked<void> choose_texts(Talk& talk, Input input, Content& content) {
     const auto structure = CMQ_TRY(input.text("MessageStructure"));
-    if (!structure) return message;
-    const auto texts =
-        message.size() <= notification_bytes_max ? Json::parse(message, nullptr, false) : Json();
+    if (!structure) return {};
+    const auto texts = content.body.size() <= notification_bytes_max
+                           ? Json::parse(content.body, nullptr, false)
+                           : Json();
     const auto has = [&](const char* key) {
         return texts.contains(key) && texts.at(key).is_string();
     };
@@ -433,39 +461,46 @@ Checked<std::string_view> text_for_queues(Talk& talk, Input input, std::string_v
         return refuse(errors::invalid,
                       "MessageStructure must be json, and Message a JSON object with a string as "
                       "\"default\".");
-    const auto text = talk.keep(texts.at(has("sqs") ? "sqs" : "default").get<std::string>());
-    if (text.empty() || !is_xml_text(text))
-        return refuse(
-            errors::invalid,
-            "The text for queues is empty, or has characters that a message may not have.");
-    return text;
+    const auto& format = talk.options->format;
+    const bool may_have_endpoints = !format || format() >= broker::amazon_format;
+    const auto* for_queues = has("sqs") ? "sqs" : "default";
+    for (const auto* key : {"sqs", "default", "http", "https"}) {
+        if (!has(key)) continue;
+        const auto text = talk.keep(texts.at(key).get<std::string>());
+        if (text.empty() || !is_xml_text(text))
+            return refuse(errors::invalid,
+                          "The text for " + quoted_text(key) +
+                              " is empty, or has characters that a message may not have.");
+        if (std::string_view(key) == for_queues) {
+            content.body = text;
+        } else if (may_have_endpoints) {
+            content.properties.attributes.emplace_back(
+                talk.keep(std::string(text_note).append(key)), text);
+        }
+    }
+    return {};
 }
 
-Checked<std::string> envelope_of(const Talk& talk, std::string_view topic, Input input,
-                                 const Content& content, std::string_view id) {
-    Json rest{{"TopicArn", talk.arn_of("sns", topic)},
-              {"Message", content.body},
-              {"Timestamp", to_rfc3339(talk.now)}};
-    if (const auto subject = CMQ_TRY(input.text("Subject"))) {
-        if (subject->empty() || subject->size() > subject_bytes_max ||
-            has_control_characters(*subject) || !is_xml_text(*subject))
-            return refuse(errors::invalid,
-                          "Subject has 1 to 100 bytes, and no control characters.");
-        rest["Subject"] = *subject;
-    }
-    for (const auto& one : content.attributes)
-        rest["MessageAttributes"][std::string(one.name)] = {{"Type", one.type},
-                                                            {"Value", one.text()}};
-    return envelope_head(id) + to_text(rest).substr(1);
+/// Returns an empty text if there is none.
+Checked<std::string_view> subject_in(Input input) {
+    const auto subject = CMQ_TRY(input.text("Subject"));
+    if (!subject) return std::string_view();
+    if (subject->empty() || characters_in(*subject) > subject_characters_max ||
+        has_control_characters(*subject) || !is_xml_text(*subject))
+        return refuse(errors::invalid,
+                      "Subject has 1 to 100 characters, and no control characters.");
+    return *subject;
 }
 
 /// A message that no subscription wants is no error.
 Checked<Work> publishing(Talk& talk, std::string_view topic, Input input) {
     const bool is_fifo = broker::is_fifo_name(topic);
     auto content = CMQ_TRY(content_in(talk, input, "Message", is_fifo));
-    content.body = CMQ_TRY(text_for_queues(talk, input, content.body));
+    CMQ_TRY(choose_texts(talk, input, content));
+    const auto subject = CMQ_TRY(subject_in(input));
     const auto id = talk.keep(talk.new_uuid());
-    auto envelope = CMQ_TRY(envelope_of(talk, topic, input, content, id));
+    auto envelope = envelope_of({id, talk.arn_of("sns", topic), talk.origin, subject, talk.now},
+                                content.body, content.properties);
     content.properties.attributes.emplace_back(notification_note, id);
     broker::Publish command{topic,
                             content.dedup_id,
@@ -520,6 +555,7 @@ std::span<const Action> topic_actions() {
         Action{"UntagResource", untag_resource, "SetTopicAttributes"},
         Action{"ListTagsForResource", list_tags_for_resource, "GetTopicAttributes"},
         Action{"Subscribe", subscribe, "Subscribe"},
+        Action{"ConfirmSubscription", confirm_subscription, "SetSubscriptionAttributes"},
         Action{"Unsubscribe", unsubscribe, "Unsubscribe"},
         Action{"GetSubscriptionAttributes", get_subscription_attributes,
                "GetSubscriptionAttributes"},

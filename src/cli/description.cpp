@@ -111,11 +111,12 @@ private:
     Status take_options(Wish& wish, const std::string& command, const Yaml& map,
                         TakeOther take_other) {
         const bool has_plain_name = command == "subscribe" || command == "schedule add";
-        if (!has_plain_name && !broker::is_queue_name(wish.name))
-            return all_.wrong(wish.place,
-                              in_quotes(wish.name) +
-                                  " is not a name: "
-                                  "up to 80 letters, digits, '-' or '_'; may end in .fifo");
+        const bool is_topic = command == "topic create";
+        if (!has_plain_name &&
+            !(is_topic ? broker::is_topic_name(wish.name) : broker::is_queue_name(wish.name)))
+            return all_.wrong(wish.place, in_quotes(wish.name) + " is not a name: up to " +
+                                              (is_topic ? "256" : "80") +
+                                              " letters, digits, '-' or '_'; may end in .fifo");
         if (has_plain_name && !broker::is_plain_name(wish.name))
             return all_.wrong(wish.place, in_quotes(wish.name) +
                                               " is not a name: a letter, then up to 63 letters, "

@@ -63,7 +63,7 @@ constexpr std::array modules{
     Module{10550, Code::exists, "a topic of that name exists already"},
     Module{10560, Code::not_found, "subscription does not exist"},
     Module{10590, Code::invalid,
-           "not a topic name: up to 80 letters, digits, '-' or '_'; may end in .fifo"},
+           "not a topic name: up to 256 letters, digits, '-' or '_'; may end in .fifo"},
     Module{10600, Code::not_found, "topic does not exist"},
     Module{10610, Code::throttled, "the limit of topics is reached"},
     Module{

@@ -212,10 +212,12 @@ Status Node::Parts::start_listeners() {
             [this](std::string_view host) { return tcp_routes.addresses(host); }},
         credentials, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
-    amazon_api = std::make_unique<server::AmazonApi>(
-        amazon::Options{options.amazon_timestamp_window, any_key, options.cors_origins,
-                        options.names},
-        credentials, *service, *loops);
+    amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,
+                                   options.names};
+    if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
+    amazon_options.format = [this] { return router->format(); };
+    amazon_api = std::make_unique<server::AmazonApi>(std::move(amazon_options), credentials,
+                                                     *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, neighbours ? &neighbours->links() : nullptr,
         [this](std::chrono::milliseconds pause, std::function<void()> task) {

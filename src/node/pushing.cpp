@@ -124,6 +124,8 @@ void Pushing::test(const broker::SubscriptionView& subscription, engine::Continu
     aimed.headers = subscription.attributes.headers;
     aimed.basic_auth = subscription.attributes.basic_auth;
     aimed.content_type = subscription.attributes.content_type;
+    aimed.confirmation = subscription.attributes.confirmation;
+    aimed.links = subscription.attributes.links;
     loops_.post([this, aimed, done = std::move(done)] {
         const auto begun = clock_.steady();
         auto letter = push::test_letter(aimed, clock_.wall());

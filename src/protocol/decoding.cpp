@@ -34,7 +34,7 @@ Decoded<std::string_view> topic_name(const Fields& fields) {
     const auto* parameter = fields.names("topicName") ? "topicName" : "TopicName";
     if (!fields.find(parameter)) return refuse(Row::missing, "topicName");
     const auto name = *fields.find(parameter);
-    if (!broker::is_queue_name(name)) return refuse(broker::Reason::topic_name_format, "topicName");
+    if (!broker::is_topic_name(name)) return refuse(broker::Reason::topic_name_format, "topicName");
     return name;
 }
 
@@ -60,7 +60,7 @@ Decoded<Place> place_of(const Fields& fields, broker::Namespace space) {
 Decoded<Place> place_named(std::string_view name, broker::Namespace space) {
     if (broker::is_queue_name(name)) return Place{space, name};
     const auto parts = broker::subscription_in(name);
-    if (!parts || !broker::is_queue_name(parts->topic) || !broker::is_plain_name(parts->name))
+    if (!parts || !broker::is_topic_name(parts->topic) || !broker::is_plain_name(parts->name))
         return refuse(broker::Reason::queue_name_format, "queueName");
     return Place{broker::space_of(space, broker::Kind::subscription), name};
 }

@@ -83,7 +83,7 @@ template <Bodies how_many>
 Decoded<Call> publish(const Message& message, broker::Namespace space) {
     const auto topic = CMQ_TRY(text_of(message, 1, "topicName"));
     broker::Publish publish{topic, {}, {}, bodies_in(message, how_many)};
-    if (!broker::is_queue_name(publish.topic))
+    if (!broker::is_topic_name(publish.topic))
         return refuse(broker::Reason::topic_name_format, "topicName");
     publish.properties.tags = message.all_bytes(3);
     std::erase(publish.properties.tags, "");

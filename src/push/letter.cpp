@@ -5,13 +5,16 @@
 #include <chrono>
 #include <tuple>
 
+#include "amazon/envelope.h"
 #include "auth/signature.h"
 #include "base/text.h"
 #include "broker/codec.h"
 #include "broker/limits.h"
+#include "broker/trace_context.h"
 #include "protocol/form.h"
 #include "protocol/form_content.h"
 #include "protocol/json.h"
+#include "push/sns.h"
 #include "push/webhook.h"
 
 namespace cmq::push {
@@ -19,8 +22,6 @@ namespace {
 
 using protocol::base64_mark;
 using protocol::JsonWriter;
-
-constexpr std::chrono::seconds answer_time{15};
 
 /// W3C trace context uses its standard headers.
 bool is_trace(std::string_view name) { return name == "traceparent" || name == "tracestate"; }
@@ -109,6 +110,33 @@ void add_header(Letter& letter, std::string name, std::string value) {
     letter.request.headers.emplace_back(std::move(name), std::move(value));
 }
 
+/// SNS accepts attributes that do not fit into headers. Those beyond the limits of other publishes
+/// are left out.
+void add_attribute_headers(Letter& letter, const broker::Properties& properties) {
+    struct Room {
+        std::size_t count = 0;
+        std::int64_t bytes = 0;
+    };
+    Room own{broker::message_attributes_max, broker::attribute_bytes_max};
+    Room notes{broker::notes_max, broker::note_bytes_max};
+    const bool is_notification = !properties.find(broker::notification_note).empty();
+    for (const auto& attribute : properties.attributes) {
+        const auto& [name, value] = attribute;
+        if (has_control_characters(value)) continue;
+        if (name.starts_with(amazon::text_note) && is_notification) continue;
+        if (is_notification && attribute != base64_mark && !broker::is_trace_context(name, value)) {
+            auto& room = name.starts_with(broker::note_prefix) ? notes : own;
+            const auto bytes = std::ssize(name) + std::ssize(value);
+            if (room.count == 0 || bytes > room.bytes) continue;
+            --room.count;
+            room.bytes -= bytes;
+        }
+        add_header(letter,
+                   is_trace(name) ? std::string(name) : "x-cmq-attribute-" + std::string(name),
+                   std::string(value));
+    }
+}
+
 void add_content_type(Letter& letter, const broker::PushTarget& target, const char* fallback) {
     add_header(letter, "Content-Type",
                target.content_type.empty() ? fallback : target.content_type);
@@ -187,6 +215,7 @@ std::size_t fit_together(std::span<const Parcel> parcels) {
 
 Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parcel> parcels,
                           Stamp now) {
+    if (!target.confirmation.empty()) return notification_letter(target, parcels.front(), now);
     const auto url = CMQ_TRY(parse_url(target.address));
     const auto& [delivery, body] = parcels.front();
     auto properties = CMQ_TRY(broker::decode_properties(body.properties));
@@ -199,10 +228,7 @@ Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parc
     letter.request.method = "POST";
     letter.request.target = url.target;
     letter.request.timeout = answer_time;
-    for (const auto& [name, value] : properties.attributes)
-        add_header(letter,
-                   is_trace(name) ? std::string(name) : "x-cmq-attribute-" + std::string(name),
-                   std::string(value));
+    add_attribute_headers(letter, properties);
     if (target.protocol == broker::Protocol::function) {
         letter.request.body = records_of(target, delivery, body, properties);
         add_content_type(letter, target, "application/json");

@@ -3,6 +3,7 @@
 // Source: the CMQ API, section "HTTP push"; functions: cmq-topics(7).
 #pragma once
 
+#include <chrono>
 #include <span>
 #include <string>
 
@@ -11,6 +12,8 @@
 #include "net/http_client.h"
 
 namespace cmq::push {
+
+inline constexpr std::chrono::seconds answer_time{15};
 
 struct Letter {
     broker::Namespace space;

@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "base/log.h"
+#include "broker/confirmation.h"
 #include "broker/limits.h"
+#include "broker/retry.h"
 #include "push/retrying.h"
+#include "push/sns.h"
 
 namespace cmq::push {
 namespace {
@@ -45,6 +48,11 @@ void Push::hear(engine::PushNews news) {
 
 void Push::begin(const broker::PushTarget& target, bool anew) {
     auto& subscription = subscriptions_[target.id];
+    if (broker::confirmation::is_missing(target.confirmation)) {
+        const auto& lane = subscription.lanes.emplace_back(std::make_shared<Lane>());
+        lane->target = target;
+        return ask_to_confirm(lane, 1);
+    }
     for (std::int64_t number = 0; number < target.parallel; ++number) {
         auto lane = std::make_shared<Lane>();
         lane->target = target;
@@ -52,6 +60,34 @@ void Push::begin(const broker::PushTarget& target, bool anew) {
         subscription.lanes.push_back(lane);
         go_on(lane);
     }
+}
+
+/// Nothing records that the request was made: each leader repeats it, as does each change of the
+/// subscription. The lane is not kept alive, so that a node which stops does not wait for this.
+void Push::ask_to_confirm(const LanePointer& lane, unsigned attempt) {
+    auto letter = confirmation_letter(lane->target, ports_.wall());
+    if (!letter) return say(lane->target, letter.error().message);
+    const auto if_wanted = [weak = std::weak_ptr<Lane>(lane)] {
+        auto present = weak.lock();
+        return present && present->stage == Stage::works ? present : LanePointer();
+    };
+    const auto again = [this, if_wanted, attempt] {
+        if (const auto present = if_wanted()) ask_to_confirm(present, attempt + 1);
+    };
+    const auto answered = [this, if_wanted, again,
+                           attempt](const Result<net::HttpClient::Response>& response) {
+        const auto present = if_wanted();
+        if (!present) return;
+        const auto& target = present->target;
+        const auto failure = verdict_on(target, response).failure;
+        say(target, failure);
+        const auto pause = broker::retry_after(broker::Retry::backoff, attempt, {}, target.id);
+        if (failure.empty() || !pause) return;
+        ports_.run_after(
+            std::chrono::duration_cast<std::chrono::milliseconds>(*pause * time_scale_), again);
+    };
+    ports_.send(
+        *std::move(letter), [if_wanted] { return if_wanted() != nullptr; }, answered);
 }
 
 void Push::end(broker::QueueId id, Stage stage) {

@@ -82,6 +82,7 @@ private:
 
     void begin(const broker::PushTarget& target, bool anew);
     void end(broker::QueueId subscription, Stage stage);
+    void ask_to_confirm(const LanePointer& lane, unsigned attempt);
     void go_on(const LanePointer& lane);
     void receive(const LanePointer& lane);
     void received(const LanePointer& lane, broker::Answer answer);
