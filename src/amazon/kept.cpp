@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::string_view target_arn_label = "deadLetterTargetArn";
 
+/// The parameters of Subscribe that may be ARNs, with their services.
+constexpr std::array subscription_arns{std::pair{"TopicArn", "sns"}, std::pair{"Endpoint", "sqs"}};
+
 struct TopicChoice {
     std::string_view name, usual, other;
 };
@@ -43,6 +46,17 @@ void override_defaults(Json& defaults, const Json& given) {
         } else if (!value.is_null()) {
             defaults[name] = value;
         }
+}
+
+Json effective_topic_delivery(const Json& all) {
+    auto effective = object_or_empty(R"({"http": {
+        "defaultHealthyRetryPolicy": {
+            "minDelayTarget": 20, "maxDelayTarget": 20, "numRetries": 3, "numMaxDelayRetries": 0,
+            "numNoDelayRetries": 0, "numMinDelayRetries": 0, "backoffFunction": "linear"},
+        "disableSubscriptionOverrides": false,
+        "defaultRequestPolicy": {"headerContentType": "text/plain; charset=UTF-8"}}})");
+    override_defaults(effective, object_or_empty(all.value("DeliveryPolicy", "")));
+    return effective;
 }
 
 std::string value_unless_usual(const Json& all, const std::string& name) {
@@ -114,14 +128,7 @@ Json default_topic_policy(std::string_view topic_arn) {
 
 void add_topic_policies(std::string_view topic_arn, Json& all) {
     all.emplace("Policy", to_text(default_topic_policy(topic_arn)));
-    auto effective = object_or_empty(R"({"http": {
-        "defaultHealthyRetryPolicy": {
-            "minDelayTarget": 20, "maxDelayTarget": 20, "numRetries": 3, "numMaxDelayRetries": 0,
-            "numNoDelayRetries": 0, "numMinDelayRetries": 0, "backoffFunction": "linear"},
-        "disableSubscriptionOverrides": false,
-        "defaultRequestPolicy": {"headerContentType": "text/plain; charset=UTF-8"}}})");
-    override_defaults(effective, object_or_empty(all.value("DeliveryPolicy", "")));
-    all["EffectiveDeliveryPolicy"] = to_text(effective);
+    all["EffectiveDeliveryPolicy"] = to_text(effective_topic_delivery(all));
 }
 
 bool is_same_json(std::string_view one, std::string_view other) {
@@ -183,7 +190,7 @@ Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
 
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk) {
     auto arns = Json::object();
-    for (const auto& [parameter, service] : {std::pair{"TopicArn", "sns"}, {"Endpoint", "sqs"}}) {
+    for (const auto& [parameter, service] : subscription_arns) {
         const auto arn = CMQ_TRY(talk.input().required(parameter));
         if (const auto name = name_in(arn, service); name && arn != talk.arn_of(service, *name))
             arns[parameter] = arn;
@@ -201,14 +208,33 @@ bool contradicts(std::string_view kept, const Input::Pairs& attributes) {
     return first_difference(present, wanted).has_value();
 }
 
+void show_written_arns(std::string_view kept, Json& all) {
+    const auto written = kept_in(kept);
+    for (const auto& [parameter, service] : subscription_arns) {
+        const auto arn = written.value(parameter, ""), present = all.value(parameter, "");
+        // `cmq subscription set --to` may have changed the endpoint since.
+        if (const auto name = name_in(arn, service); name && name == name_in(present, service))
+            all[parameter] = arn;
+    }
+}
+
 void show_kept(std::string_view kept, Json& all) {
-    auto shown = kept_in(kept);
-    // `cmq subscription set --to` may have changed the endpoint since.
-    const auto written = shown.value("Endpoint", ""), present = all.value("Endpoint", "");
-    if (!name_in(written, "sqs") || name_in(written, "sqs") != name_in(present, "sqs"))
-        shown.erase("Endpoint");
-    all.update(shown);
+    const auto written = kept_in(kept);
+    for (const auto& item : written.items())
+        if (is_kept_for_subscription(item.key())) all[item.key()] = item.value();
     all["SubscriptionPrincipal"] = root_arn_of(account);
+}
+
+void show_effective_delivery(const broker::Attributes& topic, Json& all) {
+    auto of_topic = effective_topic_delivery(labels_of(topic, attribute_label))["http"];
+    if (!of_topic.is_object()) of_topic = Json::object();
+    Json effective{{"sicklyRetryPolicy", nullptr}, {"guaranteed", false}};
+    effective["healthyRetryPolicy"] = of_topic["defaultHealthyRetryPolicy"];
+    effective["throttlePolicy"] = of_topic["defaultThrottlePolicy"];
+    effective["requestPolicy"] = of_topic["defaultRequestPolicy"];
+    if (of_topic["disableSubscriptionOverrides"] != Json(true))
+        override_defaults(effective, object_or_empty(all.value("DeliveryPolicy", "")));
+    all["EffectiveDeliveryPolicy"] = to_text(effective);
 }
 
 }  // namespace cmq::amazon

@@ -49,8 +49,15 @@ Checked<std::string_view> with_kept(Talk& talk, std::string_view kept,
 Checked<std::optional<std::string_view>> kept_by_subscribe(Talk& talk);
 /// Whether `kept` has other values than those of `attributes` that belong there.
 bool contradicts(std::string_view kept, const Input::Pairs& attributes);
-/// Adds SubscriptionPrincipal and what is kept to `all`, the attributes of a subscription.
+
+// Below, `all` are the attributes of a subscription in an answer.
+
+/// Replaces TopicArn and Endpoint by those that the client wrote.
+void show_written_arns(std::string_view kept, Json& all);
+/// Adds SubscriptionPrincipal and the other attributes in `kept`.
 void show_kept(std::string_view kept, Json& all);
+/// For one by HTTP: adds EffectiveDeliveryPolicy, from its own DeliveryPolicy and its topic's.
+void show_effective_delivery(const broker::Attributes& topic, Json& all);
 
 // AddPermission and RemovePermission of both SQS and SNS (permissions.cpp).
 Next add_permission(Talk& talk);

@@ -237,13 +237,15 @@ Json subscription_of(const Talk& talk, std::string_view topic,
                      const broker::SubscriptionView& view) {
     const bool is_queue = view.protocol == broker::Protocol::queue;
     const bool is_web = view.protocol == broker::Protocol::http;
-    return {{"SubscriptionArn", talk.arn_of("sns", topic) + ':' + view.name},
-            {"TopicArn", talk.arn_of("sns", topic)},
-            {"Owner", account},
-            {"Protocol", is_queue ? "sqs"
-                         : is_web ? view.address.substr(0, view.address.find(':'))
-                                  : "cmq"},
-            {"Endpoint", is_queue ? talk.arn_of("sqs", view.address) : shown_endpoint(view)}};
+    Json all{{"SubscriptionArn", talk.arn_of("sns", topic) + ':' + view.name},
+             {"TopicArn", talk.arn_of("sns", topic)},
+             {"Owner", account},
+             {"Protocol", is_queue ? "sqs"
+                          : is_web ? view.address.substr(0, view.address.find(':'))
+                                   : "cmq"},
+             {"Endpoint", is_queue ? talk.arn_of("sqs", view.address) : shown_endpoint(view)}};
+    show_written_arns(view.attributes.kept, all);
+    return all;
 }
 
 /// A subscription that its endpoint has ended does not exist for SNS.
@@ -357,7 +359,12 @@ Next get_subscription_attributes(Talk& talk) {
                 all["FilterPolicyScope"] =
                     view.policy_of_body ? "MessageBody" : "MessageAttributes";
             show_kept(view.attributes.kept, all);
-            return finish({{"Attributes", all}});
+            if (state.empty()) return finish({{"Attributes", all}});
+            return ask_for_topic(talk, named.topic,
+                                 [all](const broker::TopicView& topic) mutable -> Next {
+                                     show_effective_delivery(topic.queue.attributes, all);
+                                     return finish({{"Attributes", all}});
+                                 });
         });
 }
 
