@@ -65,6 +65,7 @@ help:
 	  'make demo-cluster   three nodes on this machine, the leader killed under way' \
 	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
+	  'make test-amazon-tools   OpenTofu with the AWS provider, and Celery, against a broker; needs micromamba' \
 	  'make interface  add new commands, options, keys and metrics to tests/releases/interface.txt' \
 	  'make manual     regenerate the pages of commands, the completions and the tables in man/' \
 	  'make chaos      real nodes killed, paused, cut off, for an hour; CHAOS=10: a tenth, SEED=n: again' \
@@ -148,6 +149,16 @@ run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous
 test-upgrade:
 	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) --no-print-directory only \
 	    FILES='tests/cluster/upgrade.cpp $(addprefix tests/chaos/,amounts.cpp load.cpp nodes.cpp)' ARGS='-tc="*the last release*"'
+# A conda environment with these packages, of about 2 GB. One that exists is used as it is.
+AMAZON_TOOLS ?= build/amazon-tools
+.PHONY: test-amazon-tools
+$(AMAZON_TOOLS)/bin/tofu:
+	@command -v micromamba >/dev/null || { echo 'make test-amazon-tools needs micromamba' >&2; exit 1; }
+	+@micromamba create -y -p $(abspath $(AMAZON_TOOLS)) --override-channels -c conda-forge \
+	    opentofu terraform-provider-aws celery pycurl boto3
+test-amazon-tools: $(BUILD)/cmq $(AMAZON_TOOLS)/bin/tofu
+	+@$< with -- $(abspath $(AMAZON_TOOLS))/bin/python -B tests/amazon/tools/celery_retry.py
+	+@$< with -- $(abspath $(AMAZON_TOOLS))/bin/python -B tests/amazon/tools/terraform.py
 interface: $(BUILD)/cmq
 	@$(PYTHON) -B tests/releases/interface.py --add $<
 manual: $(BUILD)/cmq

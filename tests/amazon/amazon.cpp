@@ -47,6 +47,10 @@ TEST_SUITE("amazon") {
         passes({python({"botocore"}), "tests/amazon/signatures.py"});
     }
 
+    SCENARIO("a development broker takes the place of another emulator, but not for web pages") {
+        passes({python({"botocore"}), "tests/amazon/emulator.py"});
+    }
+
     SCENARIO("any node of three serves clients of SQS, also after the leader was killed") {
         passes({cmq_binary(), "with", "--nodes", "3", "--", python({"botocore"}),
                 "tests/amazon/cluster.py"});

@@ -43,7 +43,12 @@ def check_signatures(at):
     check_refused(listing(Credentials("AKIDown", "wrong")), 403, "SignatureDoesNotMatch")
     check_refused(listing(Credentials("test", "test")), 403, "InvalidClientTokenId")
     check_refused(listing(Credentials("AKIDdisabled", "secret")), 403, "InvalidClientTokenId")
-    check_refused(signed(at, None, "Action=GetCallerIdentity", OWN, "sts"), 400, "InvalidAction")
+    assert ask(signed(at, None, "Action=GetCallerIdentity", OWN, "sts"))[0] == 200
+    check_refused(signed(at, None, "Action=GetCallerIdentity", Credentials("AKIDown", "wrong"), "sts"), 403,
+                  "SignatureDoesNotMatch")
+    check_refused(signed(at, None, "Action=GetUser", OWN, "iam"), 400, "InvalidAction")
+    check_refused(AWSRequest("GET", at + "/?Action=ListQueues&Version=2012-11-05"), 403, "MissingAuthenticationToken")
+    assert ask(AWSRequest("GET", at + "/_localstack/health"))[0] == 404
     assert ask(minutes_ago(13, listing))[0] == 200
     assert ask(minutes_ago(-14, listing))[0] == 200
     for minutes in (16, -17):

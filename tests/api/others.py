@@ -34,9 +34,9 @@ def greet(data, at=plain):
         return b"".join(iter(lambda: connection.recv(4096), b""))
 
 
-status, kind, text = ask("POST", "/", "Action=ListQueues&Version=2012-11-05")
+status, kind, text = ask("POST", "/", "Action=ListQueues&Version=2012-11-05", Origin="https://page.example")
 code = xml.etree.ElementTree.fromstring(text).find(".//{http://queue.amazonaws.com/doc/2012-11-05/}Code")
-check("SQS without a signature", status == 403 and code.text == "MissingAuthenticationToken", (status, text))
+check("SQS from a web page", status == 403 and code.text == "MissingAuthenticationToken", (status, text))
 status, kind, text = ask("POST", "/", "{}", X_Amz_Target="DynamoDB_20120810.ListTables",
                          Authorization="AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/dynamodb/aws4_request")
 check("another service of Amazon's", status == 400 and "cmq broker" in json.loads(text)["message"], (status, text))

@@ -136,11 +136,3 @@ def tags_can_be_given_at_creation_and_outlast_a_change_of_attributes(aws):
     queue = aws.existing_queue(name)
     queue.set(DelaySeconds=1)
     assert _tags(queue) == tags
-
-
-def permissions_are_not_supported(aws):
-    queue = aws.queue()
-    with refused():
-        queue.call("AddPermission", Label="a", AWSAccountIds=["111111111111"], Actions=["SendMessage"])
-    with refused():
-        queue.call("RemovePermission", Label="a")

@@ -1,0 +1,138 @@
+"""What scripts expect of an emulator: a chosen port, STS, unsigned requests, CORS and a health page.
+
+It starts its own brokers. CMQ_BINARY is the path of `cmq`.
+"""
+
+import contextlib
+import http.client
+import json
+import os
+import socket
+import subprocess
+import tempfile
+from urllib.parse import urlsplit
+from xml.etree import ElementTree
+
+import botocore.session
+
+CMQ = os.environ["CMQ_BINARY"]
+PAGE = "http://localhost:3000"
+CREATE = "/?Action=CreateQueue&QueueName=planted"
+MADE_UP = "AWS4-HMAC-SHA256 Credential=a/20260101/us-east-1/sqs/aws4_request, SignedHeaders=host, Signature=0"
+
+
+def serve(data, *options):
+    return [CMQ, "serve", "--dev", "--data", data, "--port-file", f"{data}/ports.json", *options]
+
+
+@contextlib.contextmanager
+def broker(*options):
+    """Yields the endpoint that the broker gives to clients of STS."""
+    with tempfile.TemporaryDirectory() as data, subprocess.Popen(
+            serve(data, "--port", "0", "--print-env", *options), stdout=subprocess.PIPE, text=True) as process:
+        try:
+            line = next(line for line in process.stdout if "AWS_ENDPOINT_URL_STS" in line)
+            yield line.split("'")[1]
+        finally:
+            process.terminate()
+    assert process.returncode == 0
+
+
+def ask(at, target, body=None, method=None, **headers):
+    """Returns the status, the headers and the body."""
+    connection = http.client.HTTPConnection(urlsplit(at).netloc)
+    connection.request(method or ("POST" if body else "GET"), target, body,
+                       {name.replace("_", "-"): value for name, value in headers.items()})
+    response = connection.getresponse()
+    return response.status, response.headers, response.read().decode()
+
+
+def value(at, target, element, body=None, **headers):
+    status, _, text = ask(at, target, body, **headers)
+    assert status == 200, (target, text)
+    return ElementTree.fromstring(text).findtext(f".//{{*}}{element}")
+
+
+def sts_tells_the_account(at):
+    sts = botocore.session.Session().create_client("sts", "us-east-1", endpoint_url=at, aws_access_key_id="any",
+                                                   aws_secret_access_key="key")
+    assert sts.get_caller_identity().items() >= {"Account": "000000000000",
+                                                 "Arn": "arn:aws:iam::000000000000:root"}.items()
+    try:
+        raise AssertionError(sts.get_session_token())
+    except sts.exceptions.ClientError as error:
+        assert error.response["Error"]["Code"] == "InvalidAction"
+
+
+def curl_needs_no_signature(at):
+    path = urlsplit(value(at, "/?Action=CreateQueue&QueueName=jobs", "QueueUrl")).path
+    assert value(at, "/queue/jobs", "MessageId", "Action=SendMessage&MessageBody=hello")
+    assert value(at, f"{path}?Action=ReceiveMessage&Version=2012-11-05", "Body") == "hello"
+    assert value(at, "/", "TopicArn", "Action=CreateTopic&Name=news") == "arn:aws:sns:us-east-1:000000000000:news"
+    assert value(at, "/?Action=GetCallerIdentity&Version=2011-06-15", "Account") == "000000000000"
+    assert json.loads(ask(at, "/", "{}", X_Amz_Target="AmazonSQS.ListQueues")[2]) == {"QueueUrls": [at + path]}
+    for host in ("localhost:4566", "[::1]:4566", "cmq", "sqs.us-east-1.localhost.localstack.cloud:4566",
+                 "host.docker.internal", "Queues.example:80"):
+        assert value(at, "/?Action=ListQueues", "QueueUrl", Host=host) == f"http://{host}{path}"
+    # The CMQ API still needs its signature.
+    assert json.loads(ask(at, "/?Action=CreateQueue&queueName=planted")[2])["code"] != 0
+
+
+def web_pages_are_refused(at):
+    for headers in ({"Origin": "https://page.example"}, {"Origin": "null"}, {"Origin": PAGE + ".page.example"},
+                    {"User_Agent": "Mozilla/5.0"}, {"Sec_Fetch_Site": "cross-site"}, {"Referer": "http://page.example"},
+                    {"Host": "rebound.example:4566"}, {"Host": "127.0.0.1.rebound.example"},
+                    {"Host": "rebound.example", "User_Agent": "Mozilla/5.0", "Authorization": MADE_UP}):
+        for status, fields, text in (ask(at, CREATE, **headers), ask(at, "/", CREATE[2:], **headers)):
+            assert status == 403 and "Access-Control-Allow-Origin" not in fields, (headers, text)
+    _, fields, _ = ask(at, "/", None, "OPTIONS", Origin="https://page.example", Access_Control_Request_Method="POST")
+    assert "Access-Control-Allow-Origin" not in fields
+    assert value(at, "/?Action=ListQueues&QueueNamePrefix=planted", "QueueUrl") is None
+
+
+def an_allowed_page_is_served(at, origin):
+    names = "authorization,x-amz-target"
+    status, fields, _ = ask(at, "/000000000000/jobs", None, "OPTIONS", Origin=origin,
+                            Access_Control_Request_Method="POST", Access_Control_Request_Headers=names)
+    assert (status, fields["Access-Control-Allow-Origin"]) == (200, origin)
+    assert fields["Access-Control-Allow-Headers"] == names
+    for target, expected in (("/?Action=ListQueues", 200), ("/?Action=GetQueueUrl&QueueName=absent", 400)):
+        status, fields, _ = ask(at, target, Origin=origin, User_Agent="Mozilla/5.0")
+        assert (status, fields["Access-Control-Allow-Origin"]) == (expected, origin)
+        assert "x-amzn-query-error" in fields["Access-Control-Expose-Headers"]
+
+
+def the_health_page_lists_the_services(at):
+    status, _, text = ask(at, "/_localstack/health")
+    assert status == 200 and '"sqs": "running"' in text, text
+    assert json.loads(text)["services"].keys() == {"sns", "sqs", "sts"}
+
+
+def wrong_options_are_refused(port):
+    for options, words in ((["--port", "0", "--cors", "localhost:3000"], "--cors must be"),
+                           (["--port", "0", "--cors", PAGE + "/app"], "--cors must be"),
+                           (["--port", str(port), "--http-port", str(port)], "another listener")):
+        with tempfile.TemporaryDirectory() as data:
+            done = subprocess.run(serve(data, *options), capture_output=True, text=True)
+        assert done.returncode == 2 and words in done.stderr, done.stderr
+
+
+os.environ.update(AWS_EC2_METADATA_DISABLED="true", no_proxy="*")
+# While this socket is bound the kernel gives its port to nobody else, but the broker may listen there.
+with socket.socket() as reserved:
+    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reserved.bind(("127.0.0.1", 0))
+    chosen = reserved.getsockname()[1]
+    wrong_options_are_refused(min(chosen, 65531))
+    with broker("--listen", "127.0.0.1", "--http-port", str(chosen), "--name", "queues.example") as endpoint:
+        assert urlsplit(endpoint).port == chosen
+        sts_tells_the_account(endpoint)
+        curl_needs_no_signature(endpoint)
+        web_pages_are_refused(endpoint)
+        assert ask(endpoint, CREATE, Origin=PAGE)[0] == 403
+        the_health_page_lists_the_services(endpoint)
+with broker("--cors", PAGE + "/") as endpoint:
+    an_allowed_page_is_served(endpoint, PAGE)
+    web_pages_are_refused(endpoint)
+with broker("--cors", "*") as endpoint:
+    an_allowed_page_is_served(endpoint, "https://page.example")
