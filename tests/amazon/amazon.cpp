@@ -51,6 +51,11 @@ TEST_SUITE("amazon") {
         passes({python({"botocore"}), "tests/amazon/emulator.py"});
     }
 
+    SCENARIO("a broker in production guards the endpoints of SNS, and honours their links") {
+        need_tools({"openssl"});
+        passes({python({"botocore"}), "tests/amazon/web_production.py"});
+    }
+
     SCENARIO("any node of three serves clients of SQS, also after the leader was killed") {
         passes({cmq_binary(), "with", "--nodes", "3", "--", python({"botocore"}),
                 "tests/amazon/cluster.py"});

@@ -131,7 +131,7 @@ def subscribing_again_is_refused_if_the_subscription_was_sent_elsewhere(aws):
         topic.subscribe(first.queue)
 
 
-def a_subscription_needs_the_protocol_sqs_and_the_arn_of_a_queue(aws):
+def a_subscription_needs_a_known_protocol_and_the_arn_of_a_queue(aws):
     topic, queue = aws.topic(), aws.queue()
     for protocol, endpoint in (("pigeon", queue.arn), ("sqs", queue.url)):
         with refused("InvalidParameter"):

@@ -1,0 +1,242 @@
+"""Subscriptions by HTTP, and the redrive policies of subscriptions."""
+
+import base64
+import json
+
+from client import KiB, Subscription, advance, as_strings, bodies, cmq, number, string
+from drivers import endpoint
+from errors import refused
+from web_server import WebServer, visit
+
+SIGNATURE = {"SignatureVersion", "Signature", "SigningCertURL"}
+
+
+def _pending(topic, server, **attributes):
+    """Returns the subscription and the request to confirm it."""
+    given = {"Attributes": as_strings(attributes)} if attributes else {}
+    response = topic.call("Subscribe", Protocol="http", Endpoint=server.url, ReturnSubscriptionArn=True, **given)
+    return Subscription(topic.client, response["SubscriptionArn"], None), server.next()
+
+
+def _confirmed(topic, server, **attributes):
+    subscription, request = _pending(topic, server, **attributes)
+    assert visit(request.json["SubscribeURL"])[0] == 200
+    return subscription
+
+
+def _counts(topic):
+    attributes = topic.attributes()
+    return tuple(int(attributes[f"Subscriptions{state}"]) for state in ("Confirmed", "Pending", "Deleted"))
+
+
+def _redrive_to(queue):
+    return {"deadLetterTargetArn": queue.arn}
+
+
+def an_endpoint_gets_messages_only_after_it_has_visited_the_subscribe_url(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        assert topic.call("Subscribe", Protocol="http", Endpoint=server.url)["SubscriptionArn"] == "pending confirmation"
+        request = server.next()
+        document = request.json
+        assert request.sns_headers == {"message-type": "SubscriptionConfirmation", "topic-arn": topic.arn,
+                                       "message-id": document["MessageId"]}
+        assert document.keys() == {"Type", "MessageId", "Token", "TopicArn", "Message", "SubscribeURL", "Timestamp",
+                                   *SIGNATURE}
+        assert document["SubscribeURL"] == (f"{endpoint('sns')}/?Action=ConfirmSubscription&TopicArn={topic.arn}"
+                                            f"&Token={document['Token']}")
+        [listed] = topic.subscriptions()
+        assert listed.items() >= {"SubscriptionArn": "PendingConfirmation", "Protocol": "http",
+                                  "Endpoint": server.url}.items()
+        assert _counts(topic) == (0, 1, 0)
+        topic.publish("too early")
+
+        status, answer = visit(document["SubscribeURL"])
+        [listed] = topic.subscriptions()
+        assert status == 200 and f"<SubscriptionArn>{listed['SubscriptionArn']}</SubscriptionArn>" in answer
+        assert Subscription(aws, listed["SubscriptionArn"], None).attributes().items() >= {
+            "PendingConfirmation": "false", "ConfirmationWasAuthenticated": "false"}.items()
+        assert _counts(topic) == (1, 0, 0)
+        assert topic.call("Subscribe", Protocol="http", Endpoint=server.url)["SubscriptionArn"] == listed["SubscriptionArn"]
+        topic.publish("in time")
+        assert server.next().json["Message"] == "in time" and server.posts.empty()
+
+
+def only_the_token_of_the_subscription_confirms_it(aws):
+    topic, other = aws.topic(), aws.topic()
+    with WebServer() as server:
+        earlier, stale = _pending(topic, server)
+        earlier.call("Unsubscribe")
+        subscription, request = _pending(topic, server)
+        token = request.json["Token"]
+        for wrong in (stale.json["Token"], "0" * len(token), "x"):
+            with refused("InvalidParameter"):
+                topic.call("ConfirmSubscription", Token=wrong)
+            assert visit(request.json["SubscribeURL"].replace(token, wrong))[0] == 400
+        with refused("InvalidParameter"):
+            other.call("ConfirmSubscription", Token=token)
+        assert subscription.attributes()["PendingConfirmation"] == "true"
+        assert topic.call("ConfirmSubscription", Token=token)["SubscriptionArn"] == subscription.arn
+        assert subscription.attributes().items() >= {"PendingConfirmation": "false",
+                                                     "ConfirmationWasAuthenticated": "true"}.items()
+
+
+def subscribing_again_asks_again_and_a_subscription_that_nobody_confirms_ends(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        first, _ = _pending(topic, server)
+        second, request = _pending(topic, server)
+        assert first.arn == second.arn and request.json["Type"] == "SubscriptionConfirmation"
+        with refused("InvalidParameter"):
+            _pending(topic, server, RawMessageDelivery=True)
+        advance(47 * 3600)
+        assert _counts(topic) == (0, 1, 0)
+        advance(2 * 3600)
+        while topic.subscriptions():
+            advance(1)
+        assert visit(request.json["SubscribeURL"])[0] == 400
+
+
+def a_notification_has_the_headers_and_the_envelope_of_sns(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        subscription = _confirmed(topic, server, FilterPolicy={"n": [1]})
+        topic.publish("filtered out")
+        published = topic.publish('"é"\n', Subject="hi", MessageAttributes={"n": number(1), "s": string("a\nb")})
+        post = server.next()
+        assert post.path == "/hook?a=1"
+        assert post.sns_headers == {"message-type": "Notification", "message-id": published["MessageId"],
+                                    "topic-arn": topic.arn, "subscription-arn": subscription.arn}
+        assert post.headers.items() >= {"content-type": "text/plain; charset=UTF-8",
+                                        "user-agent": "Amazon Simple Notification Service Agent"}.items()
+        envelope = post.json
+        assert envelope.items() >= {
+            "Type": "Notification", "MessageId": published["MessageId"], "TopicArn": topic.arn, "Subject": "hi",
+            "Message": '"é"\n', "SignatureVersion": "1",
+            "MessageAttributes": {"n": {"Type": "Number", "Value": "1"}, "s": {"Type": "String", "Value": "a\nb"}},
+        }.items()
+        assert base64.b64decode(envelope["Signature"], validate=True) and envelope["Timestamp"]
+        assert envelope["SigningCertURL"].startswith(endpoint("sns"))
+
+
+def raw_delivery_posts_the_message_alone(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        subscription = _confirmed(topic, server, RawMessageDelivery=True)
+        published = topic.publish("plain", Subject="dropped")
+        post = server.next()
+        assert post.text == "plain"
+        assert post.sns_headers.items() >= {"rawdelivery": "true", "message-id": published["MessageId"]}.items()
+        subscription.set(RawMessageDelivery=False)
+        assert subscription.attributes()["RawMessageDelivery"] == "false"
+        topic.publish("wrapped")
+        post = server.next()
+        assert post.json["Message"] == "wrapped" and "rawdelivery" not in post.sns_headers
+
+
+def an_endpoint_gets_the_text_for_its_protocol_and_what_cmq_publishes(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        _confirmed(topic, server)
+        for texts, expected in (({"default": "a", "sqs": "b", "http": "c\n"}, "c\n"),
+                                ({"default": "a", "sqs": "b", "https": "c"}, "a")):
+            topic.publish(json.dumps(texts), MessageStructure="json")
+            assert server.next().json["Message"] == expected
+        cmq("publish", topic.name, "other API", "--attribute", "k=v")
+        assert server.next().json.items() >= {"Message": "other API", "TopicArn": topic.arn,
+                                              "MessageAttributes": {"k": {"Type": "String", "Value": "v"}}}.items()
+
+
+def the_unsubscribe_url_ends_the_subscription_and_the_endpoint_can_restore_it(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        subscription = _confirmed(topic, server)
+        topic.publish()
+        url = server.next().json["UnsubscribeURL"]
+        assert url.startswith(f"{endpoint('sns')}/?Action=Unsubscribe&SubscriptionArn={subscription.arn}")
+        status, answer = visit(url)
+        assert status == 200 and "<UnsubscribeResponse" in answer
+        farewell = server.next()
+        assert farewell.json["Type"] == farewell.sns_headers["message-type"] == "UnsubscribeConfirmation"
+        assert (topic.subscriptions(), _counts(topic)) == ([], (0, 0, 1))
+        with refused("NotFound"):
+            subscription.attributes()
+        topic.publish("unwanted")
+        assert visit(farewell.json["SubscribeURL"])[0] == 200
+        topic.publish("wanted")
+        while (message := server.next().json["Message"]) == "hello":  # It may be delivered twice.
+            pass
+        assert message == "wanted"
+
+
+def authenticate_on_unsubscribe_disables_the_unsubscribe_url(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        subscription, request = _pending(topic, server)
+        assert visit(request.json["SubscribeURL"] + "&AuthenticateOnUnsubscribe=true")[0] == 403
+        topic.call("ConfirmSubscription", Token=request.json["Token"], AuthenticateOnUnsubscribe="true")
+        assert visit(request.json["SubscribeURL"])[0] == 200
+        topic.publish()
+        status, answer = visit(server.next().json["UnsubscribeURL"])
+        assert status == 403 and "AuthorizationError" in answer and _counts(topic) == (1, 0, 0)
+        subscription.call("Unsubscribe")
+        assert _counts(topic) == (0, 0, 0)
+
+
+def an_endpoint_must_be_a_url_of_its_protocol_and_the_topic_a_standard_one(aws):
+    topic = aws.topic()
+    with WebServer() as server:
+        for protocol, url in (("https", server.url), ("http", "127.0.0.1/"), ("http", server.url + " x"),
+                              ("http", server.url + "x" * 500), ("http", server.url.replace("//", "//a:b@"))):
+            with refused("InvalidParameter"):
+                topic.call("Subscribe", Protocol=protocol, Endpoint=url)
+        with refused("InvalidParameter"):
+            _pending(aws.fifo_topic(), server)
+        assert topic.subscriptions() == [] and server.posts.empty()
+
+
+def what_an_endpoint_does_not_take_goes_to_the_queue_of_the_redrive_policy(aws):
+    topic, dead = aws.topic(), aws.queue()
+    with WebServer() as server:
+        subscription = _confirmed(topic, server, RedrivePolicy=_redrive_to(dead))
+        assert subscription.attributes()["RedrivePolicy"] == json.dumps(_redrive_to(dead))
+        for status, attempts in ((404, 1), (503, 4)):
+            server.status = status
+            topic.publish(str(status))
+            while not (letters := dead.drain()):
+                advance(5)
+            [envelope] = map(json.loads, bodies(letters))
+            assert envelope["Message"] == str(status) and envelope["UnsubscribeURL"].endswith(subscription.arn)
+            assert [server.next().json["Message"] for _ in range(attempts)] == [str(status)] * attempts
+            assert server.posts.empty()
+        subscription.set(RedrivePolicy="")
+        assert "RedrivePolicy" not in subscription.attributes()
+
+
+def what_a_queue_cannot_take_goes_to_the_queue_of_the_redrive_policy(aws):
+    topic, queue, dead = aws.topic(), aws.queue(MaximumMessageSize=KiB), aws.queue()
+    subscription = topic.subscribe(queue, RawMessageDelivery=True, RedrivePolicy=_redrive_to(dead))
+    assert subscription.attributes()["RedrivePolicy"] == json.dumps(_redrive_to(dead))
+    topic.publish("fits")
+    topic.publish("x" * 2 * KiB)
+    topic.publish("many", MessageAttributes={f"a{n}": string("v") for n in range(11)})
+    assert bodies(queue.drain(1)) == ["fits"]
+    queue.call("DeleteQueue")
+    topic.publish("no queue")
+    assert bodies(dead.drain(3)) == ["x" * 2 * KiB, "many", "no queue"]
+
+    topic.publish("again")
+    queue = aws.queue(queue.name)
+    cmq("queue", "redrive", dead.name)
+    assert bodies(queue.drain(1)) == ["again"]
+
+
+def a_redrive_policy_names_a_queue(aws):
+    topic, fifo = aws.topic(), aws.fifo_queue()
+    subscription = topic.subscribe()
+    for policy in ("no json", {}, {"deadLetterTargetArn": topic.arn}, {"deadLetterTargetArn": 1}, _redrive_to(fifo)):
+        with refused("InvalidParameter"):
+            subscription.set(RedrivePolicy=policy)
+    assert "RedrivePolicy" not in subscription.attributes()
+    with refused("InvalidParameter"):
+        topic.subscribe(subscription.queue, RedrivePolicy=_redrive_to(aws.queue()))
