@@ -52,7 +52,6 @@ TEST_SUITE("amazon") {
     }
 
     SCENARIO("a broker in production guards the endpoints of SNS, and honours their links") {
-        need_tools({"openssl"});
         passes({python({"botocore"}), "tests/amazon/web_production.py"});
     }
 

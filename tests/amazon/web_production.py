@@ -15,7 +15,7 @@ from web_server import WebServer, visit
 
 CMQ = os.environ["CMQ_BINARY"]
 TENANT = Credentials("AKIDtenant", "other")
-PRIVATE = "push: {private_networks: true, ca: ../server.pem}\n"
+PRIVATE = "push: {private_networks: true, ca: identity/ca.pem}\n"
 
 
 @contextlib.contextmanager
@@ -42,11 +42,8 @@ def follow(at, link):
 
 os.chdir(os.environ["HOME"])
 subprocess.run([CMQ, "init", "broker"], check=True, capture_output=True)
-subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=hook "
-               "-addext subjectAltName=IP:127.0.0.1 -keyout server.key -out server.pem".split(),
-               check=True, capture_output=True)
 
-with WebServer(("server.pem", "server.key")) as server:
+with WebServer(("broker/identity/certificate.pem", "broker/identity/key.pem")) as server:
     with broker("") as at:
         topic = re.search("<TopicArn>(.*)</TopicArn>", sns(at, "CreateTopic", Name="news")[1])[1]
         subscribe = {"TopicArn": topic, "Protocol": "https", "Endpoint": server.url.replace("//", "//me:p%40ss+@")}
