@@ -20,8 +20,9 @@ PRIVATE = "push: {private_networks: true, ca: identity/ca.pem}\n"
 
 @contextlib.contextmanager
 def broker(settings, enabled="true"):
-    Path("broker/keys.yaml").write_text("keys:\n  - {id: AKIDown, secret_key: secret}\n"
-                                        f"  - {{id: AKIDtenant, secret_key: other, namespace: 2, enabled: {enabled}}}\n")
+    Path("broker/keys.yaml").write_text(
+        "keys:\n  - {id: AKIDown, secret_key: secret}\n"
+        f"  - {{id: AKIDtenant, secret_key: other, namespace: 2, enabled: {enabled}}}\n")
     Path("broker/cmq.yaml").write_text("http_port: 0\nkeys: keys.yaml\n" + settings)
     with subprocess.Popen([CMQ, "serve", "--config", "broker/cmq.yaml", "--print-env"], stdout=subprocess.PIPE) as one:
         try:

@@ -36,7 +36,8 @@ def _redrive_to(queue):
 def an_endpoint_gets_messages_only_after_it_has_visited_the_subscribe_url(aws):
     topic = aws.topic()
     with WebServer() as server:
-        assert topic.call("Subscribe", Protocol="http", Endpoint=server.url)["SubscriptionArn"] == "pending confirmation"
+        first = topic.call("Subscribe", Protocol="http", Endpoint=server.url)
+        assert first["SubscriptionArn"] == "pending confirmation"
         request = server.next()
         document = request.json
         assert request.sns_headers == {"message-type": "SubscriptionConfirmation", "topic-arn": topic.arn,
@@ -57,7 +58,8 @@ def an_endpoint_gets_messages_only_after_it_has_visited_the_subscribe_url(aws):
         assert Subscription(aws, listed["SubscriptionArn"], None).attributes().items() >= {
             "PendingConfirmation": "false", "ConfirmationWasAuthenticated": "false"}.items()
         assert _counts(topic) == (1, 0, 0)
-        assert topic.call("Subscribe", Protocol="http", Endpoint=server.url)["SubscriptionArn"] == listed["SubscriptionArn"]
+        again = topic.call("Subscribe", Protocol="http", Endpoint=server.url)
+        assert again["SubscriptionArn"] == listed["SubscriptionArn"]
         topic.publish("in time")
         assert server.next().json["Message"] == "in time" and server.posts.empty()
 
