@@ -18,15 +18,15 @@
 #include "broker/format_version.h"
 #include "broker/limits.h"
 #include "broker/node_id.h"
+#include "broker/tenant_commands.h"
 #include "broker/traits.h"
 
 namespace cmq::broker {
 
-using Namespace = Id<struct NamespaceTag>;  // one customer; the first has 1
-using QueueId = Id<struct QueueTag>;        // never reused
-using Sequence = Id<struct SequenceTag>;    // place in a queue, given at send; the first is 0
-using MessageId = Id<struct MessageTag>;    // 10 bits of group, 53 bits counter; never 0
-using Handle = Id<struct HandleTag>;        // receipt handle, 1 .. 2^63-1
+using QueueId = Id<struct QueueTag>;      // never reused
+using Sequence = Id<struct SequenceTag>;  // place in a queue, given at send; the first is 0
+using MessageId = Id<struct MessageTag>;  // 10 bits of group, 53 bits counter; never 0
+using Handle = Id<struct HandleTag>;      // receipt handle, 1 .. 2^63-1
 
 /// Each customer's namespace has three hidden ones beside it, which no access key can name: for
 /// topics; for the queues in which messages wait for subscriptions (broker/catalog/topics.h); and

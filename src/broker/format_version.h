@@ -33,6 +33,8 @@
 //         queues; wider ranges of attributes
 //     13  amazon_format: leases, redrive policies and subscriptions that follow Amazon's rules;
 //         the copies of a published message are numbered, and ids have a salt; sizes of SQS
+//     14  tenant_format: namespaces, keys, quotas and the audit log; sealed secrets and their
+//         rotation; the sizes of stored messages
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -56,7 +58,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{13};
+inline constexpr FormatVersion latest_format{14};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -74,6 +76,7 @@ inline constexpr FormatVersion push_format{11};
 inline constexpr FormatVersion content_format{11};
 inline constexpr FormatVersion jobs_format{12};
 inline constexpr FormatVersion amazon_format{13};
+inline constexpr FormatVersion tenant_format{14};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

@@ -1,0 +1,108 @@
+// broker/tenant_commands.h: the commands and queries about namespaces and keys. All are ours, and
+// new in `tenant_format`. They are rare, so they own their texts.
+//
+// A namespace is given by its name or its number, as text; empty: that of the caller.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/tenants.h"
+#include "broker/traits.h"
+
+namespace cmq::broker {
+
+struct CreateNamespace {
+    std::string name{};
+    Quotas quotas{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+struct SetNamespace {
+    std::string space{};
+    std::optional<std::string> name{};
+    Quotas quotas{};  // see `unlimited`
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+/// Refused unless the namespace is empty.
+struct DeleteNamespace {
+    std::string space{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+
+/// Creates or imports a key. The node that the client asked makes the id and the secret, unless
+/// the client gave them, and seals the secret.
+struct CreateKey {
+    std::string space{};
+    /// Apply sets its namespace and its parent. A temporary key without rights gets the caller's.
+    KeyDefinition key{};
+    std::int64_t lifetime = 0;  // s; unless 0, the key is temporary and the caller is its parent
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+/// What is not given stays.
+struct SetKey {
+    std::string id{};
+    std::optional<std::string> description{};
+    std::optional<Rights> rights{};
+    std::optional<bool> enabled{};
+    std::optional<Stamp> expires{};  // 0: never
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+/// Creates a key with the rights of `id`, which expires after `grace`.
+struct RotateKey {
+    std::string id{};
+    std::int64_t grace = 0;  // s
+    std::string new_id{}, sealed_secret{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+struct DeleteKey {
+    std::string id{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload);
+    }
+};
+
+inline constexpr std::uint64_t tenant_page_max = 200;
+
+/// The answer is a NamespaceList, also for one.
+struct ListNamespaces {
+    std::optional<std::string> space{};  // only this one; nothing: all that the caller may see
+    std::uint64_t offset = 0;
+    std::uint64_t limit = tenant_page_max;
+};
+/// The answer is a KeyList, also for one.
+struct ListKeys {
+    std::optional<std::string> space{};  // only its keys; nothing: all that the caller may see
+    std::optional<std::string> id{};     // only this key; empty: the caller's own
+    std::uint64_t offset = 0;
+    std::uint64_t limit = tenant_page_max;
+};
+
+}  // namespace cmq::broker
