@@ -128,6 +128,12 @@ struct AttributeChanges {
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
+/// A dead-letter queue is a link, which needs rights at both ends.
+inline Needs needs_of(const AttributeChanges& changes) {
+    const auto dead_letters = changes.dead_letters.value_or("");
+    if (dead_letters.empty()) return Verb::manage;
+    return Needs(Verb::manage).and_also(Verb::receive).linking_to(dead_letters);
+}
 
 /// The same for a subscription.
 struct SubscriptionChanges {
@@ -150,6 +156,16 @@ struct SubscriptionChanges {
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
+/// What it takes to make a subscription. One that is pulled and has a `lifetime` ends by itself.
+inline Needs needs_of(const Endpoint& to, const SubscriptionChanges& changes,
+                      std::int64_t lifetime = 0) {
+    const auto needs = Needs(Verb::receive)
+                           .linking_to(changes.dead_letters.value_or(""))
+                           .linking_to(changes.redrive_queue.value_or(""));
+    if (to.protocol == Protocol::pull) return lifetime > 0 ? needs : needs.lasting();
+    if (to.protocol == Protocol::queue) return needs.linking_to(to.address).lasting();
+    return needs.and_also(Verb::manage).lasting();
+}
 
 /// The first command of every log: what all replicas must agree on for ever.
 struct FoundCluster {
@@ -157,7 +173,7 @@ struct FoundCluster {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 struct CreateQueue {
@@ -166,7 +182,7 @@ struct CreateQueue {
 
     Traits traits() const {
         return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, needs_of(attributes));
     }
 };
 struct SetQueueAttributes {
@@ -175,7 +191,7 @@ struct SetQueueAttributes {
 
     Traits traits() const {
         return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, needs_of(attributes));
     }
 };
 struct DeleteQueue {
@@ -183,7 +199,7 @@ struct DeleteQueue {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::empties, queue, no_payload);
+                      Effect::empties, queue, no_payload, Verb::manage);
     }
 };
 struct ClearQueue {
@@ -191,7 +207,7 @@ struct ClearQueue {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::empties, queue, no_payload);
+                      Effect::empties, queue, no_payload, Verb::manage);
     }
 };
 struct RewindQueue {
@@ -200,7 +216,7 @@ struct RewindQueue {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, Verb::manage);
     }
 };
 /// Numbers the messages that another cluster pushes, so that repeated ones are recognised
@@ -245,7 +261,7 @@ struct Send {
                                          : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
-                      {&bodies, block});
+                      {&bodies, block}, Verb::send);
     }
 };
 /// As Receive::visibility_timeout: the messages can be received again at once. Needs `sqs_rules`.
@@ -266,7 +282,7 @@ struct Receive {
                             : visibility_timeout != 0 ? transaction_format
                                                       : oldest_format;
         return Traits(format, Repetition::harmless, Issuer::client, Cost::receive, Effect::other,
-                      queue, no_payload);
+                      queue, no_payload, Verb::receive);
     }
 };
 struct DeleteMessages {
@@ -278,7 +294,7 @@ struct DeleteMessages {
     Traits traits() const {
         const auto format = may_be_late ? sqs_format : oldest_format;
         return Traits(format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
-                      queue, no_payload);
+                      queue, no_payload, Verb::receive);
     }
 };
 /// Ours: hides a received message for `timeout` from now; 0 gives it back.
@@ -296,7 +312,7 @@ struct ChangeVisibility {
         const bool is_explained = !reason.empty() || dead_letter;
         const auto format = is_explained ? jobs_format : delay ? topic_format : oldest_format;
         return Traits(format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
-                      queue, no_payload);
+                      queue, no_payload, Verb::receive);
     }
 };
 /// Ours: deletes a message that was never received, or gives a delayed one a new time.
@@ -307,7 +323,7 @@ struct CancelMessage {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, Verb::send);
     }
 };
 /// Commits or rolls back messages that were sent in transactions: they enter the queue, or are
@@ -318,7 +334,7 @@ struct EndTransactions {
 
     Traits traits() const {
         return Traits(transaction_format, Repetition::no_effect, Issuer::client, Cost::free,
-                      Effect::enqueues, queue, no_payload);
+                      Effect::enqueues, queue, no_payload, Verb::send);
     }
 };
 /// Ours: moves ready messages to another queue, those from sequence `from` on.
@@ -330,7 +346,8 @@ struct MoveMessages {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::uses_ids, queue, no_payload);
+                      Effect::uses_ids, queue, no_payload,
+                      Needs(Verb::receive).linking_to(to).lasting());
     }
 };
 /// A message as a Peek or FindMessages showed it. It counts as gone unless both numbers match.
@@ -346,7 +363,7 @@ struct DeleteSelected {
 
     Traits traits() const {
         return Traits(jobs_format, Repetition::harmful, Issuer::client, Cost::free, Effect::other,
-                      queue, no_payload);
+                      queue, no_payload, Verb::receive);
     }
 };
 /// Ours: moves dead letters in any phase back to where they came from. Since version 12.
@@ -356,7 +373,7 @@ struct RedriveSelected {
 
     Traits traits() const {
         return Traits(jobs_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::uses_ids, queue, no_payload);
+                      Effect::uses_ids, queue, no_payload, Needs(Verb::receive).lasting());
     }
 };
 /// Ours: adds a recurring message, sent each `every` seconds, or as `cron` says
@@ -368,7 +385,7 @@ struct AddSchedule {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, Needs(Verb::send).lasting());
     }
 };
 struct RemoveSchedule {
@@ -376,7 +393,7 @@ struct RemoveSchedule {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, any_key);
     }
 };
 /// From the leader: sends the run that was due at `due`, or counts it as missed if there is no
@@ -392,7 +409,7 @@ struct RunSchedule {
     Traits traits() const {
         const auto format = failure ? content_format : topic_format;
         return Traits(format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::enqueues, {}, {&bodies});
+                      Effect::enqueues, {}, {&bodies}, Role::cluster_operator);
     }
 };
 /// Undoes receives whose answer could not be delivered: the messages' receive counts go down again.
@@ -402,7 +419,7 @@ struct Unreceive {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::no_effect, Issuer::client, Cost::free,
-                      Effect::other, queue, no_payload);
+                      Effect::other, queue, no_payload, Verb::receive);
     }
 };
 // Topics. Commands on queues also change and delete topics, in the space of topics.
@@ -416,7 +433,7 @@ struct CreateTopic {
         const auto needed = version_of(attributes);
         const auto format = needed >= sqs_format ? needed : topic_format;
         return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other,
-                      topic, no_payload);
+                      topic, no_payload, needs_of(attributes));
     }
 };
 struct Publish {
@@ -436,7 +453,7 @@ struct Publish {
                                                      : topic_format;
         const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::publish, Effect::enqueues, topic,
-                      {&bodies, block});
+                      {&bodies, block}, Verb::send);
     }
 };
 struct Subscribe {
@@ -457,7 +474,8 @@ struct Subscribe {
                             : is_for_sqs            ? sqs_format
                                                     : topic_format;
         return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
-                      Cost::control, Effect::other, topic, {.endpoint = &to});
+                      Cost::control, Effect::other, topic, {.endpoint = &to},
+                      needs_of(to, attributes, lifetime));
     }
 };
 /// Lists that are given replace the old ones. Also renews a subscription that has a lifetime.
@@ -473,6 +491,21 @@ struct SetSubscription {
     std::optional<std::string_view> policy{};
     std::optional<bool> policy_of_body{};
 
+    /// Whether it changes which messages go where, or how they are signed.
+    bool changes_link() const {
+        const auto& changes = attributes;
+        return tags || bindings || to || secret || policy || policy_of_body.has_value() ||
+               changes.headers || changes.basic_auth ||
+               !changes.dead_letters.value_or("").empty() ||
+               !changes.redrive_queue.value_or("").empty();
+    }
+    /// Apply checks the rights on the endpoint that the subscription already has.
+    Needs needs() const {
+        if (!changes_link()) return Needs(Verb::receive).or_else(Verb::manage);
+        const bool has_protocol = to && to->protocol != Protocol{};
+        return needs_of(has_protocol ? *to : Endpoint{}, attributes);
+    }
+
     Traits traits() const {
         const bool is_for_sqs =
             policy || policy_of_body.has_value() || content == Content::envelope;
@@ -480,7 +513,8 @@ struct SetSubscription {
                             : is_for_sqs            ? sqs_format
                                                     : topic_format;
         return Traits(std::max(format, version_of(attributes)), Repetition::harmful, Issuer::client,
-                      Cost::control, Effect::other, topic, {.endpoint = to ? &*to : nullptr});
+                      Cost::control, Effect::other, topic, {.endpoint = to ? &*to : nullptr},
+                      needs());
     }
 };
 struct Unsubscribe {
@@ -489,7 +523,7 @@ struct Unsubscribe {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, topic, no_payload);
+                      Effect::other, topic, no_payload, Needs(Verb::receive).or_else(Verb::manage));
     }
 };
 /// Reports what became of messages that were received to be pushed. Only the leader sends it.
@@ -506,14 +540,14 @@ struct Settle {
     Traits traits() const {
         const auto format = reason.empty() ? topic_format : jobs_format;
         return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
-                      queue, no_payload);
+                      queue, no_payload, Role::cluster_operator);
     }
 };
 /// Does a bounded amount of what is due: ends leases and delays, removes expired messages.
 struct Tick {
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::may_use_ids, {}, no_payload);
+                      Effect::may_use_ids, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Tells the state what the leader knows of the time (broker/timeline.h). No client sends it.
@@ -524,7 +558,7 @@ struct SetTime {
 
     Traits traits() const {
         return Traits(timed_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// For testing what waits: moves the clock on by `by`. Then time stands still, goes on, or does as
@@ -535,7 +569,7 @@ struct MoveClock {
 
     Traits traits() const {
         return Traits(clock_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, any_key);
     }
 };
 
@@ -555,7 +589,7 @@ struct AddNode {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Sets the addresses of a node. The first of all founds the directory.
@@ -567,7 +601,7 @@ struct SetNode {
     Traits traits() const {
         const auto format = key.empty() ? oldest_format : FormatVersion{2};
         return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
-                      {}, no_payload);
+                      {}, no_payload, Role::cluster_operator);
     }
 };
 struct DropNode {
@@ -575,7 +609,7 @@ struct DropNode {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Puts version `to` in force from the next command on (broker/format_version.h). Refused when the
@@ -586,7 +620,7 @@ struct RaiseFormat {
 
     Traits traits() const {
         return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Moves the counters of message ids, queue ids and leases past numbers that the cluster which this
@@ -597,7 +631,7 @@ struct SkipNumbers {
 
     Traits traits() const {
         return Traits(skip_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::uses_ids, {}, no_payload);
+                      Effect::uses_ids, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Gives all replicas the same `max_queries`. Before `digest_format` a node lost it when it loaded
@@ -609,7 +643,7 @@ struct RepairQueryLimits {
 
     Traits traits() const {
         return Traits(digest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 

@@ -20,7 +20,7 @@ struct CreateNamespace {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 struct SetNamespace {
@@ -30,7 +30,7 @@ struct SetNamespace {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 /// Refused unless the namespace is empty.
@@ -39,7 +39,7 @@ struct DeleteNamespace {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 
@@ -53,7 +53,8 @@ struct CreateKey {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload,
+                      lifetime == 0 ? Needs(Role::admin).lasting() : any_key.lasting());
     }
 };
 /// What is not given stays.
@@ -66,7 +67,7 @@ struct SetKey {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
 /// Creates a key with the rights of `id`, which expires after `grace`.
@@ -77,7 +78,7 @@ struct RotateKey {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
 struct DeleteKey {
@@ -85,7 +86,7 @@ struct DeleteKey {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload);
+                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
 

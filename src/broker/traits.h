@@ -4,13 +4,16 @@
 // command without traits, or with one of them left out, does not compile.
 #pragma once
 
+#include <array>
 #include <concepts>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "broker/access.h"
 #include "broker/format_version.h"
 
 namespace cmq::broker {
@@ -55,17 +58,59 @@ struct Payload {
 };
 inline constexpr Payload no_payload;
 
+/// The rights that the caller's key must have (cluster/route/permission.h): a role, or verbs on the
+/// target. Rights that depend on the state are checked when the command is applied.
+struct Needs {
+    constexpr Needs(Role its_role) : role(its_role) {}
+    constexpr Needs(Verb its_verb) : verb(its_verb) {}
+
+    constexpr Needs and_also(Verb other) const {
+        auto needs = *this;
+        needs.second = other;
+        return needs;
+    }
+    constexpr Needs or_else(Verb other) const {
+        auto needs = *this;
+        needs.alternative = other;
+        return needs;
+    }
+    /// The command manages keys or makes a link, which would outlive a temporary key.
+    constexpr Needs lasting() const {
+        auto needs = *this;
+        needs.is_lasting = true;
+        return needs;
+    }
+    /// The command makes a link to `queue`, unless that is empty.
+    constexpr Needs linking_to(std::string_view queue) const {
+        auto needs = *this;
+        for (auto& place : needs.sends_to) {
+            if (queue.empty() || !place.empty()) continue;
+            place = queue;
+            return needs.lasting();
+        }
+        return needs;
+    }
+
+    Role role = Role::none;
+    std::optional<Verb> verb{}, second{};        // both on the target
+    std::optional<Verb> alternative{};           // will do instead of `verb`
+    std::array<std::string_view, 3> sends_to{};  // queues; the key needs `send` on each
+    bool is_lasting = false;
+};
+inline constexpr Needs any_key = Role::none;
+
 struct Traits {
     constexpr Traits(FormatVersion its_format, Repetition its_repetition, Issuer its_issuer,
                      Cost its_cost, Effect its_effect, std::string_view its_target,
-                     Payload its_payload)
+                     Payload its_payload, Needs its_needs)
         : format(its_format),
           repetition(its_repetition),
           issuer(its_issuer),
           cost(its_cost),
           effect(its_effect),
           target(its_target),
-          payload(its_payload) {}
+          payload(its_payload),
+          needs(its_needs) {}
 
     /// The oldest version that can express the command with these values. Logs keep it in the
     /// command's first byte, so it must never change for values that were possible before.
@@ -76,6 +121,7 @@ struct Traits {
     Effect effect;
     std::string_view target;  // the queue or topic that the command names; empty: none
     Payload payload;
+    Needs needs;
 };
 
 template <class T>

@@ -28,9 +28,9 @@ static_assert(!HasTraits<WithOtherTraits> && !CanBeAnAction<WithOtherTraits>);
 
 // No trait can be left out.
 static_assert(std::is_constructible_v<Traits, FormatVersion, Repetition, Issuer, Cost, Effect,
-                                      std::string_view, Payload>);
+                                      std::string_view, Payload, Needs>);
 static_assert(!std::is_constructible_v<Traits, FormatVersion, Repetition, Issuer, Cost, Effect,
-                                       std::string_view>);
+                                       std::string_view, Payload>);
 static_assert(!std::is_default_constructible_v<Traits> && !std::is_aggregate_v<Traits>);
 
 template <std::size_t... places>
