@@ -121,6 +121,18 @@ class Lint(InDirectory):
                 self.assertEqual(done.returncode, 1)
                 self.assertIn(rule, done.stdout)
 
+    def test_neighbours_are_checked_together_and_a_mistake_is_traced_to_its_file(self):
+        for folder, start in [("src/part", ""), ("tests/part", "#define TEST_SUITE\n#include <cstddef>\nTEST_SUITE\n")]:
+            with self.subTest(folder):
+                (self.directory / folder).mkdir(parents=True)
+                self.write(f"{folder}/a.cpp", start + "int first() { return 1; }\n")
+                self.write(f"{folder}/b.cpp", start + "int second() { return 2; }\n")
+                self.assertIn(f"ok {folder}/a.cpp {folder}/b.cpp", self.lint(LINT_SECONDS="0").stdout)
+                self.write(f"{folder}/b.cpp", start + INTEGER_DIVISION.replace("#pragma once", ""))
+                done = self.lint(LINT_SECONDS="0")
+                self.assertEqual(done.returncode, 1)
+                self.assertIn(f"FAIL {folder}/b.cpp", done.stdout)
+
     def test_a_pass_is_cached_until_an_included_file_changes(self):
         self.write("new.h", "#pragma once\n")
         self.write("new.cpp", '#include "new.h"\n' + CLEAN)

@@ -3,8 +3,9 @@
     tests/tidy/lint.py BASELINE [COMPILER FLAG]...
 
 A file that was only moved is not new. clang-tidy reports only lines of new files, and its passes are cached in
-$XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Once the run is on course to take longer than
-LINT_SECONDS (default: 600), the remaining files are checked without clang-analyzer-*.
+$XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Most of its time goes into headers, so neighbours
+are checked together. Then clang-analyzer-* checks one file after another, those changed last first, and starts on no
+more once the run has taken LINT_SECONDS (default: 600).
 """
 
 import functools
@@ -14,6 +15,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -21,7 +23,8 @@ from pathlib import Path
 CORES = len(os.sched_getaffinity(0))
 CLANG, CLANG_TIDY = (f"{name}-16" if shutil.which(f"{name}-16") else name for name in ("clang++", "clang-tidy"))
 HERE = Path(__file__).resolve().parent
-NODE_MODULES = HERE.parents[1] / "build/npm/node_modules"
+ROOT = HERE.parents[1]
+NODE_MODULES = ROOT / "build/npm/node_modules"
 
 
 def output_of(*command):
@@ -49,84 +52,114 @@ def new_files(baseline):
     return sorted(file for file in set(present) - old if Path(file).is_file())
 
 
+def latest_first(files):
+    changed = git("log", "--format=", "--name-only", "--no-renames")
+    age = {file: at for at, file in reversed(list(enumerate(changed)))}
+    return sorted(files, key=lambda file: age.get(file, -1))
+
+
 @functools.cache
 def digest_of(file):
     return hashlib.sha256(Path(file).read_bytes()).hexdigest()
 
 
+def joined(sources, directory):
+    """Returns units to compile, each with the sources that it contains."""
+    units = {}
+    for unit in output_of(str(ROOT / "third_party/joined.sh"), directory, *sources).splitlines():
+        text = Path(unit).read_text()
+        parts = [file for file in sources if re.search(rf'(?m)^#(include|line 1) "{re.escape(file)}"$', text)]
+        units[unit if len(parts) > 1 else parts[0]] = parts
+    return units
+
+
 class ClangTidy:
+    MATCHERS = "-clang-analyzer-*"
+    MATCHERS_JOINED = MATCHERS + ",-bugprone-suspicious-include"
+    ANALYZER = "-bugprone-*,-performance-*"
+
     def __init__(self, files, flags):
         self.files = files
-        self.flags = ["-x", "c++", *flags]
+        self.flags = ["-x", "c++", "-iquote", ".", *flags]
         self.cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cmq-lint"
         self.cache.mkdir(parents=True, exist_ok=True)
         self.empty = self.cache / "empty.cpp"
         self.empty.touch()
         self.setup = [output_of(CLANG_TIDY, "--version"), digest_of(".clang-tidy"), *self.flags]
-        self.seconds_max = float(os.environ.get("LINT_SECONDS", 600))
-        self.started = time.monotonic()
-        self.durations = []
-        self.remaining = 0
-        self.analyzes = True
+        self.deadline = time.monotonic() + float(os.environ.get("LINT_SECONDS", 600))
+        self.dropped = []
 
     @functools.cache
-    def includes(self, file):
-        """Returns the file and all that it includes."""
-        rule = output_of(CLANG, *self.flags, "-w", "-M", "-MG", "-MT", "rule", file)
+    def includes(self, unit):
+        """Returns the unit and all that it includes."""
+        rule = output_of(CLANG, *self.flags, "-w", "-M", "-MG", "-MT", "rule", unit)
         words = [os.path.normpath(word) for word in rule.split()[1:] if word != "\\"]
         return [word for word in words if Path(word).is_file()]
 
-    def reported(self, file):
-        return [included for included in self.includes(file) if included in self.files]
+    def reported(self, unit):
+        return [included for included in self.includes(unit) if included in self.files]
 
-    def mark(self, file, analyzes):
+    def mark(self, unit, checks):
         """Returns the file in the cache whose existence says that this check has passed."""
-        inputs = [(included, digest_of(included)) for included in self.includes(file)]
-        key = repr([self.setup, analyzes, inputs, self.reported(file)])
+        inputs = [(included, digest_of(included)) for included in self.includes(unit) if included != unit]
+        key = repr([self.setup, checks, digest_of(unit), inputs, self.reported(unit)])
         return self.cache / hashlib.sha256(key.encode()).hexdigest()
 
-    def update_budget(self):
-        mean = sum(self.durations) / max(len(self.durations), 1)
-        if self.analyzes and time.monotonic() - self.started + mean * self.remaining / CORES > self.seconds_max:
-            self.analyzes = False
-            print(f"lint: dropping clang-analyzer-*, which would take over {self.seconds_max:.0f} s", flush=True)
-
-    def counts(self, finding):
+    def counts(self, finding, unit):
         """clang-tidy also reports a line of an old file if a note about it points into a new one."""
-        return os.path.relpath(finding.split(":")[0]) in self.files or "[clang-diagnostic-error]" in finding
+        file = finding.split(":")[0]
+        return file == unit or os.path.relpath(file) in self.files or "[clang-diagnostic-error]" in finding
 
-    def check(self, file):
-        self.update_budget()
-        self.remaining -= 1
-        analyzes = self.analyzes
-        mark = self.mark(file, analyzes)
+    def findings(self, unit, checks, name):
+        """Returns what is wrong, as text."""
+        mark = self.mark(unit, checks)
         if mark.exists():
-            return True
-        headers = "|".join(re.escape(name) for name in self.reported(file))
+            return ""
+        headers = "|".join(re.escape(file) for file in self.reported(unit))
         command = [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", f"--header-filter=(^|/)({headers})$"]
-        command += [] if analyzes else ["--checks=-clang-analyzer-*"]
+        command += [f"--checks={checks}"]
         # A header is checked as part of an empty source, since clang-tidy would complain of its #pragma once.
-        command += [file, "--"] if file.endswith(".cpp") else [self.empty, "--", "-include", file]
+        command += [unit, "--"] if unit.endswith(".cpp") else [self.empty, "--", "-include", unit]
         started = time.monotonic()
         done = subprocess.run([*command, *self.flags], capture_output=True, text=True, errors="replace")
-        self.durations.append(time.monotonic() - started)
-        findings = re.split(r"(?m)^(?=\S+:\d+:\d+: error: )", done.stdout)[1:]
-        ours = [finding for finding in findings if self.counts(finding)]
-        if ours or done.returncode != int(bool(findings)):
-            print(f"lint: FAIL {file}\n{''.join(ours) or done.stdout + done.stderr}", end="", flush=True)
-            return False
-        print(f"lint: ok {file}: {time.monotonic() - started:.0f} s", flush=True)
+        found = re.split(r"(?m)^(?=\S+:\d+:\d+: error: )", done.stdout)[1:]
+        ours = [finding for finding in found if self.counts(finding, unit)]
+        if ours or done.returncode != int(bool(found)):
+            return "".join(ours) or done.stdout + done.stderr or f"exit status {done.returncode}\n"
+        print(f"lint: ok {name}: {time.monotonic() - started:.0f} s", flush=True)
         mark.touch()
+        return ""
+
+    def check(self, file, checks):
+        findings = self.findings(file, checks, file + (", analyzer" if checks == self.ANALYZER else ""))
+        if findings:
+            print(f"lint: FAIL {file}\n{findings}", end="", flush=True)
+        return not findings
+
+    def check_together(self, unit, parts):
+        """After a finding, each part is checked alone: that gives its own lines, and joining may be the cause."""
+        if len(parts) > 1 and not self.findings(unit, self.MATCHERS_JOINED, " ".join(parts)):
+            return True
+        return all([self.check(file, self.MATCHERS) for file in parts])
+
+    def analyze(self, file):
+        if time.monotonic() < self.deadline:
+            return self.check(file, self.ANALYZER)
+        self.dropped.append(file)
         return True
 
     def run(self):
         sources = [file for file in self.files if file.endswith(".cpp")]
-        with ThreadPoolExecutor(CORES) as pool:
-            covered = {file for reported in pool.map(self.reported, sources) for file in reported}
-            units = sorted(sources + [file for file in self.files if file not in covered])
-            units = [file for file in units if not self.mark(file, True).exists()]
-            self.remaining = len(units)
-            return all(list(pool.map(self.check, units)))
+        with ThreadPoolExecutor(CORES) as pool, tempfile.TemporaryDirectory() as directory:
+            units = joined(sources, directory)
+            covered = {file for reported in pool.map(self.reported, units) for file in reported}
+            headers = [file for file in self.files if file not in covered and file not in sources]
+            units.update({file: [file] for file in headers})
+            results = list(pool.map(self.check_together, units, units.values()))
+            results += pool.map(self.analyze, latest_first(sources + headers))
+        if self.dropped:
+            print(f"lint: dropping clang-analyzer-* for {len(self.dropped)} files, as LINT_SECONDS have passed")
+        return all(results)
 
 
 def passes(command, files):
