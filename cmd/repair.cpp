@@ -145,7 +145,9 @@ struct Repair final : Command {
         arguments.about(
             "A cluster that has permanently lost a majority of its voters cannot serve requests. "
             "With --alone, one surviving node continues without the others, and anything it had "
-            "not replicated is lost. The others can return only by joining as new nodes, so stop "
+            "not replicated is lost; without --apply it shows the last term and index of the log, "
+            "so that you can choose the most recent survivor. The others can return only by "
+            "joining as new nodes, so stop "
             "them all first. If the command is interrupted, the node does not start until it is "
             "run again. See cmq-recovery(7).");
         arguments.required("dir", data, "data directory of a stopped broker")
@@ -210,7 +212,13 @@ struct Repair final : Command {
     }
 
     static void print_plan(std::ostream& out, const node::RepairPlan& plan) {
-        if (plan.goes_on_alone) out << "leave the cluster: " << lost_by_leaving << " is given up\n";
+        if (plan.goes_on_alone)
+            out << "leave the cluster: " << lost_by_leaving << " is given up\n"
+                << "    the log ends at term " << plan.last_entry.term.value << ", index "
+                << plan.last_entry.index.value
+                << ": choose the survivor with the highest term, then the highest index\n"
+                << "    recent changes of keys may be lost: a disabled key may work again, so "
+                   "check cmq key list\n";
         if (plan.empty()) {
             if (!plan.goes_on_alone) out << "nothing to repair\n";
             return;
@@ -281,6 +289,8 @@ struct Repair final : Command {
         }
         json["lost_entries"] = plan.engine.lost_entries;
         json["may_come_again"] = plan.engine.again;
+        json["last_term"] = plan.last_entry.term.value;
+        json["last_index"] = plan.last_entry.index.value;
         return json;
     }
 };

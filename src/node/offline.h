@@ -44,7 +44,8 @@ struct RepairPlan {
     std::string membership_problem;    // not empty: the node gets a new key
     engine::RepairPlan engine;
     bool goes_on_alone = false;
-    bool was_leaving = false;  // an earlier attempt to go on alone was interrupted
+    bool was_leaving = false;    // an earlier attempt to go on alone was interrupted
+    log::Position last_entry{};  // as far as the log can be read; index 0: none
 
     bool empty() const {
         return !identity && certificates_problem.empty() && membership_problem.empty() &&

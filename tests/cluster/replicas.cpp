@@ -188,6 +188,27 @@ TEST_SUITE("cluster") {
         CHECK(contains(cluster.cmq({"queue", "peek", "orders"}).out, "before"));
     }
 
+    SCENARIO("repair --alone shows which survivor is the most recent") {
+        Cluster cluster;
+        cluster.await_success({"queue", "create", "orders"});
+        cluster.stop(2);
+        cluster.await_success({"send", "orders", "late"});
+        cluster.kill(0);
+        cluster.kill(1);
+        const auto recency = [&cluster](int node) {
+            const auto data = cluster.data(node).string();
+            const auto plan =
+                nlohmann::json::parse(cluster.cmq({"repair", data, "--alone", "-o", "json"}).out);
+            const std::pair last{plan.at("last_term").get<int>(), plan.at("last_index").get<int>()};
+            const auto text = cluster.cmq({"repair", data, "--alone"}).out;
+            CHECK(contains(text, "term " + std::to_string(last.first) + ", index " +
+                                     std::to_string(last.second) + ":"));
+            CHECK(contains(text, "changes of keys may be lost"));
+            return last;
+        };
+        CHECK((recency(2) < recency(0)));
+    }
+
     SCENARIO(
         "doctor reports endpoints of two clusters when old nodes return after repair --alone") {
         Cluster cluster;
