@@ -338,6 +338,11 @@ const std::vector<Row>& limit_rows() {
           "maximum management requests and queries per second in each namespace; 0 for no limit"},
          whole(
              [](Options & o) -> auto& { return o.rates.control; }, 0, most)},
+        {{"limits.unauthenticated_per_second", "number", "100",
+          "requests without a valid key that each listener answers at once, per address and "
+          "second; further answers wait for up to a second; 0 for no limit"},
+         whole(
+             [](Options & o) -> auto& { return o.limits.denials_per_second; }, 0, most)},
         {{"limits.request_line", "size", "64KiB", "maximum size of an HTTP request line"},
          size(
              [](Options & o) -> auto& { return o.limits.request_line_bytes; }, 2048)},

@@ -38,6 +38,8 @@ struct Response {
     std::string body;
     bool close = false;  // end the connection, after responses to requests already received
     bool known = false;  // the client is authenticated
+    /// The request had no valid key. A status of 400 to 499 says the same, unless `known` is set.
+    bool denied = false;
     /// For packets: sent instead of a long body while too many responses are unread.
     std::string instead{};
     std::shared_ptr<const ClientSession> session{};
@@ -62,6 +64,9 @@ struct Limits {
     std::size_t unread_bytes = 256 << 10;  // of responses; above it no further request is taken
     std::size_t stranger_unread_bytes = 16 << 10;  // the same for unauthenticated clients
     std::size_t free_bytes = 8 << 10;  // requests up to this size need no budget (net/budget.h)
+    /// Denied requests of one address that are answered at once each second; 0: all are. Further
+    /// answers wait for up to a second, and so does the next request on their connection.
+    std::size_t denials_per_second = 100;
 };
 
 }  // namespace cmq::net

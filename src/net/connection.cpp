@@ -94,6 +94,12 @@ void append_packet(std::string& bytes, std::string_view body) {
     Encoder(bytes).raw({"\0\0", 2}).u32(length).raw(body);
 }
 
+/// An answer that ends its connection does not count: nothing follows it.
+bool is_denial(const Response& response) {
+    const bool is_client_error = response.status >= 400 && response.status < 500;
+    return !response.close && (response.denied || (is_client_error && !response.known));
+}
+
 bool has_hung_up(const Guest& guest) {
     pollfd socket{guest.descriptor, POLLRDHUP, 0};
     return ::poll(&socket, 1, 0) > 0;
@@ -128,6 +134,11 @@ Connection::~Connection() {
 void Connection::check_deadline(Steady now) {
     const auto& limits = listener_->limits;
     if (closed_) return;
+    if (is_delayed_) {
+        is_delayed_ = false;
+        request_since_ = now;
+        return flush();
+    }
     // The end of a write says little about a slow reader: the kernel buffers megabytes, and accepts
     // more only after a third of them are gone. So the kernel is asked what the client has taken.
     if (is_draining_) {
@@ -157,7 +168,7 @@ void Connection::check_deadline(Steady now) {
 }
 
 void Connection::make_room() {
-    if (idle() && !known_) close();
+    if ((idle() || is_delayed_) && !known_) close();
 }
 
 /// Requests already received are answered, and the last response says `Connection: close`: later
@@ -362,6 +373,10 @@ void Connection::complete(Pending& pending, Response response, std::function<voi
     if (!speaks_http() && response.status != 200) return close();  // an error page is no packet
     if (response.known) become_known();
     if (response.session) session_ = std::move(response.session);
+    if (is_denial(response) && listener_->count_denial(guest_.remote)) {
+        is_delayed_ = true;
+        if (!known_) listener_->offer(guest_.place);  // It must not keep a valid client out.
+    }
     // Short responses are always sent: a client that misses a confirmation repeats its request.
     const bool is_short = response.body.size() <= listener_->limits.free_bytes;
     if (!hold_answers(response.body.size()) && !is_short) {
@@ -390,7 +405,7 @@ void Connection::flush_soon() {
 
 /// Writes all responses that are next in order, unless others are being written.
 void Connection::flush() {
-    if (writing_ || closed_ || lingering_) return;
+    if (writing_ || closed_ || lingering_ || is_delayed_) return;
     const auto share = share_.lock();
     if (!share) return;  // the loop ends
     out_.clear();

@@ -83,7 +83,7 @@ private:
     bool full() const {
         const auto& limits = listener_->limits;
         const bool is_trusted = known_ && !listener_->memory->replies->is_short();
-        return pending_.size() >= limits.pipelined ||
+        return is_delayed_ || pending_.size() >= limits.pipelined ||
                (!speaks_http() && pending_.asked_bytes() > limits.pipelined_bytes) ||
                unread_bytes() > (is_trusted ? limits.unread_bytes : limits.stranger_unread_bytes);
     }
@@ -109,12 +109,14 @@ private:
     bool is_draining_ = false;        // the kernel may hold bytes that the client has not got yet
     bool reading_ = false, writing_ = false, processing_ = false, flushing_ = false,
          closed_ = false;
-    bool known_ = false;      // is authenticated
-    bool is_new_ = true;      // no request has come yet
-    bool last_ = false;       // takes no more requests
-    bool ended_ = false;      // the last response is written, or being written
-    bool surplus_ = false;    // bytes were received that will not be used, or may still come
-    bool lingering_ = false;  // all is answered; the rest is read and dropped
+    bool known_ = false;    // is authenticated
+    bool is_new_ = true;    // no request has come yet
+    bool last_ = false;     // takes no more requests
+    bool ended_ = false;    // the last response is written, or being written
+    bool surplus_ = false;  // bytes were received that will not be used, or may still come
+    // These two share a byte, as an idle connection must be small.
+    bool lingering_ : 1 = false;   // all is answered; the rest is read and dropped
+    bool is_delayed_ : 1 = false;  // by Limits::denials_per_second, until the next check_deadline
 };
 
 /// Adds `connection` to `holders`. When its turn comes it is closed, unless `turn`, which is one of

@@ -189,6 +189,22 @@ std::size_t Listener::open() {
     return places_.taken();
 }
 
+bool Listener::count_denial(const std::string& remote) {
+    constexpr std::size_t addresses_max = 10'000;  // in one second; any others are over the limit
+    if (limits.denials_per_second == 0) return false;
+    const auto address = address_of(remote);
+    const auto now = clock.steady();
+    const std::lock_guard lock(mutex_);
+    if (now - denials_since_ >= std::chrono::seconds{1}) {
+        denials_.clear();
+        denials_since_ = now;
+    }
+    const bool has_room = denials_.size() < addresses_max || denials_.contains(address);
+    if (has_room && ++denials_[address] <= limits.denials_per_second) return false;
+    delayed.fetch_add(1, std::memory_order_relaxed);
+    return true;
+}
+
 void Listener::note_other(const std::string& remote, std::string_view protocol) const {
     log::warn("other_protocol", {{"remote", remote},
                                  {"speaks", protocol},

@@ -83,6 +83,8 @@ struct Listener {
     void close();  // refuses new connections
     bool wait_empty(std::chrono::milliseconds patience);
     std::size_t open();
+    /// Counts a denied request of `remote`. Returns whether its address is over the limit.
+    bool count_denial(const std::string& remote);
     /// Logs that a client speaks `protocol`, which this listener does not.
     void note_other(const std::string& remote, std::string_view protocol) const;
 
@@ -98,6 +100,7 @@ struct Listener {
     Limits limits;
     std::shared_ptr<Memory> memory;
     std::atomic<std::uint64_t> accepted = 0, requests = 0, refused = 0, bytes_in = 0, bytes_out = 0;
+    std::atomic<std::uint64_t> delayed = 0;  // answers to denied requests
     std::atomic<bool> stopping = false;
     SystemClock clock;
 
@@ -105,6 +108,8 @@ private:
     std::mutex mutex_;
     std::condition_variable empty_;
     Places places_;
+    std::unordered_map<std::string, std::size_t> denials_;  // by address, since `denials_since_`
+    Steady denials_since_{};
 };
 
 /// A client that has been let in.

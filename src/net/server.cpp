@@ -205,6 +205,7 @@ Server::Counts Server::counts() const {
     counts.refused = listener.refused;
     counts.bytes_in = listener.bytes_in;
     counts.bytes_out = listener.bytes_out;
+    counts.delayed = listener.delayed;
     return counts;
 }
 

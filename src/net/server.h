@@ -86,6 +86,7 @@ public:
     struct Counts {
         std::uint64_t connections = 0, accepted = 0, requests = 0, refused = 0;
         std::uint64_t bytes_in = 0, bytes_out = 0;
+        std::uint64_t delayed = 0;  // answers, by Limits::denials_per_second
     };
     Counts counts() const;
 

@@ -176,6 +176,9 @@ void show_listener(Registry& registry, const net::Server& server, std::string na
                      [&server] { return one(server.counts().bytes_out); });
     registry.counted("cmq_" + name + "_refused_total", "Requests that could not be parsed",
                      [&server] { return one(server.counts().refused); });
+    registry.counted("cmq_" + name + "_delayed_total",
+                     "Answers to requests without a valid key that were delayed",
+                     [&server] { return one(server.counts().delayed); });
 }
 
 void show_certificates(Registry& registry, const Clock& clock,
