@@ -63,6 +63,7 @@ struct NodeView {
     unsigned percent = 0;  // of the state: received so far
     FormatVersion knows;   // the newest that its program knows; 0: it did not say yet
     DigestMatch digest = DigestMatch::unknown;
+    std::string name{};  // as in NodeEntry
 };
 struct ClusterView {
     std::vector<NodeView> nodes;  // by id

@@ -286,7 +286,8 @@ struct Put {
     void operator()(const SetNode& set) const {
         tag(tag_set_node).varint(set.node.value);
         out.text(set.peer_address).text(set.endpoint).text(set.zone);
-        if (!set.key.empty()) out.text(set.key);
+        if (version >= FormatVersion{2}) out.text(set.key);
+        if (version >= tenant_format) out.text(set.name);
     }
     void operator()(const CreateTopic& create) const {
         tag(tag_create_topic).text(create.topic).u8(static_cast<std::uint8_t>(create.filter));
@@ -509,6 +510,7 @@ Action get_set_node(Decoder& in, FormatVersion version) {
     set.endpoint = in.text();
     set.zone = in.text();
     if (version >= FormatVersion{2}) set.key = in.text();
+    if (version >= tenant_format) set.name = in.text();
     return set;
 }
 

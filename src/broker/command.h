@@ -596,10 +596,12 @@ struct AddNode {
 struct SetNode {
     NodeId node;
     std::string_view peer_address, endpoint, zone;
-    std::string_view key = {};  // as in AddNode; empty: as before. Since version 2
+    std::string_view key = {};   // as in AddNode; empty: as before. Since version 2
+    std::string_view name = {};  // empty: none. Since tenant_format
 
     Traits traits() const {
-        const auto format = key.empty() ? oldest_format : FormatVersion{2};
+        auto format = key.empty() ? oldest_format : FormatVersion{2};
+        if (!name.empty()) format = tenant_format;
         return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
                       {}, no_payload, Role::cluster_operator);
     }

@@ -127,5 +127,6 @@ inline constexpr std::size_t node_key_bytes = 32;            // SHA-256 of a pub
 inline constexpr std::size_t used_tokens_max = 1'000;        // not expired yet
 inline constexpr std::int64_t node_address_bytes_max = 300;  // a host name, a port, a scheme
 inline constexpr std::int64_t zone_bytes_max = 64;
+inline constexpr std::int64_t node_name_bytes_max = 253;  // as a DNS name
 
 }  // namespace cmq::broker

@@ -365,7 +365,8 @@ struct NodeEntry {
     std::string peer_address;
     std::string endpoint;
     std::string zone;
-    std::string key = {};  // the digest of its public key; empty: not told yet
+    std::string key = {};   // the digest of its public key; empty: not told yet
+    std::string name = {};  // cluster.name; empty: it has none, or has not told it yet
     friend bool operator==(const NodeEntry&, const NodeEntry&) = default;
 };
 struct NodeAdded {

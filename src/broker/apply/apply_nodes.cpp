@@ -96,6 +96,8 @@ Outcome on(Core& core, const Context&, const SetNode& command) {
     if (directory.is_founded() && !directory.holds(command.node))
         return refuse(Reason::node_missing, "node");
     auto entry = CMQ_TRY(entry_of(command.node, command));
+    if (!is_plain(command.name, node_name_bytes_max)) return refuse(Reason::out_of_range, "name");
+    entry.name = command.name;
     if (directory.is_founded()) {
         directory.set(std::move(entry));
     } else {

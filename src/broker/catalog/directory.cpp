@@ -34,9 +34,12 @@ bool Directory::Head::decode(std::string_view bytes) {
 std::string Directory::Member::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(entry.key.empty() ? directory_version : byte_of(with_key)).varint(next_incarnation);
+    auto version = entry.key.empty() ? FormatVersion{directory_version} : with_key;
+    if (!entry.name.empty()) version = tenant_format;
+    out.u8(byte_of(version)).varint(next_incarnation);
     out.text(entry.peer_address).text(entry.endpoint).text(entry.zone);
-    if (!entry.key.empty()) out.text(entry.key);
+    if (version >= with_key) out.text(entry.key);
+    if (version >= tenant_format) out.text(entry.name);
     return bytes;
 }
 
@@ -49,7 +52,8 @@ bool Directory::Member::decode(std::string_view bytes) {
     entry.endpoint = in.text();
     entry.zone = in.text();
     if (found >= with_key.value) entry.key = in.text();
-    return can_read_row(found, with_key) && in.done() && is_node_id(entry.node) &&
+    if (found >= tenant_format.value) entry.name = in.text();
+    return can_read_row(found, tenant_format) && in.done() && is_node_id(entry.node) &&
            next_incarnation > incarnation_of(entry.node);
 }
 
@@ -83,6 +87,7 @@ bool Directory::holds(const NodeEntry& entry) const {
     if (found == members_.end()) return false;
     auto known = found->second.entry;
     known.key = entry.key;
+    known.name = entry.name;
     return known == entry;
 }
 

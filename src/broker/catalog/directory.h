@@ -25,7 +25,7 @@ public:
     bool is_founded() const { return head_.has_value(); }
     std::size_t size() const { return members_.size(); }
     bool holds(NodeId node) const { return members_.contains(node.value); }
-    bool holds(const NodeEntry& entry) const;  // at these addresses, whatever its key
+    bool holds(const NodeEntry& entry) const;  // at these addresses, whatever its key and name
     std::vector<NodeEntry> nodes() const;      // by id
     std::uint64_t changes() const { return changes_; }
 

@@ -211,9 +211,14 @@ public:
         put_members(item);
         if (version_ >= amazon_answers) put(item.copy);
     }
+    void put(const broker::NodeEntry& entry) {
+        put_members(entry);
+        if (version_ >= tenant_answers) out_.text(entry.name);
+    }
     void put(const broker::NodeView& view) {
         put_members(view);
         if (version_ >= digest_answers) put(view.digest);
+        if (version_ >= tenant_answers) out_.text(view.name);
     }
     void put(const broker::Attributes& attributes) {
         encode_fixed(attributes, broker::oldest_format, broker::topic_format, out_);
@@ -335,9 +340,14 @@ public:
         get_members(item);
         if (version_ >= amazon_answers) get(item.copy);
     }
+    void get(broker::NodeEntry& entry) {
+        get_members(entry);
+        if (version_ >= tenant_answers) entry.name = in_.text();
+    }
     void get(broker::NodeView& view) {
         get_members(view);
         if (version_ >= digest_answers) get(view.digest);
+        if (version_ >= tenant_answers) view.name = in_.text();
     }
     void get(broker::Attributes& attributes) {
         decode_fixed(attributes, broker::oldest_format, broker::topic_format, in_);

@@ -20,6 +20,7 @@
 //         need no new version: none is set before every node knows its format
 //         the view of a queue counts the messages that wait for a retry
 //     11  which copy of a published message it is; the salt of message ids
+//     12  the view of a node has its name
 #pragma once
 
 #include <algorithm>
@@ -36,7 +37,8 @@ namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
-inline constexpr AnswerVersion newest_answers = amazon_answers;
+inline constexpr AnswerVersion tenant_answers{12};
+inline constexpr AnswerVersion newest_answers = tenant_answers;
 
 struct WaitingCall {
     Call call;

@@ -41,7 +41,11 @@ void put(Encoder& out, const broker::NodeEntry& row) {
     out.text(row.zone).text(row.key);
 }
 
-void put(Encoder& out, const OwnRow& own) { put(out, own.row); }
+/// A row has a name only from broker::tenant_format on: older releases could not read it.
+void put(Encoder& out, const OwnRow& own) {
+    put(out, own.row);
+    if (!own.row.name.empty()) out.text(own.row.name);
+}
 
 void put(Encoder& out, const DirectoryFound& found) {
     out.varint(found.directory.as_of.value).varint(found.directory.nodes.size());
@@ -135,6 +139,14 @@ broker::NodeEntry row_in(Decoder& in) {
     return row;
 }
 
+Result<BulkRequest> own_row_in(Decoder& in) {
+    OwnRow own{row_in(in)};
+    if (in.left() == 0) return own;
+    own.row.name = in.text();
+    if (own.row.name.empty()) return damaged("it does not end where it should");
+    return own;
+}
+
 Result<BulkAnswer> directory_found_in(Decoder& in) {
     DirectoryFound found;
     found.directory.as_of.value = in.varint();
@@ -209,7 +221,7 @@ Result<BulkRequest> decode_bulk_request(std::string_view bytes) {
     if (head.kind == 1) return whole(in, bodies_wanted_in(in));
     if (head.kind == 2) return whole<BulkRequest>(in, BulkRequest{StandBack{}});
     if (head.kind == 3) return whole<BulkRequest>(in, BulkRequest{DirectoryWanted{}});
-    if (head.kind == 4) return whole<BulkRequest>(in, BulkRequest{OwnRow{row_in(in)}});
+    if (head.kind == 4) return whole(in, own_row_in(in));
     if (head.kind == 5) return whole<BulkRequest>(in, BulkRequest{query_track_in(in)});
     if (head.kind == 6) return whole<BulkRequest>(in, BulkRequest{DigestsWanted{}});
     return damaged("an unknown kind");

@@ -24,7 +24,7 @@ std::string text_of(const std::vector<raft::NodeId>& nodes) {
 }
 
 broker::SetNode command_for(const broker::NodeEntry& row) {
-    return {row.node, row.peer_address, row.endpoint, row.zone, row.key};
+    return {row.node, row.peer_address, row.endpoint, row.zone, row.key, row.name};
 }
 
 }  // namespace
@@ -243,6 +243,7 @@ broker::NodeView Administration::view_of(const broker::NodeEntry& node,
     view.address = node.peer_address;
     view.endpoint = node.endpoint;
     view.zone = node.zone;
+    view.name = node.name;
     const auto id = node.node;
     const bool is_self = id == consensus_.raft().self;
     if (const auto knows = group_.formats.known_by(id)) view.knows = *knows;
@@ -312,7 +313,9 @@ void Administration::tell_the_silent() {
 /// with an error.
 void Administration::reached(raft::NodeId node) {
     if (group_.stops || self().peer_address.empty()) return;
-    group_.ask(node, OwnRow{self()}, [this](const Result<BulkAnswer>& answer) {
+    OwnRow own{self()};
+    if (group_.formats.in_force() < broker::tenant_format) own.row.name.clear();
+    group_.ask(node, own, [this](const Result<BulkAnswer>& answer) {
         const auto* found = answer ? std::get_if<DirectoryFound>(&*answer) : nullptr;
         if (found) directory_.heard(group_.state, found->directory);
     });

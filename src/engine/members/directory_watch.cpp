@@ -55,6 +55,7 @@ void DirectoryWatch::note(const broker::State& state, broker::NodeEntry row, boo
     const auto present = std::ranges::find(nodes, row.node, &broker::NodeEntry::node);
     const auto said = said_.find(row.node);
     if (said != said_.end() && said->second.by_itself && !by_itself) return;
+    if (present != nodes.end() && !by_itself) row.name = present->name;  // others do not pass it on
     if (present == nodes.end() || (*present == row && said == said_.end())) return;
     if (*present == row) {
         said_.erase(said);
@@ -88,6 +89,7 @@ std::optional<broker::NodeEntry> DirectoryWatch::correction(const broker::State&
     looked_at_ = seen;
     auto row = self_;
     if (state.format() < broker::FormatVersion{2}) row.key.clear();
+    if (state.format() < broker::tenant_format) row.name.clear();
     const auto nodes = state.nodes();
     const auto present = std::ranges::find(nodes, row.node, &broker::NodeEntry::node);
     const bool is_out = !nodes.empty() && present == nodes.end();  // taken out, or not in yet

@@ -43,7 +43,8 @@ void constrain(engine::SnapshotChunk& chunk) {
     chunk.base.configuration = {{raft::NodeId{1}, raft::NodeId{3}}, {raft::NodeId{2}}};
 }
 void constrain(engine::DirectoryFound& found) {
-    found.directory.next_number = 0;  // only a node's own state tells it
+    found.directory.next_number = 0;                             // only a node's own state tells it
+    for (auto& node : found.directory.nodes) node.name.clear();  // the same
 }
 void constrain(engine::BodiesFound& found) {
     found.looked_at = std::max<std::uint64_t>(found.looked_at, found.entries.size());
