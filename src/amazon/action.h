@@ -64,9 +64,8 @@ struct Talk {
     std::deque<std::string> kept{};
     std::uint64_t uuids = 0;
     const Options* options = nullptr;  // only for the first step
-    const auth::Credentials* credentials = nullptr;
-    std::string_view key_id{};  // of the client
-    bool is_link = false;       // the request has a token instead of a signature (link_token.h)
+    auth::Key client{};                // null until it is authenticated
+    bool is_link = false;  // the request has a token instead of a signature (link_token.h)
 };
 
 /// The key decides the namespace, so this is the only account; others in a request are ignored.

@@ -163,7 +163,6 @@ struct Conversation::Parts {
         if (!request.header("X-Amz-Target").empty()) talk.dialect = Dialect::sqs_json;
         auto query = CMQ_TRY(form_in(request.query));
         talk.options = &options;
-        talk.credentials = &credentials;
         if (const auto link = link_in(request, query)) return follow(*link, credentials);
         const auto claim = CMQ_TRY(claim_or_default(request, query, options));
         if (claim.service == "sns" && talk.dialect != Dialect::sqs_json)
@@ -171,7 +170,7 @@ struct Conversation::Parts {
         if (claim.service == "sts" && talk.dialect != Dialect::sqs_json)
             talk.dialect = Dialect::sts_query;
         const auto caller = CMQ_TRY(verify(claim, request, query, credentials, options, talk.now));
-        key = caller.id;
+        talk.client = caller.key;
         if (talk.dialect != Dialect::sts_query &&
             claim.service != (talk.dialect == Dialect::sns_query ? "sns" : "sqs"))
             return refuse(errors::unknown_action,
@@ -188,7 +187,6 @@ struct Conversation::Parts {
         if (!action)
             return refuse(errors::unknown_action,
                           "This broker has no action " + quoted_text(name) + ". See cmq-sqs(7).");
-        talk.key_id = key;
         return action->begin(talk);
     }
 
@@ -196,7 +194,7 @@ struct Conversation::Parts {
     Next follow(const auth::Parameters& link, const auth::Credentials& credentials) {
         talk.dialect = Dialect::sns_query;
         const auto owner = CMQ_TRY(verify_link(link, credentials));
-        talk.key_id = key = owner.id;
+        talk.client = owner.key;
         talk.space = owner.space;
         talk.is_link = true;
         talk.parameters = CMQ_TRY(input_of(link, talk.dialect));
@@ -242,7 +240,6 @@ struct Conversation::Parts {
 
     Talk talk;
     std::string id;
-    std::string_view key;
     const Action* action = nullptr;
     std::function<Next(const Answers&)> then;
     bool has_answered = false;
@@ -275,7 +272,10 @@ Response Conversation::refusal(const protocol::WireError& error) const {
     return encode(parts_->talk.dialect, failure, parts_->id);
 }
 
-std::string_view Conversation::key() const { return parts_->key; }
+const auth::Key& Conversation::client() const { return parts_->talk.client; }
+std::string_view Conversation::key() const {
+    return client() ? std::string_view(client()->id) : std::string_view();
+}
 std::string_view Conversation::action() const { return parts_->action ? parts_->action->like : ""; }
 std::string_view Conversation::failure() const { return parts_->failure; }
 

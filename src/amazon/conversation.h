@@ -85,7 +85,6 @@ public:
     ~Conversation();
 
     /// Checks the signature first: a request without a valid one learns nothing else.
-    /// `credentials` outlive the conversation.
     Turn begin(const Request& request, const auth::Credentials& credentials, const Options& options,
                Stamp now);
     /// `answers` are those to the calls of the last turn, in their order.
@@ -93,7 +92,8 @@ public:
     /// The response that stands for an error of the CMQ API, in place of the next turn.
     Response refusal(const protocol::WireError& error) const;
 
-    std::string_view key() const;  // id of the client's key; empty: it is not authenticated
+    const auth::Key& client() const;  // null: it is not authenticated
+    std::string_view key() const;     // id of that key, or empty
     /// The action of the CMQ API that is most like the one asked for; empty: there is none.
     std::string_view action() const;
     std::string_view failure()

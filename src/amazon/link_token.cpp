@@ -24,13 +24,10 @@ std::optional<LinkToken> LinkToken::parse(std::string_view token) {
                      text->substr(parts[0].size() + parts[1].size() + 2)};
 }
 
-Checked<std::string> LinkToken::signed_for(std::string_view topic,
-                                           const auth::Credentials& credentials) const {
-    const auto* key = credentials.find(key_id);
-    if (!key || !key->enabled) return refuse(errors::unknown_key, "The key is disabled.");
+std::string LinkToken::signed_for(std::string_view topic, const auth::Known& key) const {
     const auto text = subscription + '/' + nonce + '/' + key_id;
     // The texts that this key signs for the CMQ API begin with an HTTP method.
-    return hex_encode(key->sha256.mac({"subscription link\n", topic, "\n", text})) +
+    return hex_encode(key.secret->sha256().mac({"subscription link\n", topic, "\n", text})) +
            hex_encode(text);
 }
 
@@ -59,10 +56,11 @@ Checked<auth::Caller> verify_link(const auth::Parameters& link,
     const auto name = name_in(arn.value_or(""), "sns");
     const auto token = LinkToken::parse(given);
     if (!name || !token) return refuse_token();
-    const auto expected = token->signed_for(name->substr(0, name->find(':')), credentials);
-    const auto* key = credentials.find(token->key_id);
-    if (!key || !expected || !auth::equal_in_constant_time(*expected, given)) return refuse_token();
-    return auth::Caller{key->id, key->space};
+    auto key = credentials.share(token->key_id);
+    if (!key || !key->enabled) return refuse_token();
+    const auto expected = token->signed_for(name->substr(0, name->find(':')), *key);
+    if (!auth::equal_in_constant_time(expected, given)) return refuse_token();
+    return auth::Caller(std::move(key));
 }
 
 tl::unexpected<Failure> refuse_token() {

@@ -20,9 +20,7 @@ struct LinkToken {
     std::string subscription{}, nonce{}, key_id{};
 
     static std::optional<LinkToken> parse(std::string_view token);  // does not check its signature
-    /// errors  unknown_key.
-    Checked<std::string> signed_for(std::string_view topic,
-                                    const auth::Credentials& credentials) const;
+    std::string signed_for(std::string_view topic, const auth::Known& key) const;  // of `key_id`
 };
 
 /// Returns the parameters of a request that has no signature, but a token to confirm or end a

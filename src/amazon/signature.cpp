@@ -167,23 +167,26 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
                              const Options& options, Stamp now) {
     const bool takes_any =
         !options.development_key.empty() && !may_come_from_web_page(claim, request, options);
-    const auto* known = credentials.find(claim.key_id);
-    if (!known && takes_any) known = credentials.find(options.development_key);
+    auto known = credentials.share(claim.key_id);
+    if (!known && takes_any) known = credentials.share(options.development_key);
     if (!known)
         return refuse(errors::unknown_key,
                       "The broker has no key " + quoted_text(claim.key_id) + '.');
-    if (takes_any && known->enabled) return auth::Caller{known->id, known->space};
+    if (takes_any && known->enabled) return auth::Caller(std::move(known));
     const auto time = time_in(claim.time);
     if (!time || claim.time.substr(0, 8) != claim.date)
         return refuse(errors::incomplete_signature,
                       "X-Amz-Date, or else Date, must be a time such as 20260101T120000Z, on the "
                       "day of the credential.");
     CMQ_TRY(check_coverage(claim, request));
-    if (!known->signer([&](const auto& one) { return is_signed(claim, request, query, one.aws4); }))
+    const auto signs = [&](const auto& one) {
+        return is_signed(claim, request, query, one.aws4());
+    };
+    if (!known->secret->signer(signs))
         return refuse(errors::wrong_signature,
                       "The signature does not match. Check the secret key.");
-    if (!known->enabled) return refuse(errors::unknown_key, "The key is disabled.");
-    if (!known->accepts_token(claim.token))
+    if (!known->enabled) return refuse(errors::unknown_key, "The key is disabled or has expired.");
+    if (!known->secret->accepts_token(claim.token))
         return refuse(errors::unknown_key, "The session token is not that of the key.");
     const auto window = options.timestamp_window;
     const auto age = now - *time;
@@ -193,7 +196,7 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
                                                                    : "Signature not yet current") +
                                            ": the request was signed at " + to_rfc3339(*time) +
                                            ", and the broker's time is " + to_rfc3339(now) + '.');
-    return auth::Caller{known->id, known->space};
+    return auth::Caller(std::move(known));
 }
 
 }  // namespace cmq::amazon

@@ -62,8 +62,8 @@ Checked<WebEndpoint> web_endpoint_in(Talk& talk, std::string_view protocol_name)
 
 Checked<std::string_view> links_for(Talk& talk, std::string_view topic, std::string_view name,
                                     std::string nonce) {
-    const LinkToken token{std::string(name), std::move(nonce), std::string(talk.key_id)};
-    auto text = CMQ_TRY(token.signed_for(topic, *talk.credentials));
+    const LinkToken token{std::string(name), std::move(nonce), talk.client->id};
+    auto text = token.signed_for(topic, *talk.client);
     return talk.keep(Links{talk.arn_of("sns", topic), std::move(text), talk.origin}.text());
 }
 

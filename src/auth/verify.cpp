@@ -3,23 +3,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/text_input.h"
-
 namespace cmq::auth {
 namespace {
-
-Credentials::Known known_of(const Credential& credential) {
-    return {credential.id,
-            credential.space,
-            credential.enabled,
-            credential.allow_sha1,
-            credential.allow_unsigned_at,
-            credential.token,
-            HmacKey(credential.secret_key, Digest::sha1),
-            HmacKey(credential.secret_key, Digest::sha256),
-            HmacKey("TC3" + credential.secret_key, Digest::sha256),
-            HmacKey("AWS4" + credential.secret_key, Digest::sha256)};
-}
 
 constexpr std::size_t sha1_text_bytes = 28;  // base64 of 20 bytes
 constexpr std::size_t sha256_text_bytes = 44;
@@ -67,15 +52,15 @@ bool leaves_out_at(const Claim& claim) {
 /// that is signed correctly needs. A message of 1 MiB gets four attempts, one of 64 KiB all.
 constexpr std::size_t hashed_bytes_max = (4 << 20) + (64 << 10);
 
-const HmacKey* key_for(std::string_view signature, const Credentials::Known& known) {
-    if (signature.size() == sha256_text_bytes) return &known.sha256;
-    return signature.size() == sha1_text_bytes && known.allow_sha1 ? &known.sha1 : nullptr;
+const HmacKey* key_for(std::string_view signature, const Known& known, const Secret& secret) {
+    if (signature.size() == sha256_text_bytes) return &secret.sha256();
+    return signature.size() == sha1_text_bytes && known.allow_sha1 ? &secret.sha1() : nullptr;
 }
 
-bool signature_matches(const Claim& claim, const Credentials::Known& known) {
+bool signature_matches(const Claim& claim, const Known& known, const Secret& secret) {
     std::string_view given = claim.signature;
     while (given.ends_with('\n') || given.ends_with('\r')) given.remove_suffix(1);
-    const auto* key = key_for(given, known);
+    const auto* key = key_for(given, known, secret);
     if (!key) return false;
     const auto hosts = hosts_of(claim.host);
     const auto paths = paths_of(claim.path);
@@ -105,32 +90,48 @@ bool is_stale(const Claim& claim, Stamp now, std::chrono::seconds window) {
 
 }  // namespace
 
+KeyFacts facts_of(const Credential& credential) {
+    const bool is_operator = credential.space == broker::Namespace{1};
+    return {.id = credential.id,
+            .space = credential.space,
+            .enabled = credential.enabled,
+            .allow_sha1 = credential.allow_sha1,
+            .allow_unsigned_at = credential.allow_unsigned_at,
+            .rights =
+                is_operator ? broker::Rights{broker::Role::cluster_operator} : broker::all_verbs(),
+            .secret = std::make_shared<const Secret>(credential.secret_key, credential.token)};
+}
+
 void Credentials::add(const Credential& credential) {
-    auto bare = credential;
-    // A value that has nothing else must not become empty, which anybody could guess.
-    for (auto* text : {&bare.secret_key, &bare.token})
-        if (const auto value = bare_value(*text); !value.empty()) *text = std::string(value);
-    auto known = known_of(bare);
-    if (bare.secret_key != credential.secret_key || bare.token != credential.token)
-        known.verbatim = std::make_shared<const Known>(known_of(credential));
-    by_id_.insert_or_assign(credential.id, std::move(known));
+    put(std::make_shared<const Known>(facts_of(credential)));
 }
 
-bool Credentials::Known::accepts_token(std::string_view given) const {
-    return token.empty() ||
-           signer([given](const Known& one) { return equal_in_constant_time(one.token, given); });
+void Credentials::put(std::shared_ptr<const Known> key) {
+    const std::string_view id = key->id;
+    by_id_.erase(id);  // its id would go on pointing into the old key
+    by_id_.emplace(id, std::move(key));
 }
 
-const Credentials::Known* Credentials::find(const std::string& id) const {
+const Known* Credentials::find(std::string_view id) const {
     const auto found = by_id_.find(id);
-    return found == by_id_.end() ? nullptr : &found->second;
+    return found == by_id_.end() ? nullptr : found->second.get();
+}
+
+Key Credentials::share(std::string_view id) const {
+    const auto found = by_id_.find(id);
+    return found == by_id_.end() ? nullptr : found->second;
+}
+
+broker::Quotas Credentials::quotas_of(broker::Namespace space) const {
+    const auto found =
+        std::ranges::lower_bound(namespaces_, space, {}, &broker::NamespaceView::number);
+    return found != namespaces_.end() && found->number == space ? found->quotas : broker::Quotas{};
 }
 
 namespace {
 
-tl::expected<const Credentials::Known*, Denial> find(const std::string& id,
-                                                     const Credentials& credentials) {
-    if (const auto* known = credentials.find(id)) return known;
+tl::expected<Key, Denial> find(std::string_view id, const Credentials& credentials) {
+    if (auto known = credentials.share(id)) return known;
     return tl::unexpected(id.starts_with("AKID") ? Denial::unknown_id : Denial::malformed_id);
 }
 
@@ -138,28 +139,30 @@ tl::expected<const Credentials::Known*, Denial> find(const std::string& id,
 
 tl::expected<Caller, Denial> verify(const Claim& claim, const Credentials& credentials, Stamp now,
                                     std::chrono::seconds window) {
-    const auto* known = CMQ_TRY(find(claim.secret_id, credentials));
-    const auto signs = [&claim](const Credentials::Known& one) {
-        return claim.tc3 ? auth::matches(*claim.tc3, one.tc3) : signature_matches(claim, one);
+    auto known = CMQ_TRY(find(claim.secret_id, credentials));
+    const auto signs = [&](const Secret& one) {
+        return claim.tc3 ? auth::matches(*claim.tc3, one.tc3())
+                         : signature_matches(claim, *known, one);
     };
-    if (!known->signer(signs)) return tl::unexpected(Denial::failed);
+    if (!known->secret->signer(signs)) return tl::unexpected(Denial::failed);
     if (!known->enabled) return tl::unexpected(Denial::disabled);
-    if (!known->accepts_token(claim.token)) return tl::unexpected(Denial::failed);
+    if (!known->secret->accepts_token(claim.token)) return tl::unexpected(Denial::failed);
     if (is_stale(claim, now, window)) return tl::unexpected(Denial::stale);
-    return Caller{known->id, known->space};
+    return Caller(std::move(known));
 }
 
 tl::expected<Caller, Denial> verify(std::string_view secret_id, std::string_view name,
                                     std::string_view signature, const Credentials& credentials) {
-    const auto* known = CMQ_TRY(find(std::string(secret_id), credentials));
-    const auto signs = [&](const Credentials::Known& one) {
-        const auto* key = key_for(signature, one);
+    auto known = CMQ_TRY(find(secret_id, credentials));
+    const auto signs = [&](const Secret& one) {
+        const auto* key = key_for(signature, *known, one);
         return key && equal_in_constant_time(key->sign({name, secret_id}), signature);
     };
-    if (!known->signer(signs)) return tl::unexpected(Denial::failed);
+    if (!known->secret->signer(signs)) return tl::unexpected(Denial::failed);
     if (!known->enabled) return tl::unexpected(Denial::disabled);
-    if (!known->token.empty()) return tl::unexpected(Denial::failed);  // TCP cannot carry one
-    return Caller{known->id, known->space};
+    if (known->secret->needs_token())
+        return tl::unexpected(Denial::failed);  // TCP cannot carry one
+    return Caller(std::move(known));
 }
 
 }  // namespace cmq::auth

@@ -7,6 +7,7 @@
 // such values to their requests.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -15,15 +16,18 @@
 #include <string_view>
 #include <tl/expected.hpp>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
+#include "auth/secret.h"
 #include "auth/signature.h"
 #include "base/ids.h"
 #include "broker/command.h"
+#include "broker/tenants.h"
 
 namespace cmq::auth {
 
-/// A key belongs to exactly one namespace. A byte order mark or line end around the secret or the
-/// token is not part of it. Clients that read the same file and keep these bytes are accepted, too.
+/// A key as a file declares it. It belongs to exactly one namespace.
 struct Credential {
     std::string id;
     std::string secret_key;
@@ -34,38 +38,60 @@ struct Credential {
     std::string token{};            // if set, requests must carry it
 };
 
-/// Filled before the listeners open; afterwards only read, by any thread.
+/// A key as a node sees it at one moment.
+struct KeyFacts {
+    std::string id{};
+    broker::Namespace space{};
+    bool enabled = true;  // false also if it has expired, or its parent cannot be used
+    bool allow_sha1 = true;
+    bool allow_unsigned_at = true;
+    broker::Rights rights{};  // of a temporary key: only those that its parent still has
+    std::optional<Stamp> expires{};
+    bool is_temporary = false;
+    bool for_console = false;
+    std::shared_ptr<const Secret> secret{};
+    friend bool operator==(const KeyFacts&, const KeyFacts&) = default;
+};
+
+/// A key of a file is an operator in namespace 1, and has all verbs on all names elsewhere.
+KeyFacts facts_of(const Credential& credential);
+
+/// A table of keys and namespaces. Once it is shared (auth/keyring.h), any thread only reads it.
 class Credentials {
 public:
-    /// A credential with keyed digests in place of its secret.
-    struct Known {
-        std::string id;
-        broker::Namespace space;
-        bool enabled = true;
-        bool allow_sha1 = true;
-        bool allow_unsigned_at = true;
-        std::string token;
-        HmacKey sha1, sha256, tc3, aws4;
-        std::shared_ptr<const Known>
-            verbatim{};  // with the bytes around them; null: there are none
-
-        /// Returns the form of the credential for which `signs` is true, or null.
-        template <class Signs>
-        const Known* signer(Signs signs) const {
-            if (signs(*this)) return this;
-            return verbatim && signs(*verbatim) ? verbatim.get() : nullptr;
-        }
-        /// Returns whether a request that carries this token may use the key.
-        bool accepts_token(std::string_view given) const;
+    struct Known : KeyFacts {
+        explicit Known(KeyFacts facts) : KeyFacts(std::move(facts)) {}
+        mutable std::atomic<bool> is_outdated = false;  // the table in force does not have it
     };
+    /// Each id points into its key.
+    using Keys = std::unordered_map<std::string_view, std::shared_ptr<const Known>>;
 
-    /// Replaces a credential with the same id.
+    Credentials() = default;
+    /// `namespaces` are ordered by number.
+    Credentials(LogIndex as_of, std::vector<broker::NamespaceView> namespaces)
+        : as_of_(as_of), namespaces_(std::move(namespaces)) {}
+
+    /// Both replace a key with the same id.
     void add(const Credential& credential);
-    const Known* find(const std::string& id) const;
+    void put(std::shared_ptr<const Known> key);
+
+    const Known* find(std::string_view id) const;
+    std::shared_ptr<const Known> share(std::string_view id) const;  // may outlive the table
+    const Keys& keys() const { return by_id_; }
+
+    /// The table has all changes up to this entry of the log.
+    LogIndex as_of() const { return as_of_; }
+    const std::vector<broker::NamespaceView>& namespaces() const { return namespaces_; }
+    broker::Quotas quotas_of(broker::Namespace space) const;  // unlimited if it is unknown
 
 private:
-    std::unordered_map<std::string, Known> by_id_;
+    Keys by_id_;
+    LogIndex as_of_{};
+    std::vector<broker::NamespaceView> namespaces_;
 };
+
+using Known = Credentials::Known;
+using Key = std::shared_ptr<const Known>;
 
 /// The signature of a request and what it covers. Views point into the request. SignatureMethod is
 /// not part of it: the length of a signature tells its digest, and a client that names the wrong
@@ -87,12 +113,15 @@ enum class Denial {
     stale,   // timestamp outside the window
     unknown_id,
     malformed_id,  // unknown, and not of the form AKID...
-    disabled,
+    disabled,      // or expired
 };
 
 struct Caller {
-    std::string_view id;  // valid as long as the credentials
+    explicit Caller(Key its_key)
+        : id(its_key->id), space(its_key->space), key(std::move(its_key)) {}
+    std::string_view id;  // points into `key`
     broker::Namespace space;
+    Key key;
 };
 
 /// `window`  how far the timestamp may be from `now`; 0: any.

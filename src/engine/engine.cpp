@@ -299,13 +299,16 @@ void Engine::Parts::state_loop() {
     }
 }
 
-Ticket Engine::submit(Request request, Continuation done, raft::NodeId tried, raft::Group group) {
+Ticket Engine::submit(Request request, Continuation done, raft::NodeId tried, const Permit* permit,
+                      raft::Group group) {
     const Ticket ticket{++parts_->tickets};
-    parts_->bring_soon({group, Submit{ticket, std::move(request), std::move(done), tried}});
+    parts_->bring_soon({group, Submit{ticket, std::move(request), std::move(done), tried, permit}});
     return ticket;
 }
 
 void Engine::cancel(Ticket ticket) { parts_->bring({first_group, Cancel{ticket}}); }
+
+void Engine::recheck() { parts_->tell_all(Recheck{}); }
 
 void Engine::give_back(GiveBack receives) { parts_->bring({first_group, std::move(receives)}); }
 

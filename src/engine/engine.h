@@ -60,10 +60,11 @@ public:
     /// While no leader is known here the request is held (engine/serve/held_requests.h). It is
     /// refused as not_leader if it was held for too long, or once another node is known to lead;
     /// the refusal names that node. `tried`: the node that was asked last, in vain; it is named
-    /// again only after a pause.
+    /// again only after a pause. `permit` is asked just before the request is served.
     Ticket submit(Request request, Continuation done, raft::NodeId tried = {},
-                  raft::Group group = first_group);
+                  const Permit* permit = nullptr, raft::Group group = first_group);
     void cancel(Ticket ticket);  // a parked receive whose client went away
+    void recheck();              // ends the parked receives that have lost their permit
     void give_back(GiveBack receives);
     /// Asks what became of messages. `done` is called once, on any thread.
     void look_back(broker::QueryTrack query, Continuation done);

@@ -82,6 +82,7 @@ void Group::handle(Event event) {
             receives_.cancel(one.ticket);
             commands_.drop_held(one.ticket);
         },
+        [this](const Recheck&) { receives_.recheck(); },
         [this](LookBack& one) { look_back(std::move(one)); },
         [this](const LookAtQueues& one) {
             one.done(context_.state.busiest(one.most, context_.time.now()));
@@ -196,22 +197,31 @@ void Group::submit(Submit event) {
     is_served ? serve(std::move(event)) : commands_.hold(std::move(event));
 }
 
+/// A leader that serves has applied all earlier changes of keys. The node that admitted the request
+/// may not have, even if it is this one: the request may have been held since before the election.
 void Group::serve(Submit event) {
     auto& done = event.done;
+    if (const auto reason = event.permit ? event.permit->objection() : std::nullopt)
+        return commands_.refuse(done, *reason);
     std::visit(
         Overloaded{
             [&](Proposal& one) {
+                one.permit = event.permit;
                 receives_.expect(one);
                 commands_.submit(std::move(one), std::move(done));
             },
             [&](Look& one) {
+                one.permit = event.permit;
                 if (std::holds_alternative<broker::Watch>(one.query.question))
                     return watches_.submit(std::move(one), std::move(done));
                 const bool counts = std::holds_alternative<broker::CountQueues>(one.query.question);
                 if (counts) done = receives_.counting(std::move(done));
                 commands_.submit(std::move(one), std::move(done));
             },
-            [&](Poll& one) { receives_.submit(std::move(one), event.ticket, std::move(done)); },
+            [&](Poll& one) {
+                one.permit = event.permit;
+                receives_.submit(std::move(one), event.ticket, std::move(done));
+            },
             [&](ClusterRequest& one) { administration_.submit(std::move(one), std::move(done)); }},
         event.request);
 }

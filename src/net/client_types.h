@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@ namespace cmq::net {
 struct ClientSession {
     virtual ~ClientSession() = default;
 };
+using SessionFilter = std::function<bool(const ClientSession&)>;
 
 /// In CMQ's TCP protocol a request has only a body: one packet.
 struct Request {

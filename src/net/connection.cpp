@@ -179,7 +179,8 @@ void Connection::take_no_more() {
     surplus_ = true;
 }
 
-void Connection::end_when_idle() {
+void Connection::end_when_idle(const SessionFilter& only) {
+    if (only && !(session_ && only(*session_))) return;
     if (!last_ && parser_ && parser_->begun() && speaks_http())
         return refuse(503, "the server stops");
     take_no_more();

@@ -39,8 +39,9 @@ public:
     /// order.
     void tell(std::string packet, std::function<void(bool)> written);
     void check_deadline(Steady now);
-    void make_room();      // closes it for a new one, unless it is in use or authenticated
-    void end_when_idle();  // the listener stops
+    void make_room();  // closes it for a new one, unless it is in use or authenticated
+    /// The listener stops. With `only`, the connection ends only if that picks its session.
+    void end_when_idle(const SessionFilter& only = {});
     void cut() { close(); }
 
 protected:

@@ -246,6 +246,11 @@ void Share::stop() {
     for (const auto& [place, connection] : present) connection->end_when_idle();
 }
 
+void Share::end_sessions(const SessionFilter& picks) {
+    const auto present = connections_;
+    for (const auto& [place, connection] : present) connection->end_when_idle(picks);
+}
+
 const std::string& Share::date() {
     const auto now = std::chrono::floor<std::chrono::seconds>(listener->clock.wall());
     if (std::exchange(date_of_, now) != now) date_ = to_http_date(now);

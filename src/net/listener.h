@@ -129,6 +129,7 @@ public:
     void make_room(Places::Number place);  // unless it has a request by now
     void remove(Places::Number place);
     void stop();
+    void end_sessions(const SessionFilter& picks);
     /// The present time, in the format of the Date header.
     const std::string& date();
 

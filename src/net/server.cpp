@@ -192,6 +192,11 @@ void Server::stop() {
     for (const auto& share : parts_->shares) asio::post(share->io, [share] { share->stop(); });
 }
 
+void Server::end_sessions(const SessionFilter& picks) {
+    for (const auto& share : parts_->shares)
+        asio::post(share->io, [share, picks] { share->end_sessions(picks); });
+}
+
 bool Server::wait_drained(std::chrono::milliseconds patience) const {
     return parts_->listener->wait_empty(patience);
 }

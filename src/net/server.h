@@ -80,6 +80,9 @@ public:
     /// Accepts no new connections. Closes idle ones at once, and busy ones after the answer to
     /// their last request (which says `Connection: close`). Returns at once.
     void stop();
+    /// Ends the connections whose session `picks` chooses, as `stop` does. `picks` runs on the
+    /// loops. Any thread; returns at once.
+    void end_sessions(const SessionFilter& picks);
     /// Waits until all connections are closed; false: some were still open after `patience`.
     bool wait_drained(std::chrono::milliseconds patience) const;
 

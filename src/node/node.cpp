@@ -195,9 +195,11 @@ Status Node::Parts::start_engine() {
 }
 
 Status Node::Parts::start_listeners() {
+    auth::Credentials credentials;
     for (const auto& key : options.keys) credentials.add(key);
+    keyring.replace(std::move(credentials));
     api_figures = std::make_unique<server::ApiFigures>(registry);
-    router = std::make_unique<cluster::Router>(router_options(), clock, credentials, *engine);
+    router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
@@ -210,21 +212,21 @@ Status Node::Parts::start_listeners() {
         server::HttpApi::Options{
             options.timestamp_window,
             [this](std::string_view host) { return tcp_routes.addresses(host); }},
-        credentials, *service);
+        keyring, *service);
     const auto any_key = options.dev && !options.keys.empty() ? options.keys.front().id : "";
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,
                                    options.names};
     if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
     amazon_options.format = [this] { return router->format(); };
-    amazon_api = std::make_unique<server::AmazonApi>(std::move(amazon_options), credentials,
-                                                     *service, *loops);
+    amazon_api =
+        std::make_unique<server::AmazonApi>(std::move(amazon_options), keyring, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
         clock, *router, neighbours ? &neighbours->links() : nullptr,
         [this](std::chrono::milliseconds pause, std::function<void()> task) {
             loops->post_after(pause, std::move(task));
         });
-    tcp_api = std::make_unique<server::TcpApi>(identity.cluster, credentials, *service, *api,
-                                               *check_backs);
+    tcp_api =
+        std::make_unique<server::TcpApi>(identity.cluster, keyring, *service, *api, *check_backs);
     join_api = std::make_unique<server::JoinApi>(
         [this](cluster::JoinRequest request, server::JoinApi::Done done) {
             on_join(request, done);

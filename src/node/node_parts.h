@@ -72,7 +72,7 @@ struct Node::Parts {
     std::unique_ptr<store::Files> files = store::system_files();
     std::optional<cluster::DirectoryLock> lock;
     cluster::Identity identity;
-    auth::Credentials credentials;
+    auth::Keyring keyring;
     metrics::Registry registry;
     std::unique_ptr<net::Loops> loops;
     std::unique_ptr<Neighbours> neighbours;  // none: alone

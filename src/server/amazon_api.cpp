@@ -69,8 +69,8 @@ private:
 /// Faults are errors that a client asked for, to test itself (server/faults.h).
 void AmazonApi::Visit::begin(net::Request request) {
     using enum protocol::Fault::Kind;
-    auto turn = conversation_.begin(amazon_request_of(request), api_.credentials_, api_.options_,
-                                    service_.clock.wall());
+    auto turn = conversation_.begin(amazon_request_of(request), *api_.keyring_.table(),
+                                    api_.options_, service_.clock.wall());
     cors_fields_ = amazon::cors_fields(amazon_request_of(request), api_.options_);
     remote_ = std::move(request.remote);
     memory_ = std::move(request.memory);
@@ -99,7 +99,8 @@ void AmazonApi::Visit::ask(const amazon::Turn& turn) {
             std::make_shared<Part>(shared_from_this(), place, service_.clock.steady());
         std::visit(
             [&](const auto& what) {
-                part->set_call({what, turn.wait, remote_, conversation_.key()});
+                part->set_call(
+                    {what, turn.wait, remote_, conversation_.key(), conversation_.client()});
             },
             turn.calls[place]);
         if (part->is_receive())

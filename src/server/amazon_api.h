@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "amazon/conversation.h"
+#include "auth/keyring.h"
 #include "net/server.h"
 #include "server/service.h"
 
@@ -13,12 +14,9 @@ namespace cmq::server {
 /// Any thread. Outlives the servers that call it; the loops must have stopped before it ends.
 class AmazonApi {
 public:
-    AmazonApi(amazon::Options options, const auth::Credentials& credentials, Service& service,
+    AmazonApi(amazon::Options options, const auth::Keyring& keyring, Service& service,
               net::Loops& loops)
-        : options_(std::move(options)),
-          credentials_(credentials),
-          service_(service),
-          loops_(loops) {}
+        : options_(std::move(options)), keyring_(keyring), service_(service), loops_(loops) {}
 
     static bool is_for(const net::Request& request);
     /// The same, but in development also for a request that has neither a signature nor a version.
@@ -32,7 +30,7 @@ private:
     class Part;
 
     const amazon::Options options_;
-    const auth::Credentials& credentials_;
+    const auth::Keyring& keyring_;
     Service& service_;
     net::Loops& loops_;
 };

@@ -25,13 +25,14 @@ public:
 
     /// Checks the signature first: a request without a valid one learns nothing else.
     protocol::Decoded<protocol::Call> admit(std::chrono::seconds timestamp_window) {
-        auto parsed = protocol::parse(http_request());
+        const auto keys = session ? nullptr : api_.keyring_.table();
+        auto parsed = protocol::parse(http_request(keys.get()));
         if (!parsed) {
             asked_.client_request_id = std::move(parsed.error().client_request_id);
             asked_.api = parsed.error().api;
             return tl::unexpected(std::move(parsed.error().error));
         }
-        auto call = decode(*parsed, timestamp_window);
+        auto call = decode(*parsed, keys.get(), timestamp_window);
         is_admitted = call.has_value();
         asked_ = *std::move(parsed);
         return call;
@@ -57,27 +58,30 @@ public:
     }
 
 protected:
-    virtual protocol::HttpRequest http_request() const {
+    virtual protocol::HttpRequest http_request(const auth::Credentials* keys) const {
         return {request->method, request->path,     request->query, request->header("Host"),
-                request->body,   &request->headers, true,           &api_.credentials_};
+                request->body,   &request->headers, true,           keys};
     }
 
 private:
+    /// `keys` null: the connection is authenticated.
     tl::expected<auth::Caller, auth::Denial> authenticated(const auth::Claim& claim,
+                                                           const auth::Credentials* keys,
                                                            std::chrono::seconds window) {
-        if (session) return session->caller;
+        if (!keys) return auth::Caller(session->key);
         const auto now = service.clock.wall();
         request->clock_off = std::chrono::seconds{claim.timestamp - milliseconds_of(now) / 1'000};
-        return auth::verify(claim, api_.credentials_, now, window);
+        return auth::verify(claim, *keys, now, window);
     }
     protocol::Decoded<protocol::Call> decode(protocol::Parsed& parsed,
+                                             const auth::Credentials* keys,
                                              std::chrono::seconds timestamp_window) {
-        const auto caller = authenticated(parsed.claim, timestamp_window);
+        const auto caller = authenticated(parsed.claim, keys, timestamp_window);
         if (!caller) {
             request->denial = caller.error();
             return tl::unexpected(protocol::wire_error(caller.error()));
         }
-        request->key = caller->id;
+        request->client = caller->key;
         action = protocol::action_name(parsed);
         return protocol::decode(parsed, caller->space);
     }
@@ -133,7 +137,7 @@ public:
     }
 
 private:
-    protocol::HttpRequest http_request() const override {
+    protocol::HttpRequest http_request(const auth::Credentials*) const override {
         return {"POST", {}, {}, {}, packet_.body.value_or(""), nullptr, false};
     }
 

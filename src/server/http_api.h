@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "auth/verify.h"
+#include "auth/keyring.h"
 #include "cluster/legacy/relay.h"
 #include "net/server.h"
 #include "protocol/tcp.h"
@@ -25,8 +25,8 @@ public:
         /// name by which the client knows this broker; may be empty.
         std::function<std::vector<std::string>(std::string_view host)> tcp_addresses{};
     };
-    HttpApi(Options options, const auth::Credentials& credentials, Service& service)
-        : options_(std::move(options)), credentials_(credentials), service_(service) {}
+    HttpApi(Options options, const auth::Keyring& keyring, Service& service)
+        : options_(std::move(options)), keyring_(keyring), service_(service) {}
 
     void on_request(net::Request request, net::Responder answer);
     /// Serves a request that an old node relays (cluster/legacy/old_follower.h).
@@ -43,7 +43,7 @@ private:
                std::chrono::seconds timestamp_window);
 
     const Options options_;
-    const auth::Credentials& credentials_;
+    const auth::Keyring& keyring_;
     Service& service_;
 };
 

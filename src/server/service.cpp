@@ -38,7 +38,7 @@ std::string_view reason_of(auth::Denial denial) {
         case auth::Denial::malformed_id:
             return "unknown secret id";
         case auth::Denial::disabled:
-            return "the secret id is disabled";
+            return "the secret id is disabled or has expired";
     }
     return {};
 }
@@ -183,7 +183,8 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     if (auto* changes = attribute_changes_in(what); changes && changes->any_range)
         changes->any_range =
             router.format() >= broker::jobs_format || broker::exceeds_cmq_ranges(*changes);
-    exchange->set_call({routed(what), call.polling_wait, request.remote, request.key});
+    exchange->set_call(
+        {routed(what), call.polling_wait, request.remote, request.client->id, request.client});
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));

@@ -33,8 +33,8 @@ class Service;
 
 /// The authenticated client of a TCP connection.
 struct Session final : net::ClientSession {
-    explicit Session(const auth::Caller& who) : caller(who) {}
-    const auth::Caller caller;
+    explicit Session(auth::Key its_key) : key(std::move(its_key)) {}
+    const auth::Key key;                          // as it was then; see auth::Keyring::latest
     mutable std::atomic<int> polls = 0;           // receives that are not answered
     mutable std::atomic<bool> has_ended = false;  // the connection has another key now
     /// The latest request that makes messages ready, until it is answered. Only for the loop of the
@@ -44,7 +44,7 @@ struct Session final : net::ClientSession {
 
 /// A request, and what is known of its client.
 struct Incoming : net::Request {
-    std::string_view key{};  // id of the client's key
+    auth::Key client{};  // null: it is not authenticated
     std::optional<auth::Denial> denial{};
     std::chrono::seconds clock_off{0};  // of the client, if it was refused for that
     bool is_send = false;               // over TCP; or a publish, or the end of a transaction

@@ -24,7 +24,7 @@ public:
           api_(api),
           answer_(std::move(answer)) {
         is_admitted = session != nullptr;
-        if (session) request->key = session->caller.id;
+        if (session) request->client = session->key;
     }
 
     void release_request() override {
@@ -73,7 +73,7 @@ private:
         const auto* sent = std::get_if<broker::Sent>(&reply);
         const auto* ended = std::get_if<broker::Deleted>(&reply);
         auto& check_backs = api_.check_backs_;
-        const auto space = session->caller.space;
+        const auto space = session->key->space;
         if (send && sent && broker::kind_of(command.space) == broker::Kind::transaction)
             check_backs.know(space, send->queue, {answer_, session}, *sent);
         if (end && ended && ended->failed.size() < end->committed.size() + end->rolled_back.size())
@@ -99,7 +99,7 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
     if (packet->command == tcp::command::authenticate) return authenticate(exchange);
     if (!exchange->session) return service_.refuse(*exchange, not_authenticated);
     exchange->action = tcp::action_name(exchange->packet);
-    auto call = tcp::decode(exchange->packet, exchange->session->caller.space);
+    auto call = tcp::decode(exchange->packet, exchange->session->key->space);
     if (!call) return service_.refuse(*exchange, call.error());
     service_.serve(exchange, *std::move(call));
 }
@@ -108,7 +108,8 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     const auto who = tcp::read_introduction(exchange->packet);
     if (!who) return service_.refuse(*exchange, who.error());
     if (tcp::is_for_other_cluster(*who, cluster_)) return service_.refuse(*exchange, other_cluster);
-    const auto caller = auth::verify(who->secret_id, who->client, who->signature, credentials_);
+    const auto caller =
+        auth::verify(who->secret_id, who->client, who->signature, *keyring_.table());
     if (!caller) {
         exchange->request->denial = caller.error();
         return service_.refuse(*exchange, protocol::wire_error(caller.error()));
@@ -117,11 +118,10 @@ void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {
     // A client that authenticates again keeps its session: its receives are counted there, and it
     // can still be asked about its transactions.
     const auto& present = exchange->session;
-    const bool is_same =
-        present && present->caller.id == caller->id && present->caller.space == caller->space;
+    const bool is_same = present && keyring_.latest(present->key) == caller->key;
     if (present && !is_same) present->has_ended = true;
     exchange->reply(tcp::encode_done(exchange->packet),
-                    is_same ? nullptr : std::make_shared<const Session>(*caller));
+                    is_same ? nullptr : std::make_shared<const Session>(caller->key));
 }
 
 }  // namespace cmq::server

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "auth/verify.h"
+#include "auth/keyring.h"
 #include "net/server.h"
 #include "server/check_backs.h"
 #include "server/http_api.h"
@@ -16,10 +16,10 @@ namespace cmq::server {
 /// Any thread. Outlives the servers that call it.
 class TcpApi {
 public:
-    TcpApi(std::string cluster, const auth::Credentials& credentials, Service& service,
-           HttpApi& actions, CheckBacks& check_backs)
+    TcpApi(std::string cluster, const auth::Keyring& keyring, Service& service, HttpApi& actions,
+           CheckBacks& check_backs)
         : cluster_(std::move(cluster)),
-          credentials_(credentials),
+          keyring_(keyring),
           service_(service),
           actions_(actions),
           check_backs_(check_backs) {}
@@ -32,7 +32,7 @@ private:
     void authenticate(const std::shared_ptr<Exchange>& exchange);
 
     const std::string cluster_;  // its name
-    const auth::Credentials& credentials_;
+    const auth::Keyring& keyring_;
     Service& service_;
     HttpApi& actions_;
     CheckBacks& check_backs_;

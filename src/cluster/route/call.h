@@ -6,6 +6,7 @@
 #include <string_view>
 #include <variant>
 
+#include "auth/verify.h"
 #include "broker/cluster.h"
 #include "broker/command.h"
 #include "engine/core/cluster_request.h"
@@ -19,6 +20,7 @@ struct Call {
     std::optional<std::chrono::seconds> wait{};  // of a receive; nothing: as the queue says
     std::string_view remote{};                   // address:port of the client
     std::string_view key{};                      // id of the client's key; empty: from a node
+    auth::Key client{};                          // that key; it does not cross between nodes
 };
 
 /// Returns null if `call` is not a receive.

@@ -42,7 +42,7 @@ void Errand::set_call(Call call) {
                     .sqs_rules = receive->sqs_rules,
                     .attempt = receive->attempt,
                     .remote = std::string(call.remote),
-                    .key = call.key};
+                    .client = std::move(call.client)};
     } else {
         call_ = std::make_shared<const Call>(std::move(call));
     }
@@ -53,8 +53,14 @@ std::shared_ptr<const Call> Errand::call() const {
     if (!kept) return std::get<std::shared_ptr<const Call>>(call_);
     const broker::Receive receive{kept->queue, kept->count, kept->visibility_timeout,
                                   kept->sqs_rules, kept->attempt};
+    const auto id = kept->client ? std::string_view(kept->client->id) : std::string_view();
     return std::make_shared<const Call>(
-        Call{broker::Command{kept->space, receive}, kept->wait, kept->remote, kept->key});
+        Call{broker::Command{kept->space, receive}, kept->wait, kept->remote, id, kept->client});
+}
+
+const auth::Known* Errand::client() const {
+    if (const auto* kept = std::get_if<Receive>(&call_)) return kept->client.get();
+    return std::get<std::shared_ptr<const Call>>(call_)->client.get();
 }
 
 std::optional<engine::GiveBack> Errand::leases_in(const broker::Answer& answer) const {

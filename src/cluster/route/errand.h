@@ -20,6 +20,8 @@
 
 namespace cmq::cluster {
 
+class Router;
+
 /// How to cancel the present attempt of a call when its client goes away. Any thread.
 class UnderWay {
 public:
@@ -46,11 +48,10 @@ private:
 ///
 /// Tens of thousands of receives may wait at once, so a receive is kept in a small form that does
 /// not point into its request.
-class Errand : public std::enable_shared_from_this<Errand> {
+class Errand : public engine::Permit, public std::enable_shared_from_this<Errand> {
 public:
     explicit Errand(Steady its_time) : asked_at(its_time) {}
     Errand(const Errand&) = delete;
-    virtual ~Errand() = default;
 
     void set_call(Call call);                  // once, before the router gets the errand
     std::shared_ptr<const Call> call() const;  // points into this errand
@@ -61,11 +62,13 @@ public:
 
     /// Called once, on any thread; must not block.
     virtual void answered(const broker::Answer& answer) = 0;
-    /// Called by Router::ask if nothing needs the request any more, except for Call::key.
+    /// Called by Router::ask if nothing needs the request any more.
     virtual void release_request() {}
     /// Whether another node forwarded the call. That node does the routing: the router asks only
     /// the engine here, and passes on its refusal if this node does not lead.
     virtual bool is_forwarded() const { return false; }
+
+    std::optional<broker::Reason> objection() const final;  // defined with the router
 
     const Steady asked_at;  // when the client asked, at this node or another
 
@@ -82,14 +85,18 @@ private:
         bool sqs_rules = false;
         std::uint64_t attempt = 0;
         std::string remote;
-        std::string_view key;
+        auth::Key client;
     };
 
+    const auth::Known* client() const;  // null: the call is a node's own
+
     std::variant<std::shared_ptr<const Call>, Receive> call_;
+    const Router* router_ = nullptr;            // once that has it
     std::optional<Routing> routing_;            // none if it is forwarded
     Lanes::Place place_;                        // without a connection: it keeps no order
-    [[no_unique_address]] UnderWay under_way_;  // has_ended_ fits into its padding
+    [[no_unique_address]] UnderWay under_way_;  // the flags fit into its padding
     std::atomic<bool> has_ended_ = false;
+    std::atomic<bool> is_permitted_ = false;  // the router has checked its key and rights
 };
 
 /// A call of the node itself. `done` keeps alive what the call points into.

@@ -81,10 +81,14 @@ broker::Answer Router::refused(broker::Reason reason) {
 }
 
 void Router::ask(const Shared& errand, Lanes::Connection connection) {
+    errand->router_ = this;
     if (errand->is_forwarded()) return submit(errand, {});
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
+    if (const auto reason = objection_to(*call)) return end(errand, refused(*reason));
+    errand->is_permitted_ = true;
+    if (call->client) call->client->secret->note_use(clock_.wall());
     if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
     if (!connection || !options_.links) return submit(errand, {});
     if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
@@ -117,32 +121,42 @@ bool Router::leader_may_be_old() {
     return !has_call_format_;
 }
 
-/// Limits are counted at the leader, where all calls meet. For a forwarded call, the leader also
-/// checks that the key may still be used: the other node has only checked the signature.
-std::optional<broker::Reason> Router::refuses(const Call& call, bool is_forwarded) {
+std::optional<broker::Reason> Router::objection_to(const Call& call) const {
+    if (!call.client) return std::nullopt;
+    const auto key = keyring_.latest(call.client);
+    if (!key || customer_of(call).value_or(key->space) != key->space)
+        return broker::Reason::key_refused;
+    return std::nullopt;
+}
+
+std::optional<broker::Reason> Errand::objection() const {
+    const auto* key = client();
+    if (!key || (is_permitted_ && !key->is_outdated)) return std::nullopt;
+    return router_->objection_to(*call());
+}
+
+/// Limits are counted at the leader, where all calls meet. It first checks the key again: the node
+/// that admitted the call may have missed a change. If this node leads only later, its engine asks
+/// the errand then (engine::Permit).
+std::optional<broker::Reason> Router::refuses(Errand& errand, const Call& call) {
     if (!engine_.leads()) return std::nullopt;
-    if (is_forwarded && !call.key.empty()) {
-        const auto* key = credentials_.find(std::string(call.key));
-        const bool is_known = key && key->enabled;
-        if (!is_known || customer_of(call).value_or(key->space) != key->space)
-            return broker::Reason::key_refused;
-    }
+    if (const auto reason = errand.objection()) return reason;
+    errand.is_permitted_ = true;
     return rate_limit_.take(call, clock_.steady());
 }
 
 void Router::submit(const Shared& errand, raft::NodeId tried) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto call = errand->call();
-    if (const auto reason = refuses(*call, errand->is_forwarded()))
-        return end(errand, refused(*reason));
+    if (const auto reason = refuses(*errand, *call)) return end(errand, refused(*reason));
     auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
     const auto& what = call->what;
     if (std::holds_alternative<broker::Command>(what))
         return submit(errand, request_of(*call), tried, std::move(done));
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
-        engine_.submit(*request, std::move(done), tried);
+        engine_.submit(*request, std::move(done), tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
-        engine_.submit(engine::Look{*query, errand}, std::move(done), tried);
+        engine_.submit(engine::Look{*query, errand}, std::move(done), tried, errand.get());
     } else {
         // The leader knows the subscription, and is the node that pushes all its other messages.
         const auto& test = std::get<broker::TestSubscription>(what);
@@ -151,7 +165,7 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
             if (!answer.outcome) return done(answer);
             options_.test(std::get<broker::SubscriptionView>(*answer.outcome), done);
         };
-        engine_.submit(engine::Look{where, errand}, found, tried);
+        engine_.submit(engine::Look{where, errand}, found, tried, errand.get());
     }
 }
 
@@ -166,15 +180,22 @@ engine::Request Router::request_of(const Call& call) const {
 void Router::submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                     engine::Continuation done) {
     auto* poll = std::get_if<engine::Poll>(&request);
-    if (!poll) return void(engine_.submit(std::move(request), std::move(done), tried));
+    if (!poll)
+        return void(engine_.submit(std::move(request), std::move(done), tried, errand.get()));
     poll->asked = errand->asked_at;
     poll->relayed = errand->is_forwarded();
     const auto step = errand->under_way_.next_step();
-    const auto ticket = engine_.submit(std::move(request), std::move(done), tried);
+    const auto ticket = engine_.submit(std::move(request), std::move(done), tried, errand.get());
     errand->under_way_.cancel_with(step, [this, ticket] { engine_.cancel(ticket); });
 }
 
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
+    // The key of a receive may have been revoked while it waited.
+    if (answer.outcome && errand->is_receive())
+        if (const auto objection = errand->objection()) {
+            if (const auto leases = errand->leases_in(answer)) give_back(*leases);
+            return end(errand, refused(*objection));
+        }
     if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
     const auto reason = reason_of(answer);
     if (!errand->is_forwarded() && options_.links) {
@@ -335,6 +356,7 @@ void Router::on_call(std::string request, const Responder& reply) {
         return void(reply.fail({Code::invalid, "only a leader does that"}));
     const auto errand = std::make_shared<Forwarded>(*this, reply, clock_.steady() - read->waited,
                                                     bytes, read->version);
+    if (!read->call.key.empty()) read->call.client = keyring_.named(read->call.key);
     errand->set_call(std::move(read->call));
     if (errand->is_receive())
         reply.on_gone([this, weak = std::weak_ptr<Errand>(errand)] {

@@ -20,7 +20,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "auth/verify.h"
+#include "auth/keyring.h"
 #include "base/clock.h"
 #include "cluster/route/errand.h"
 #include "cluster/route/lanes.h"
@@ -41,11 +41,11 @@ public:
         /// Handles a request that an old node relays (cluster/legacy/old_follower.h).
         std::function<void(std::string_view request, const Responder& reply)> on_legacy;
     };
-    Router(Options options, const Clock& clock, const auth::Credentials& credentials,
+    Router(Options options, const Clock& clock, const auth::Keyring& keyring,
            engine::Engine& engine)
         : options_(std::move(options)),
           clock_(clock),
-          credentials_(credentials),
+          keyring_(keyring),
           engine_(engine),
           rate_limit_(options_.rates) {}
 
@@ -58,6 +58,8 @@ public:
     /// way.
     void drop(const Shared& errand) { errand->under_way_.cancel(); }
     void give_back(const engine::GiveBack& receives);
+    /// Returns the reason if the client's key, as this node knows it now, may not make the call.
+    std::optional<broker::Reason> objection_to(const Call& call) const;
     /// For a call that is answered without the router: returns the reason if it exceeds a limit.
     std::optional<broker::Reason> charge(const Call& call) {
         return rate_limit_.take(call, clock_.steady());
@@ -88,7 +90,7 @@ private:
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                 engine::Continuation done);
     engine::Request request_of(const Call& call) const;
-    std::optional<broker::Reason> refuses(const Call& call, bool is_forwarded);
+    std::optional<broker::Reason> refuses(Errand& errand, const Call& call);
     bool leader_may_be_old();
     void on_answered_here(const Shared& errand, const broker::Answer& answer);
     void go_on(const Shared& errand, const Routing::Next& next);
@@ -107,7 +109,7 @@ private:
 
     const Options options_;
     const Clock& clock_;
-    const auth::Credentials& credentials_;
+    const auth::Keyring& keyring_;
     engine::Engine& engine_;
     RateLimit rate_limit_;
     Lanes lanes_;

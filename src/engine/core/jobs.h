@@ -167,7 +167,10 @@ struct Submit {
     Request request;
     Continuation done;
     raft::NodeId tried{};  // was asked last, and does not lead or gives no answer; 0: nobody
+    const Permit* permit = nullptr;  // asked just before the request is served; null: none needed
 };
+/// Keys have changed: parked receives that have lost their permit end.
+struct Recheck {};
 struct Cancel {
     Ticket ticket;
 };
@@ -269,10 +272,11 @@ struct Answered {
 /// The new state is in place: the group that was replaced can go on.
 struct StateTaken {};
 struct Stop {};
-using Event = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
-                           HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
-                           raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed, MissingFound,
-                           Copied, CopyRead, SnapshotCame, Asked, Answered, StateTaken, Stop>;
+using Event =
+    std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat, HandOver,
+                 Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead, raft::Loaded, Damaged,
+                 Room, LogWaits, Flushed, NotFlushed, MissingFound, Copied, CopyRead, SnapshotCame,
+                 Asked, Answered, StateTaken, Stop, Recheck>;
 
 struct GroupEvent {
     raft::Group group;

@@ -18,10 +18,20 @@ namespace cmq::engine {
 
 using Ticket = Id<struct TicketTag>;
 
+/// The right of a client to make a request, which it may lose while the request waits. The
+/// request's continuation keeps it alive.
+class Permit {
+public:
+    virtual ~Permit() = default;
+    /// Returns the reason if the request may not be served now. Called in the group's turn.
+    virtual std::optional<broker::Reason> objection() const = 0;
+};
+
 /// A command for the log, encoded (broker/codec.h).
 struct Proposal {
     std::string command;
-    bool stores = false;  // sends bodies: refused when the disk is nearly full
+    bool stores = false;             // sends bodies: refused when the disk is nearly full
+    const Permit* permit = nullptr;  // of its Submit, for when it is held again
 };
 
 /// A receive. With nothing to give it waits outside the log, until `wait` after `asked`, whichever
@@ -36,13 +46,15 @@ struct Poll {
     std::uint64_t attempt = 0;
     std::uint32_t count = 1;
     bool sqs_rules = false;
-    bool relayed = false;  // by another node, which can ask elsewhere
+    bool relayed = false;            // by another node, which can ask elsewhere
+    const Permit* permit = nullptr;  // of its Submit, for when it is held again
 };
 
 /// A question; writes nothing to the log. `owner` keeps alive what the query points into.
 struct Look {
     broker::Query query;
     std::shared_ptr<const void> owner;
+    const Permit* permit = nullptr;  // of its Submit, for when it is held again
 };
 
 using Request = std::variant<Proposal, Poll, Look, ClusterRequest>;

@@ -64,13 +64,13 @@ std::optional<broker::Reason> Commands::refuses(const Proposal& proposal) const 
 void Commands::submit(Proposal proposal, Continuation done) {
     if (const auto reason = refuses(proposal)) return refuse(done, *reason);
     const auto bytes = proposal.command.size() + origin_bytes;
-    enqueue(std::move(proposal.command), Origin{std::move(done), {}, bytes});
+    enqueue(std::move(proposal.command), Origin{std::move(done), {}, bytes, proposal.permit});
 }
 
 void Commands::submit(Look look, Continuation done) {
     if (!consensus_.leads()) return refuse(done, broker::Reason::not_leader);
     consensus_.confirm_lead([this, look = std::move(look), done = std::move(done)](bool leads) {
-        if (!leads) return hold(Submit{{}, look, done});
+        if (!leads) return hold(Submit{{}, look, done, {}, look.permit});
         const auto time = std::max(group_.time.now(), group_.state.clock());
         bodies_.answer(group_.state.ask(look.query, time, group_.time.stopped_for()),
                        [done](broker::Answer answer) {
@@ -99,7 +99,8 @@ void Commands::hold(Submit event) {
 
 void Commands::hold(Waiter waiter) {
     if (!waiter.done) return;  // its client has an answer
-    hold(Submit{waiter.ticket, std::move(waiter.poll), std::move(waiter.done)});
+    const auto* permit = waiter.poll.permit;
+    hold(Submit{waiter.ticket, std::move(waiter.poll), std::move(waiter.done), {}, permit});
 }
 
 /// Not proposed yet, so the next leader may do it: what clients asked is held for it. This node's
@@ -109,7 +110,8 @@ void Commands::hold(Proposals::Pending pending) {
     if (origin.waiter) return hold(*std::move(origin.waiter));
     const bool is_own = origin.bytes == 0;
     if (is_own) return refuse(origin.done, broker::Reason::not_leader);
-    hold(Submit{{}, Proposal{std::move(pending.command)}, std::move(origin.done)});
+    hold(Submit{
+        {}, Proposal{std::move(pending.command)}, std::move(origin.done), {}, origin.permit});
 }
 
 void Commands::tell_time() {

@@ -19,7 +19,8 @@ namespace cmq::engine {
 struct Origin {
     Continuation done;
     std::optional<Waiter> waiter;
-    std::uint64_t bytes = 0;  // counted as in flight for a client's proposal; 0: it is none
+    std::uint64_t bytes = 0;         // counted as in flight for a client's proposal; 0: it is none
+    const Permit* permit = nullptr;  // of a client's proposal
 };
 
 class Proposals {

@@ -58,6 +58,11 @@ void Receives::cancel(Ticket ticket) {
     if (!waiting_.take(ticket)) commands_.abandon(ticket);
 }
 
+void Receives::recheck() {
+    for (const auto& [waiter, reason] : waiting_.take_refused())
+        commands_.refuse(waiter.done, reason);
+}
+
 Continuation Receives::counting(Continuation done) const {
     return [this, done = std::move(done)](broker::Answer answer) {
         auto* counted =

@@ -22,6 +22,7 @@ public:
 
     void submit(Poll poll, Ticket ticket, Continuation done);
     void cancel(Ticket ticket);
+    void recheck();  // refuses the parked ones that have lost their permit
     void give_back(const GiveBack& receives);
 
     /// Notes for which parked receives the next commit has messages.

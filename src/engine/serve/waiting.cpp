@@ -70,6 +70,17 @@ std::vector<Waiter> Waiting::take_all() {
     return waiters;
 }
 
+std::vector<std::pair<Waiter, broker::Reason>> Waiting::take_refused() {
+    std::vector<std::pair<Waiter, broker::Reason>> refused;
+    for (auto next = deadlines_.begin(); next != deadlines_.end();) {
+        const auto place = places_.at((next++)->second);
+        const auto* permit = place->poll.permit;
+        if (const auto reason = permit ? permit->objection() : std::nullopt)
+            refused.emplace_back(remove(place), *reason);
+    }
+    return refused;
+}
+
 void Waiting::end_promise(broker::QueueId queue, std::uint64_t messages) {
     const auto promised = promised_.find(queue);
     promised->second -= messages;

@@ -32,6 +32,8 @@ public:
     std::vector<Waiter> take_expired(Steady now);
     std::vector<Waiter> take_all(broker::QueueId queue);
     std::vector<Waiter> take_all();
+    /// Takes those whose permit objects, each with the reason.
+    std::vector<std::pair<Waiter, broker::Reason>> take_refused();
 
     /// Counts the messages that receives in the log may take. Another one is proposed only if more
     /// messages are ready.

@@ -49,7 +49,7 @@ void Watches::submit(Look look, Continuation done) {
     if (group_.formats.in_force() < broker::watch_format)
         return commands_.refuse(done, broker::Reason::format_too_old);
     consensus_.confirm_lead([this, look = std::move(look), done = std::move(done)](bool leads) {
-        if (!leads) return commands_.hold(Submit{{}, look, done});
+        if (!leads) return commands_.hold(Submit{{}, look, done, {}, look.permit});
         serve(look.query, done);
     });
 }

@@ -80,6 +80,12 @@ private:
     std::unique_ptr<Links> links_;
 };
 
+auth::Credentials test_keys() {
+    auth::Credentials keys;
+    keys.add({"AKIDTEST", "key", {1}, true, true, {}});
+    return keys;
+}
+
 engine::Options engine_options() {
     engine::Options options;
     options.directory = "data";
@@ -97,15 +103,15 @@ public:
     Follower(net::Loops& loops, const net::Certificates& certificates, const Leader& leader,
              broker::FormatVersion format)
         : format_(format), links_(loops, certificates, 1) {
-        credentials_.add({"AKIDTEST", "key", {1}, true, true, {}});
+        keyring_.replace(test_keys());
         auto opened = engine::Engine::open(engine_options(), disk_, clock_);
         REQUIRE(opened);
         engine_ = *std::move(opened);
         Router::Options options;
         options.links = &links_.links();
-        router_.emplace(options, clock_, credentials_, *engine_);
+        router_.emplace(options, clock_, keyring_, *engine_);
         service_.emplace(server::ServiceOptions{}, clock_, *router_, figures_);
-        api_.emplace(server::HttpApi::Options{}, credentials_, *service_);
+        api_.emplace(server::HttpApi::Options{}, keyring_, *service_);
         auto listener =
             net::Server::open(doors_, {}, [this](net::Request request, net::Responder answer) {
                 api_->on_request(std::move(request), std::move(answer));
@@ -168,7 +174,7 @@ private:
     const broker::FormatVersion format_;
     const SystemClock clock_;
     support::Disk disk_;
-    auth::Credentials credentials_;
+    auth::Keyring keyring_;
     metrics::Registry registry_;
     server::ApiFigures figures_{registry_};
     net::Loops doors_{1};
@@ -186,7 +192,7 @@ private:
 class RelayTarget {
 public:
     RelayTarget() {
-        credentials_.add({"AKIDTEST", "key", {1}, true, true, {}});
+        keyring_.replace(test_keys());
         auto alone = engine_options();
         alone.founder = true;
         alone.group.disk_reserve_bytes = 0;
@@ -199,9 +205,9 @@ public:
             serve_relayed(request, reply,
                           {std::bind_front(&server::HttpApi::on_relayed, &*api_), {}});
         };
-        router_.emplace(options, clock_, credentials_, *engine_);
+        router_.emplace(options, clock_, keyring_, *engine_);
         service_.emplace(server::ServiceOptions{}, clock_, *router_, figures_);
-        api_.emplace(server::HttpApi::Options{}, credentials_, *service_);
+        api_.emplace(server::HttpApi::Options{}, keyring_, *service_);
     }
 
     Router& router() { return *router_; }
@@ -211,7 +217,7 @@ public:
 private:
     const SystemClock clock_;
     support::Disk disk_;
-    auth::Credentials credentials_;
+    auth::Keyring keyring_;
     metrics::Registry registry_;
     server::ApiFigures figures_{registry_};
     std::unique_ptr<engine::Engine> engine_;

@@ -1,0 +1,41 @@
+#include "auth/keyring.h"
+
+#include <string>
+#include <utility>
+
+namespace cmq::auth {
+
+std::shared_ptr<const Credentials> Keyring::table() const {
+    const std::lock_guard lock(mutex_);
+    return table_;
+}
+
+/// In this order: whoever sees that a key is outdated must find the new table.
+void Keyring::replace(Credentials table) {
+    const auto next = std::make_shared<const Credentials>(std::move(table));
+    auto previous = next;
+    {
+        const std::lock_guard lock(mutex_);
+        table_.swap(previous);
+    }
+    for (const auto& [id, key] : previous->keys())
+        if (next->find(id) != key.get()) key->is_outdated = true;
+}
+
+Key Keyring::latest(const Key& key) const {
+    if (!key->is_outdated) return key->enabled ? key : nullptr;
+    auto present = table()->share(key->id);
+    if (!present || !present->enabled) return nullptr;
+    const bool is_placeholder = !key->secret;
+    const bool is_same = present->space == key->space && present->secret == key->secret;
+    return is_placeholder || is_same ? present : nullptr;
+}
+
+Key Keyring::named(std::string_view id) const {
+    if (auto known = table()->share(id)) return known;
+    auto placeholder = std::make_shared<Credentials::Known>(KeyFacts{.id = std::string(id)});
+    placeholder->is_outdated = true;
+    return placeholder;
+}
+
+}  // namespace cmq::auth

@@ -1,0 +1,59 @@
+// auth/secret.h: the secret of a key, in the forms that the signatures need.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "auth/signature.h"
+#include "base/ids.h"
+
+namespace cmq::auth {
+
+/// A secret key and its token. All versions of a key share it. Any thread.
+///
+/// A byte order mark or line end around either is not part of it. Clients that read the same file
+/// and keep these bytes are accepted, too.
+class Secret {
+public:
+    /// `token` empty: requests need none.
+    Secret(std::string secret_key, std::string token);
+
+    /// Each is made at its first use: it takes a kilobyte, and a key rarely needs more than one.
+    const HmacKey& sha1() const { return keyed(0, "", Digest::sha1); }
+    const HmacKey& sha256() const { return keyed(1, "", Digest::sha256); }
+    const HmacKey& tc3() const { return keyed(2, "TC3", Digest::sha256); }
+    const HmacKey& aws4() const { return keyed(3, "AWS4", Digest::sha256); }
+
+    /// Returns the form of the secret for which `signs` is true, or null.
+    template <class Signs>
+    const Secret* signer(Signs signs) const {
+        if (signs(*this)) return this;
+        return verbatim_ && signs(*verbatim_) ? verbatim_.get() : nullptr;
+    }
+    bool needs_token() const { return !token_.empty(); }
+    /// Returns whether a request that carries this token may use the key.
+    bool accepts_token(std::string_view given) const;
+    /// Returns whether it was made from exactly these bytes.
+    bool is(std::string_view secret_key, std::string_view token) const;
+
+    void note_use(Stamp now) const;
+    std::optional<Stamp> last_used() const;  // at this node since its start, to the second
+
+private:
+    Secret() = default;
+    const HmacKey& keyed(std::size_t form, std::string_view prefix, Digest digest) const;
+
+    std::string secret_key_, token_;
+    std::unique_ptr<Secret> verbatim_;  // with the bytes around them; null: there are none
+    mutable std::array<std::once_flag, 4> made_;
+    mutable std::array<std::optional<HmacKey>, 4> keyed_;
+    mutable std::atomic<std::int64_t> used_second_ = 0;
+};
+
+}  // namespace cmq::auth
