@@ -796,6 +796,12 @@ FormatVersion version_of(const Action& action) { return traits_of(action).format
 
 FormatVersion version_of(std::string_view bytes) { return {Decoder(bytes).u8()}; }
 
+Namespace namespace_in(std::string_view bytes) {
+    Decoder in(bytes);
+    (void)in.u8();  // the version
+    return {in.varint()};
+}
+
 namespace {
 
 Result<Command> decode_bare(std::string_view bytes) {

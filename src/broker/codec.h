@@ -26,6 +26,9 @@ FormatVersion version_of(std::string_view bytes);
 
 FormatVersion version_of(const Action& action);
 
+/// Returns Command::space of the command in `bytes`, without decoding the rest.
+Namespace namespace_in(std::string_view bytes);
+
 /// Properties of a message from its block in the log (Publish::block); an empty block has none.
 /// errors  corrupt.
 Result<Properties> decode_properties(std::string_view block);

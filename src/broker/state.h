@@ -108,6 +108,10 @@ public:
     /// subscriptions. Applying it takes time in proportion. 0 for all other commands.
     std::uint64_t fan_out_of(std::string_view command) const;
 
+    /// Whether an encoded send or publish would exceed its namespace's quota of stored bytes now. A
+    /// leader then refuses it without the log, so that a flood does not delay other namespaces.
+    bool exceeds_quota(std::string_view command) const;
+
     /// Whether a receive from `queue` must go through the log even when there is no message: it
     /// renews a subscription that ends when nobody receives from it.
     bool wants_renewal(QueueId queue) const;

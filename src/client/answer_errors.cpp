@@ -142,6 +142,10 @@ Error error_of(int code, std::string_view message) {
                 numbered(std::string(text.substr(lacked.size())) + " is missing", number)};
     constexpr std::string_view general = "request parameters error: ";
     if (text.starts_with(general)) text.remove_prefix(general.size());
+    if (const auto cause = text.find("the namespace has reached its quota of ");
+        cause != text.npos && meaning_of(code) == Code::throttled)
+        return {Code::throttled,
+                numbered(std::string(text.substr(cause)) + "; see: cmq namespace show", number)};
     for (const auto& module : modules)
         if (static_cast<std::uint64_t>(module.module) == number)
             return {module.meaning, numbered(module.text.empty() ? text : module.text, number)};

@@ -338,6 +338,14 @@ const std::vector<Row>& limit_rows() {
           "maximum management requests and queries per second in each namespace; 0 for no limit"},
          whole(
              [](Options & o) -> auto& { return o.rates.control; }, 0, most)},
+    };
+    return table;
+}
+
+const std::vector<Row>& listener_limit_rows() {
+    using node::Options;
+    constexpr auto most = std::numeric_limits<std::uint32_t>::max();
+    static const std::vector<Row> table{
         {{"limits.unauthenticated_per_second", "number", "100",
           "requests without a valid key that each listener answers at once, per address and "
           "second; further answers wait for up to a second; 0 for no limit"},
@@ -381,7 +389,8 @@ const std::vector<Row>& limit_rows() {
 const std::vector<Row>& rows() {
     static const auto all = [] {
         auto table = general_rows();
-        for (const auto* more : {&cluster_rows(), &push_rows(), &limit_rows()})
+        for (const auto* more :
+             {&cluster_rows(), &push_rows(), &limit_rows(), &listener_limit_rows()})
             table.insert(table.end(), more->begin(), more->end());
         return table;
     }();

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "broker/quotas.h"
+
 namespace cmq::protocol {
 namespace {
 
@@ -122,6 +124,15 @@ constexpr bool has_all_reasons() {
     return true;
 }
 static_assert(has_all_reasons());
+
+/// Returns which quota refuses with `reason`.
+std::string_view quota_behind(broker::Reason reason) {
+    return reason == queue_full        ? "stored bytes"
+           : reason == too_many_queues ? "queues"
+           : reason == too_many_topics ? "topics"
+           : reason == throttled       ? "messages per second"
+                                       : "control requests per second";
+}
 
 }  // namespace
 
@@ -254,6 +265,9 @@ WireError wire_error(const broker::Refusal& refusal) {
         text +=
             ": messages would expire before they are delivered; shorten the delay, or raise the "
             "queue's retention (msgRetentionSeconds; cmq queue set --retention)";
+    if (refusal.field == broker::quota_field)
+        text.append(": the namespace has reached its quota of ")
+            .append(quota_behind(refusal.reason));
     if (refusal.reason == watch_gap && !refusal.field.empty()) text += ": " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.module, std::move(text)};

@@ -180,6 +180,8 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     const auto sequence = held.sequence();
     const auto& block = store.blocks.get(from.id(), sequence / block_messages);
     const auto member = block.member(sequence);
+    const auto size = static_cast<std::uint32_t>(block.bytes_of(block.bit(sequence)));
+    const std::size_t sizes = format >= tenant_format ? 1 : 0;
     track(to, held.stored.id, Happening::arrived, "from ", from.name);
     put(*this, to,
         {1,
@@ -187,7 +189,8 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
          id.value - held.stored.id.value,
          member ? member->grouping() : Grouping{},
          std::move(origin),
-         block.extent(sequence)->copy});
+         block.extent(sequence)->copy,
+         {&size, sizes}});
     finish(store, from, held, Fate::gone);
     auto* subscription = topics.subscription(to.id());
     if (!subscription || subscription->protocol != Protocol::queue) return;

@@ -6,6 +6,7 @@
 #include "broker/apply/core.h"
 #include "broker/attributes.h"
 #include "broker/limits.h"
+#include "broker/quotas.h"
 
 namespace cmq::broker {
 
@@ -55,7 +56,9 @@ std::uint64_t missed_between(const Core& core, const ScheduleView& schedule,
 }
 
 /// The text is part of the state, so new ones depend on the format in force.
-std::string_view failure_of_run(const Core& core, Reason reason) {
+std::string_view failure_of_run(const Core& core, const Refusal& refusal) {
+    const auto reason = refusal.reason;
+    if (refusal.field == quota_field) return "the namespace has reached its quota of stored bytes";
     if (reason == Reason::queue_missing) return "the queue is missing";
     if (reason == Reason::queue_full) return "the queue is full";
     if (core.format >= content_format && reason == Reason::body_too_large)
@@ -82,7 +85,7 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command) {
     const auto asked = std::exchange(core.caller, "schedule " + view.name);
     const auto sent = on(core, of_owner, Send{view.queue, 0, {}, command.bodies});
     core.caller = asked;
-    view.failure = sent ? "" : failure_of_run(core, sent.error().reason);
+    view.failure = sent ? "" : failure_of_run(core, sent.error());
     ++(sent ? view.runs : view.missed);
     view.last = command.due;
     return Done{};

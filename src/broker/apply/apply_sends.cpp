@@ -1,5 +1,6 @@
 // Commands that add messages: sends, and publishes, which do the same for each subscriber.
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <span>
 #include <type_traits>
@@ -7,10 +8,12 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/apply/core.h"
+#include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
 #include "broker/confirmation.h"
 #include "broker/limits.h"
 #include "broker/policy.h"
+#include "broker/quotas.h"
 #include "broker/routes.h"
 #include "broker/trace_context.h"
 
@@ -173,6 +176,14 @@ bool has_room_for_chain(const Queue& queue, Grouping grouping) {
            queue.groups->has(chain_of(queue.attributes, grouping));
 }
 
+/// Returns the size of the bodies of `send` but the first `skipped`.
+std::uint64_t size_of_send(const Send& send, std::size_t skipped) {
+    std::uint64_t bytes = 0;
+    for (const auto body : std::span(send.bodies).subspan(skipped))
+        bytes += stored_size(body, send.properties);
+    return bytes;
+}
+
 /// Nothing: there is room.
 std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, std::int64_t wait) {
     if (!has_room(queue, send.bodies.size())) return Refusal{Reason::queue_full, {}};
@@ -239,7 +250,14 @@ Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& 
     const auto count = static_cast<std::uint32_t>(send.bodies.size() - skipped);
     auto first = number(core, context, send.bodies);
     first = behind(first, static_cast<std::uint32_t>(skipped));
-    put_later(core, queue, {count, first, 0, group_of(send.properties)}, wait);
+    Arrival arrival{count, first, 0, group_of(send.properties)};
+    std::array<std::uint32_t, static_cast<std::size_t>(batch.most)> sizes{};
+    if (core.format >= tenant_format) {
+        for (std::uint32_t at = 0; at < count; ++at)
+            sizes.at(at) = stored_size(send.bodies[skipped + at], send.properties);
+        arrival.sizes = std::span(sizes).first(count);
+    }
+    put_later(core, queue, arrival, wait);
     return {first.id, count, false};
 }
 
@@ -449,6 +467,24 @@ tl::expected<std::vector<Copy>, Refusal> plan_copies(Topic& topic, const Publish
     return copies;
 }
 
+bool is_envelope(const Publish& publish, const Copy& copy) {
+    return publish.has_envelope && copy.to->wants_envelope();
+}
+
+std::uint32_t size_of_copy(const Publish& publish, const Copy& copy) {
+    const auto place = is_envelope(publish, copy) ? copy.place + 1 : copy.place;
+    return stored_size(publish.bodies[place], publish.properties);
+}
+
+/// Returns whether `sending` is valid and no repetition, so that only a lack of room refuses it.
+template <class Sending>
+bool is_new_and_valid(Core& core, Namespace space, std::string_view name, const Sending& sending,
+                      std::span<const std::string_view> bodies, std::int64_t counted_bytes) {
+    const auto* queue = core.find(space, name);
+    return queue && !check(core, *queue, sending, bodies, counted_bytes) &&
+           !sent_before(core, *queue, sending, core.clock);
+}
+
 std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t place) {
     return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
 }
@@ -484,6 +520,24 @@ void put(Core& core, Queue& queue, const Arrival& arrival) {
     core.reschedule(queue);
 }
 
+bool exceeds_quota(Core& core, const Command& command) {
+    const auto space = command.space;
+    if (const auto* send = std::get_if<Send>(&command.action))
+        return send->stream.source.empty() &&
+               !quota_allows_bytes(core, space, size_of_send(*send, 0)) &&
+               is_new_and_valid(core, space, send->queue, *send, send->bodies, send->counted_bytes);
+    const auto* publish = std::get_if<Publish>(&command.action);
+    if (!publish || publish->bodies.empty()) return false;
+    // Which copies it makes is not known here, but none is smaller than this.
+    const auto smallest =
+        std::ranges::min(publish->bodies, {}, [](std::string_view body) { return body.size(); });
+    const auto messages =
+        std::span(publish->bodies).first(publish->has_envelope ? 1 : publish->bodies.size());
+    return !quota_allows_bytes(core, space, stored_size(smallest, publish->properties)) &&
+           is_new_and_valid(core, space_of(space, Kind::topic), publish->topic, *publish, messages,
+                            0);
+}
+
 Outcome on(Core& core, const Context& context, const Send& send) {
     const bool is_open = kind_of(context.space) == Kind::transaction;
     if (is_open)
@@ -508,6 +562,8 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     if (skipped == send.bodies.size()) return Sent{{}, 0, true};
     if (auto refusal = check_room(core, queue, send, wait))
         return tl::unexpected(std::move(*refusal));
+    if (!quota_allows_bytes(core, queue.space, size_of_send(send, skipped)))
+        return refuse(Reason::queue_full, std::string(quota_field));
     const auto silent = core.store.time.born_by(context.now, stream_memory);
     if (!source.empty() && !core.streams.make_room(queue.id(), source, silent))
         return refuse(Reason::too_many_streams, "streamId");
@@ -542,6 +598,10 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
     if (auto answer = sent_before(core, queue, publish, context.now)) return *std::move(answer);
     if (topic->subscriptions.empty()) return refuse(Reason::nobody_subscribes);
     const auto copies = CMQ_TRY(plan_copies(*topic, publish, messages, core.format));
+    std::uint64_t bytes = 0;
+    for (const auto& copy : copies) bytes += size_of_copy(publish, copy);
+    if (!quota_allows_bytes(core, queue.space, bytes))
+        return refuse(Reason::queue_full, std::string(quota_field));
     const Subscription* last = nullptr;
     for (const auto& [to, place, copy] : copies) {  // first, as new dead letters need lower ids
         if (std::exchange(last, to) == to || to->protocol != Protocol::queue) continue;
@@ -554,13 +614,15 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         core.track(queue, behind(first, at).id, Happening::published, "for ",
                    count_subscriptions(copies, at), " of ", topic->subscriptions.size(),
                    " subscriptions", choice_of(publish.properties));
-    for (const auto& [to, place, copy] : copies) {
-        const bool is_wrapped = publish.has_envelope && to->wants_envelope();
-        auto message = behind(first, place);
-        message.body.slot += is_wrapped;  // the limits still count the message alone
+    for (const auto& copy : copies) {
+        auto message = behind(first, copy.place);
+        message.body.slot += is_envelope(publish, copy);
         Arrival arrival{1, message, 0, group};
-        if (core.format >= amazon_format) arrival.copy = copy;
-        deliver(core, *to, publish, arrival, messages[place].size());
+        if (core.format >= amazon_format) arrival.copy = copy.number;
+        const auto size = size_of_copy(publish, copy);
+        if (core.format >= tenant_format) arrival.sizes = {&size, 1};
+        // The queue's limit on the size of a message does not count the envelope.
+        deliver(core, *copy.to, publish, arrival, messages[copy.place].size());
     }
     const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
     remember(core, queue, context, publish, sent);

@@ -5,8 +5,10 @@
 #include <cstdlib>
 #include <utility>
 
+#include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
 #include "broker/limits.h"
+#include "broker/quotas.h"
 
 namespace cmq::broker {
 namespace {
@@ -150,6 +152,8 @@ std::optional<Refusal> Core::check_new(Namespace space, std::string_view name) c
     if (format < amazon_format && kind_of(space) == Kind::topic && !is_queue_name(name))
         return Refusal{Reason::format_too_old, {}};
     if (names.contains(QueueName{space, name})) return Refusal{reasons.exists, reasons.field};
+    if (!quota_allows_another(*this, space))
+        return Refusal{reasons.too_many, std::string(quota_field)};
     const auto others = queues_of.find(space);
     if (others == queues_of.end() || others->second.count < reasons.most) return std::nullopt;
     return Refusal{reasons.too_many, {}};

@@ -41,6 +41,9 @@ Digest digest_of(const Core& core) {
     std::string bytes;
     Encoder(bytes).varint(core.next_queue).varint(core.next_message);
     digest.counters = xxh3(bytes);
+    if (core.format >= tenant_format)  // a sum, as the order of the table may differ
+        for (const auto& [space, stored] : core.store.stored_bytes)
+            if (stored > 0) digest.counters += xxh3(std::to_string(stored), space);
     const auto add = [&bytes](std::uint64_t& sum, const Queue& queue, auto summarize) {
         bytes.clear();
         Encoder out(bytes);

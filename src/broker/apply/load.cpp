@@ -15,6 +15,7 @@ Status load_chunk(Store& store, Queue& queue, const Row& row) {
     auto& chunk = queue.chunks.try_emplace(number, row.key).first->second;
     if (!chunk.decode(*row.value)) return corrupt("chunk", row.key);
     queue.count_loaded(chunk);
+    store.stored_bytes_of(queue) += chunk.bytes;
     store.flush.loaded(chunk);
     return {};
 }

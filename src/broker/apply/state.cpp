@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/result.h"
 #include "broker/apply/core.h"
+#include "broker/apply/quotas.h"
 #include "broker/codec.h"
 
 namespace cmq::broker {
@@ -186,6 +187,15 @@ std::uint64_t State::fan_out_of(std::string_view command) const {
     const auto* queue = core.find(space_of(decoded->space, Kind::topic), publish->topic);
     const auto* topic = queue ? core.topics.find(queue->id()) : nullptr;
     return topic ? topic->subscriptions.size() * publish->bodies.size() : 0;
+}
+
+bool State::exceeds_quota(std::string_view command) const {
+    auto& core = parts_->core;
+    // Attributes count for each body, but are encoded once.
+    const auto most = command.size() * static_cast<std::size_t>(batch.most);
+    if (quota_allows_bytes(core, namespace_in(command), most)) return false;
+    const auto decoded = decode(command);
+    return decoded && broker::exceeds_quota(core, *decoded);
 }
 
 bool State::wants_renewal(QueueId queue) const {

@@ -47,17 +47,6 @@ void enforce_size(Core& core, Queue& waiting, std::uint64_t room, Stamp now) {
     if (last) drop_through(core, waiting, *last);
 }
 
-void record_size(Core& core, Queue& waiting, std::uint64_t sequence, std::size_t bytes) {
-    auto& block = core.store.blocks.get(waiting.id(), sequence / block_messages);
-    auto* chunk = waiting.chunk_of(sequence);
-    CMQ_CHECK(chunk != nullptr);
-    core.store.flush.touch(block);
-    core.store.flush.touch(*chunk);
-    block.sizes.resize(sequence - block.base());
-    block.sizes.push_back(static_cast<std::uint32_t>(bytes));
-    chunk->bytes += bytes;
-}
-
 /// The rule before push_format, which estimates the size (broker/catalog/backlog.h).
 void enforce_estimate(Core& core, Queue& waiting, Subscription& subscription, std::size_t bytes) {
     const auto most = static_cast<std::uint64_t>(subscription.attributes.max_bytes);
@@ -76,6 +65,7 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     auto& waiting = core.waiting_for(subscription);
     const auto before = waiting.tally.undeleted;
     const bool has_sizes = core.format >= push_format;
+    if (!message.sizes.empty()) bytes = message.sizes.front();
     enforce_count(core, waiting);
     if (has_sizes) {
         // Messages from before push_format have no size, and count as empty until they expire.
@@ -90,8 +80,10 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     if (dropped > 0)
         core.track(waiting, {}, Happening::dropped, "the oldest ", dropped, ": too many waited");
     core.topics.count_dropped(subscription, dropped);
-    put(core, waiting, message);
-    if (has_sizes) record_size(core, waiting, waiting.next - 1, bytes);
+    const auto size = static_cast<std::uint32_t>(bytes);
+    auto sized = message;
+    if (has_sizes) sized.sizes = {&size, 1};
+    put(core, waiting, sized);
 }
 
 void expire_messages(Core& core, Queue& queue, Stamp now) {

@@ -11,6 +11,7 @@
 namespace cmq::broker {
 
 /// Appends a message of `bytes` to those that wait for `subscription`, after making room for it.
+/// The size in `message`, if it has one, replaces `bytes`.
 void append_waiting(Core& core, Subscription& subscription, const Arrival& message,
                     std::size_t bytes);
 

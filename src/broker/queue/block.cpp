@@ -92,6 +92,13 @@ std::uint64_t Block::bytes_of(Bits bits) const {
     return bytes;
 }
 
+void Block::set_size(std::uint64_t sequence, std::uint32_t bytes) {
+    const auto offset = sequence - base();
+    sizes.reserve(block_messages);
+    if (sizes.size() <= offset) sizes.resize(offset + 1);
+    sizes[offset] = bytes;
+}
+
 void Block::drop_dead() {
     const auto is_gone = [this](std::uint8_t offset) { return (gone & (Bits{1} << offset)) != 0; };
     std::erase_if(extents, [this](const Extent& extent) { return (extent.bits() & ~gone) == 0; });

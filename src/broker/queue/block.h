@@ -92,6 +92,7 @@ public:
     void set_origin(std::uint64_t sequence, std::shared_ptr<const Origin> origin);
 
     std::uint64_t bytes_of(Bits bits) const;  // the sum of their `sizes`
+    void set_size(std::uint64_t sequence, std::uint32_t bytes);
 
     void drop_dead();  // all that is known of messages that are gone
 
@@ -103,7 +104,8 @@ public:
     Bits gone = 0;
     std::vector<Extent> extents;  // rising
     Members members;
-    /// Body sizes by offset, only of messages that wait for a subscription. Since version 11.
+    /// Sizes by offset (broker/quotas.h); 0 or missing: not known. Versions 11 to 13 recorded only
+    /// the bodies of messages that wait for a subscription.
     std::vector<std::uint32_t> sizes;
 
 private:

@@ -50,6 +50,7 @@ void bury(Store& store, Queue& queue, Block& block, Bits bits) {
         CMQ_CHECK(chunk != nullptr && chunk->bytes >= bytes);
         store.flush.touch(*chunk);
         chunk->bytes -= bytes;
+        store.stored_bytes_of(queue) -= bytes;
     }
     block.gone |= bits;
     block.done &= ~bits;
@@ -99,6 +100,18 @@ Tally count_blocks(Store& store, Queue& queue, const Chunk& chunk, std::uint64_t
     return tally;
 }
 
+/// Records the sizes of the messages from `queue.next` on, which lie in `block`.
+void record_sizes(Store& store, Queue& queue, Chunk& chunk, Block& block,
+                  std::span<const std::uint32_t> sizes) {
+    std::uint64_t bytes = 0;
+    for (auto sequence = queue.next; const auto size : sizes) {
+        block.set_size(sequence++, size);
+        bytes += size;
+    }
+    chunk.bytes += bytes;
+    store.stored_bytes_of(queue) += bytes;
+}
+
 /// What a block keeps of the group and priority of a new message; nothing: there is no need to.
 std::optional<Member> member_for(const Queue& queue, Grouping grouping) {
     if (!queue.groups && grouping.group == 0 && grouping.priority == 0) return std::nullopt;
@@ -110,7 +123,7 @@ std::optional<Member> member_for(const Queue& queue, Grouping grouping) {
 }  // namespace
 
 void append(Store& store, Queue& queue, const Arrival& arrival) {
-    const auto& [count, first, earlier, grouping, origin, copy] = arrival;
+    const auto& [count, first, earlier, grouping, origin, copy, sizes] = arrival;
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     store.stripes.add(first.body.index, count);
@@ -126,6 +139,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
                             copy, first.body.slot + placed, first.body.index,
                             MessageId{first.id.value + placed}, first.born, earlier});
         queue.recount(chunk, {}, {.undeleted = some});
+        if (!sizes.empty()) record_sizes(store, queue, chunk, block, sizes.subspan(placed, some));
         const auto begin = std::exchange(queue.next, queue.next + some);
         placed += some;
         for (auto sequence = begin; member && sequence < queue.next; ++sequence) {

@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <unordered_map>
 
 #include "broker/queue/blocks.h"
 #include "broker/queue/queue.h"
@@ -25,6 +27,12 @@ struct Store {
     Timeline time;
     WatchedQueues watched;
     std::uint64_t unsalted_ids = 0;  // message ids that were given out before version 13
+    /// The sum of Chunk::bytes, by the number of the namespace. It has no row: a start adds it up.
+    std::unordered_map<std::uint64_t, std::uint64_t> stored_bytes;
+
+    std::uint64_t& stored_bytes_of(const Queue& queue) {
+        return stored_bytes[space_of(queue.space, Kind::queue).value];
+    }
 };
 
 /// Messages that come into a queue together.
@@ -35,6 +43,7 @@ struct Arrival {
     Grouping grouping{};
     std::shared_ptr<const Origin> origin{};  // null: they are no dead letters
     std::uint16_t copy = 0;                  // as in Delivery
+    std::span<const std::uint32_t> sizes{};  // one for each message; empty: they are not recorded
 };
 
 /// Puts them at the end of `queue`; their sequences begin at its former `next`.

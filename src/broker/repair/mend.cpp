@@ -537,6 +537,9 @@ private:
         block.gone &= ~block.bit(sequence);
         block.append({static_cast<std::uint8_t>(sequence - block.base()), 1, 0, stored.body.slot,
                       stored.body.index, id, stored.born});
+        const auto* send = send_at(stored.body);
+        if (send && core_.format >= tenant_format && !send->sizes.empty())
+            block.set_size(sequence, send->sizes.at(stored.body.slot - send->slot));
         ++mended_.again;
     }
 

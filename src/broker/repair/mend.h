@@ -33,6 +33,7 @@ struct LoggedSend {
     /// Commands since the send before this one may have used ids that the log does not show.
     bool may_skip_ids = false;
     std::uint8_t priority = 0;
+    std::vector<std::uint32_t> sizes{};  // of each body, as stored_size counts it
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };

@@ -10,6 +10,7 @@
 #include "broker/node_id.h"
 #include "broker/queue/chunk.h"
 #include "broker/queue/queue.h"
+#include "broker/quotas.h"
 #include "broker/repair/audit.h"
 #include "engine/core/entry.h"
 #include "engine/group.h"
@@ -103,6 +104,17 @@ std::optional<broker::LoggedSend> logged(const broker::Command& command,
     const auto& target = found->second;
     if (!target) return std::nullopt;
     return broker::LoggedSend{target->first, target->second, first.index, first.slot, count, born};
+}
+
+std::vector<std::uint32_t> stored_sizes(const broker::Action& action) {
+    broker::Properties properties;
+    if (const auto* send = std::get_if<broker::Send>(&action)) properties = send->properties;
+    if (const auto* sent = std::get_if<broker::Publish>(&action)) properties = sent->properties;
+    const auto& bodies = broker::bodies_of(action);
+    std::vector<std::uint32_t> sizes;
+    sizes.reserve(bodies.size());
+    for (const auto body : bodies) sizes.push_back(broker::stored_size(body, properties));
+    return sizes;
 }
 
 /// Whether the log does not show how many ids the command used. A commit moves messages, which
@@ -384,6 +396,7 @@ private:
                     emptied_at[{command.space, std::string(traits.target)}] = sends.size();
                 const auto* run = run_in(command);
                 if (auto send = logged(command, schedules, {*index, slot}, view.stamp)) {
+                    send->sizes = stored_sizes(command.action);
                     send->follows = std::exchange(follows, true);
                     send->may_skip_ids = std::exchange(may_skip_ids, false) || run;
                     sends.push_back(*std::move(send));

@@ -4,6 +4,7 @@
 
 #include "base/result.h"
 #include "broker/codec.h"
+#include "broker/quotas.h"
 #include "engine/core/entry.h"
 #include "engine/serve/shorten.h"
 
@@ -63,6 +64,10 @@ std::optional<broker::Reason> Commands::refuses(const Proposal& proposal) const 
 
 void Commands::submit(Proposal proposal, Continuation done) {
     if (const auto reason = refuses(proposal)) return refuse(done, *reason);
+    if (proposal.stores && done && group_.state.exceeds_quota(proposal.command)) {
+        const broker::Refusal full{broker::Reason::queue_full, std::string(broker::quota_field)};
+        return done(broker::Answer{tl::unexpected(full), {}});
+    }
     const auto bytes = proposal.command.size() + origin_bytes;
     enqueue(std::move(proposal.command), Origin{std::move(done), {}, bytes, proposal.permit});
 }

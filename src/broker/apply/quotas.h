@@ -1,0 +1,28 @@
+// broker/apply/quotas.h: the usage of a namespace, and the quotas that apply checks against it.
+//
+// Each block has the sizes of its messages, each chunk their sum, and Store::stored_bytes the sum
+// for each namespace. A message counts until its block marks it as gone: so it does while a rewind
+// can bring it back, and after a purge or its expiry until the next ticks have swept it.
+//
+// Only new messages are refused. Dead letters, redrives and commits move what is counted already.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "broker/apply/core.h"
+
+namespace cmq::broker {
+
+Usage usage_of(const Core& core, Namespace space);
+
+/// Returns whether `space` may have one more queue or topic, depending on its Kind.
+bool quota_allows_another(const Core& core, Namespace space);
+/// Returns whether the namespace, given by a space of any Kind, may store `bytes` more.
+bool quota_allows_bytes(const Core& core, Namespace space, std::uint64_t bytes);
+
+/// Returns whether `command` is a send or a publish for which its namespace has no room now.
+/// It is defined in apply_sends.cpp.
+bool exceeds_quota(Core& core, const Command& command);
+
+}  // namespace cmq::broker
