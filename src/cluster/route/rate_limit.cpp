@@ -2,31 +2,42 @@
 
 #include <algorithm>
 
+#include "broker/quotas.h"
+
 namespace cmq::cluster {
 namespace {
 
 constexpr std::size_t buckets_max = 100'000;  // beyond it, unused ones are dropped
 constexpr double receive_share = 1.1;         // of the limit for sends
 
+/// A quota must not keep an operator from lifting it.
+bool changes_quotas(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command && std::holds_alternative<broker::SetNamespace>(command->action);
+}
+
 }  // namespace
 
-std::optional<RateLimit::Need> RateLimit::messages(broker::Namespace space, std::string_view queue,
-                                                   Direction direction, std::size_t count) const {
-    if (limits_.messages == 0) return {};
-    const double share = direction == Direction::receive ? receive_share : 1;
-    return Need{Name{space.value, queue, direction}, limits_.messages * share,
-                static_cast<double>(count)};
+/// Threads read the clock before they get the lock, so `now` may be earlier than `filled`.
+void RateLimit::Bucket::fill(double rate, Steady now) {
+    now = std::max(now, filled);
+    const std::chrono::duration<double> passed = now - filled;
+    left = std::min(rate, left + rate * passed.count());
+    filled = now;
 }
 
-std::optional<RateLimit::Need> RateLimit::control(broker::Namespace space) const {
-    if (limits_.control == 0) return {};
-    return Need{Name{space.value, "", Direction::control}, static_cast<double>(limits_.control), 1};
+void RateLimit::Account::advance(Steady now) {
+    const auto present = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
+    if (present <= second) return;
+    last_second = present == second + std::chrono::seconds{1} ? this_second : 0;
+    this_second = 0;
+    second = present;
 }
 
-std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) const {
-    if (const auto* query = std::get_if<broker::Query>(&call.what)) return control(query->space);
+std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) {
+    if (const auto* query = std::get_if<broker::Query>(&call.what)) return Need{query->space, {}};
     const auto* command = std::get_if<broker::Command>(&call.what);
-    if (command == nullptr) return control({});
+    if (command == nullptr) return Need{{}, {}};
     const auto traits = broker::traits_of(command->action);
     const auto space = command->space;
     const auto bodies = traits.payload.bodies ? traits.payload.bodies->size() : 0;
@@ -34,49 +45,93 @@ std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) const {
         case broker::Cost::free:
             break;
         case broker::Cost::control:
-            return control(space);
+            return Need{space, {}};
         case broker::Cost::send:
-            return messages(space, traits.target, Direction::send, bodies);
+            return Need{space, traits.target, Direction::send, bodies};
         case broker::Cost::publish:
-            return messages(broker::space_of(space, broker::Kind::topic), traits.target,
-                            Direction::send, bodies);
+            return Need{broker::space_of(space, broker::Kind::topic), traits.target,
+                        Direction::send, bodies};
         case broker::Cost::receive:
-            return messages(space, traits.target, Direction::receive, 1);
+            return Need{space, traits.target, Direction::receive};
     }
     return {};
 }
 
-std::optional<broker::Reason> RateLimit::take(const Call& call, Steady now) {
-    const auto need = need_of(call);
-    if (!need || take(*need, now, false)) return {};
-    const bool control = std::get<Direction>(need->name) == Direction::control;
-    return control ? broker::Reason::too_frequent : broker::Reason::throttled;
+double RateLimit::limit_for(Direction direction) const {
+    if (direction == Direction::control) return limits_.control;
+    return limits_.messages * (direction == Direction::receive ? receive_share : 1);
 }
 
-void RateLimit::take_more(const Call& call, const broker::Reply& reply, Steady now) {
+std::optional<broker::Refusal> RateLimit::take(const Call& call, Steady now,
+                                               const broker::Quotas& quotas) {
+    const auto need = need_of(call);
+    if (!need) return {};
+    return take(*need, changes_quotas(call) ? broker::Quotas{} : quotas, now, false);
+}
+
+void RateLimit::take_more(const Call& call, const broker::Reply& reply, Steady now,
+                          const broker::Quotas& quotas) {
     const auto* received = std::get_if<broker::Received>(&reply);
     const auto* sent = std::get_if<broker::Sent>(&reply);
     const std::uint64_t more = received ? received->deliveries.size() - 1
                                : sent && sent->copies > sent->count ? sent->copies - sent->count
                                                                     : 0;
-    if (limits_.messages == 0 || more == 0) return;
-    auto need = need_of(call);
+    auto need = more == 0 ? std::nullopt : need_of(call);
     if (!need) return;
-    need->count = static_cast<double>(more);
-    (void)take(*need, now, true);
+    need->count = more;
+    (void)take(*need, quotas, now, true);
 }
 
-bool RateLimit::take(const Need& need, Steady now, bool even_in_debt) {
+std::optional<broker::Refusal> RateLimit::take(const Need& need, const broker::Quotas& quotas,
+                                               Steady now, bool even_in_debt) {
+    const bool is_control = need.direction == Direction::control;
+    const auto limit = limit_for(need.direction);
+    auto quota = is_control ? quotas.control_per_second : quotas.messages_per_second;
+    if (need.direction == Direction::receive) quota.reset();
+    if (limit == 0 && !quota) return {};
+    const auto reason = is_control ? broker::Reason::too_frequent : broker::Reason::throttled;
     const std::lock_guard lock(mutex_);
+    auto* account = quota ? &account_for(need, static_cast<double>(*quota), now) : nullptr;
+    if (account && account->bucket.left < 1 && !even_in_debt) {
+        ++account->throttled;
+        return broker::Refusal{reason, std::string(broker::quota_field)};
+    }
+    auto* bucket = limit > 0 ? &bucket_for(need, limit, now) : nullptr;
+    if (bucket && bucket->left < 1 && !even_in_debt) return broker::Refusal{reason, {}};
+    if (bucket) bucket->left -= static_cast<double>(need.count);
+    if (account) {
+        account->bucket.left -= static_cast<double>(need.count);
+        account->this_second += need.count;
+    }
+    return {};
+}
+
+RateLimit::Bucket& RateLimit::bucket_for(const Need& need, double rate, Steady now) {
     if (buckets_.size() >= buckets_max) forget_full(now);
-    const auto [at, fresh] = buckets_.try_emplace(need.name, Bucket{need.rate, now});
-    auto& bucket = at->second;
-    const std::chrono::duration<double> passed = now - bucket.filled;
-    bucket.left = std::min(need.rate, bucket.left + need.rate * passed.count());
-    bucket.filled = now;
-    if (bucket.left < 1 && !even_in_debt) return false;
-    bucket.left -= need.count;
-    return true;
+    const Name name{need.space.value, need.queue, need.direction};
+    auto& bucket = buckets_.try_emplace(name, Bucket{rate, now}).first->second;
+    bucket.fill(rate, now);
+    return bucket;
+}
+
+RateLimit::Account& RateLimit::account_for(const Need& need, double rate, Steady now) {
+    const std::pair name{broker::space_of(need.space, broker::Kind::queue), need.direction};
+    auto& account = accounts_.try_emplace(name, Account{{rate, now}}).first->second;
+    account.bucket.fill(rate, now);
+    account.advance(now);
+    return account;
+}
+
+std::vector<RateUsage> RateLimit::usage(Steady now) {
+    const std::lock_guard lock(mutex_);
+    std::vector<RateUsage> all;
+    all.reserve(accounts_.size());
+    for (auto& [name, account] : accounts_) {
+        account.advance(now);
+        all.push_back({name.first, name.second == Direction::control, account.last_second,
+                       account.throttled});
+    }
+    return all;
 }
 
 /// Drops buckets that were not used for two seconds. Any debt that they still have is forgiven.

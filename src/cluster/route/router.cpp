@@ -138,17 +138,24 @@ std::optional<broker::Reason> Errand::objection() const {
 /// Limits are counted at the leader, where all calls meet. It first checks the key again: the node
 /// that admitted the call may have missed a change. If this node leads only later, its engine asks
 /// the errand then (engine::Permit).
-std::optional<broker::Reason> Router::refuses(Errand& errand, const Call& call) {
+std::optional<broker::Refusal> Router::refuses(Errand& errand, const Call& call) {
     if (!engine_.leads()) return std::nullopt;
-    if (const auto reason = errand.objection()) return reason;
+    if (const auto reason = errand.objection()) return broker::Refusal{*reason, {}};
     errand.is_permitted_ = true;
-    return rate_limit_.take(call, clock_.steady());
+    return rate_limit_.take(call, clock_.steady(), quotas_of(call));
+}
+
+/// Only clients are charged, not the calls that a node makes itself.
+broker::Quotas Router::quotas_of(const Call& call) const {
+    const auto space = call.client ? customer_of(call) : std::nullopt;
+    return space ? keyring_.table()->quotas_of(*space) : broker::Quotas{};
 }
 
 void Router::submit(const Shared& errand, raft::NodeId tried) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     const auto call = errand->call();
-    if (const auto reason = refuses(*errand, *call)) return end(errand, refused(*reason));
+    if (const auto refusal = refuses(*errand, *call))
+        return end(errand, {tl::unexpected(*refusal), {}});
     auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
     const auto& what = call->what;
     if (std::holds_alternative<broker::Command>(what))
@@ -196,7 +203,12 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
             if (const auto leases = errand->leases_in(answer)) give_back(*leases);
             return end(errand, refused(*objection));
         }
-    if (answer.outcome) rate_limit_.take_more(*errand->call(), *answer.outcome, clock_.steady());
+    if (answer.outcome) {
+        const auto call = errand->call();
+        const auto* sent = std::get_if<broker::Sent>(&*answer.outcome);
+        rate_limit_.take_more(*call, *answer.outcome, clock_.steady(),
+                              sent && sent->copies > 0 ? quotas_of(*call) : broker::Quotas{});
+    }
     const auto reason = reason_of(answer);
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;

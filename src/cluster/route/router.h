@@ -62,8 +62,10 @@ public:
     std::optional<broker::Reason> objection_to(const Call& call) const;
     /// For a call that is answered without the router: returns the reason if it exceeds a limit.
     std::optional<broker::Reason> charge(const Call& call) {
-        return rate_limit_.take(call, clock_.steady());
+        const auto refusal = rate_limit_.take(call, clock_.steady(), quotas_of(call));
+        return refusal ? std::optional(refusal->reason) : std::nullopt;
     }
+    std::vector<RateUsage> rate_usage() { return rate_limit_.usage(clock_.steady()); }
 
     /// Handles a call that another node forwards (cluster/route/call_codec.h).
     void on_call(std::string request, const Responder& reply);
@@ -90,7 +92,8 @@ private:
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                 engine::Continuation done);
     engine::Request request_of(const Call& call) const;
-    std::optional<broker::Reason> refuses(Errand& errand, const Call& call);
+    std::optional<broker::Refusal> refuses(Errand& errand, const Call& call);
+    broker::Quotas quotas_of(const Call& call) const;
     bool leader_may_be_old();
     void on_answered_here(const Shared& errand, const broker::Answer& answer);
     void go_on(const Shared& errand, const Routing::Next& next);

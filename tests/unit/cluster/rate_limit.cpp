@@ -23,10 +23,15 @@ Call removal(std::string_view queue) {
 Call list() { return {broker::Query{first, broker::ListQueues{}}, {}}; }
 
 /// How many of `calls` pass at once.
-unsigned passed(RateLimit& limit, const Call& call, unsigned calls, Steady now = start) {
+unsigned passed(RateLimit& limit, const Call& call, unsigned calls, Steady now = start,
+                const broker::Quotas& quotas = {}) {
     unsigned count = 0;
-    for (unsigned at = 0; at < calls; ++at) count += limit.take(call, now) ? 0 : 1;
+    for (unsigned at = 0; at < calls; ++at) count += limit.take(call, now, quotas) ? 0 : 1;
     return count;
+}
+
+std::optional<broker::Reason> reason_in(const std::optional<broker::Refusal>& refusal) {
+    return refusal ? std::optional(refusal->reason) : std::nullopt;
 }
 
 }  // namespace
@@ -42,7 +47,7 @@ TEST_SUITE("unit/cluster") {
         RateLimit limit({.messages = 100, .control = 0});
         CHECK(passed(limit, send("q", 1), 200) == 100);
         CHECK(passed(limit, send("q", 1), 200, start + 500ms) == 50);
-        CHECK(limit.take(send("q", 1), start + 500ms) == broker::Reason::throttled);
+        CHECK(reason_in(limit.take(send("q", 1), start + 500ms)) == broker::Reason::throttled);
         THEN("other queues, other customers and deletes are not held up") {
             CHECK(passed(limit, send("other", 1), 1, start + 500ms) == 1);
             CHECK(passed(limit, send("q", 1, second), 1, start + 500ms) == 1);
@@ -72,7 +77,40 @@ TEST_SUITE("unit/cluster") {
     SCENARIO("control actions have a limit of their own") {
         RateLimit limit({.messages = 0, .control = 5});
         CHECK(passed(limit, list(), 10) == 5);
-        CHECK(limit.take(list(), start) == broker::Reason::too_frequent);
+        CHECK(reason_in(limit.take(list(), start)) == broker::Reason::too_frequent);
         CHECK(passed(limit, send("q", 1), 1'000) == 1'000);
+    }
+
+    SCENARIO("a quota of messages is shared by all queues and topics, and spares consumers") {
+        RateLimit limit({});
+        const broker::Quotas quotas{.messages_per_second = 10};
+        const Call publish{broker::Command{first, broker::Publish{"t", {}, {}, {"body"}}}, {}};
+        CHECK(passed(limit, send("a", 4), 1, start, quotas) == 1);
+        CHECK(passed(limit, publish, 1, start, quotas) == 1);
+        limit.take_more(publish, broker::Sent{{}, 1, false, 3}, start, quotas);
+        CHECK(passed(limit, send("b", 1), 10, start, quotas) == 3);
+        CHECK(limit.take(publish, start, quotas).value_or(broker::Refusal{}).field == "quota");
+        CHECK(passed(limit, receive("a"), 100, start, quotas) == 100);
+        CHECK(passed(limit, removal("a"), 100, start, quotas) == 100);
+        CHECK(passed(limit, send("a", 1, second), 20, start, quotas) == 10);
+        const auto usage = limit.usage(start + 1s).at(0);
+        CHECK(usage.last_second == 10);
+        CHECK(usage.throttled == 8);
+        CHECK(limit.usage(start + 2s).at(0).last_second == 0);
+    }
+
+    SCENARIO("a send that its queue's limit refuses costs nothing of the quota") {
+        RateLimit limit({.messages = 4, .control = 0});
+        const broker::Quotas quotas{.messages_per_second = 6};
+        CHECK(passed(limit, send("a", 1), 100, start, quotas) == 4);
+        CHECK(passed(limit, send("b", 1), 100, start, quotas) == 2);
+    }
+
+    SCENARIO("a quota of no control requests can still be lifted") {
+        RateLimit limit({});
+        const broker::Quotas quotas{.control_per_second = 0};
+        const Call lift{broker::Command{first, broker::SetNamespace{}}, {}};
+        CHECK(reason_in(limit.take(list(), start, quotas)) == broker::Reason::too_frequent);
+        CHECK(passed(limit, lift, 1, start, quotas) == 1);
     }
 }
