@@ -213,7 +213,9 @@ void Service::log_refusal(const Exchange& exchange, const protocol::WireError& e
 void Service::refuse(Exchange& exchange, const protocol::WireError& error) {
     exchange.finish(false);
     log_refusal(exchange, error);
-    exchange.send([response = exchange.refusal(error)] { return response; }, {});
+    auto refusal = exchange.refusal(error);
+    refusal.denied = !exchange.request->client || exchange.request->denial;
+    exchange.send([response = std::move(refusal)] { return response; }, {});
 }
 
 }  // namespace cmq::server

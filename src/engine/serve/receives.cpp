@@ -91,6 +91,7 @@ void Receives::give_back(const GiveBack& receives) {
 /// its lease ends. So it stays out where that would make the message a dead letter.
 void Receives::expect(const Proposal& proposal) {
     if (waiting_.size() == 0 || !proposal.stores || commands_.refuses(proposal)) return;
+    if (group_.state.exceeds_quota(proposal.command)) return;
     const auto decoded = broker::decode(proposal.command);
     const auto* send = decoded ? std::get_if<broker::Send>(&decoded->action) : nullptr;
     if (!send || broker::kind_of(decoded->space) == broker::Kind::transaction) return;
