@@ -142,7 +142,7 @@ void FrameLink::Parts::connected(tcp::socket socket) {
 
 Status FrameLink::Parts::admit(FrameConnection& candidate) {
     const auto& [name, key] = candidate.peer();
-    if (name != options.peer) {
+    if (name != options.peer && options.peer != PeerName{}) {
         if (handlers.on_other) gate.pass([&] { handlers.on_other(candidate.peer()); });
         return fail(Code::unauthenticated, "another node is there: " + name.uri());
     }

@@ -51,6 +51,7 @@ struct FrameServer::Parts : FrameOwner, std::enable_shared_from_this<Parts> {
     FrameSink on_up(const ConnectionPointer& connection) override;
     void on_closed(FrameConnection& connection, const std::string& why) override;
 
+    bool is_open(const std::string& protocol) const;
     Status ask(const Peer& peer);
     void take(std::size_t loop, tcp::socket socket, std::string remote);
     Places::Number enter(const std::string& address, std::size_t loop);
@@ -145,7 +146,11 @@ Status FrameServer::Parts::admit(FrameConnection& connection) {
         const auto here = strangers.find(&connection);
         if (here != strangers.end()) places.keep(here->second.guest.place);
     }
-    return ask(connection.peer());
+    return is_open(connection.protocol()) ? Status{} : ask(connection.peer());
+}
+
+bool FrameServer::Parts::is_open(const std::string& protocol) const {
+    return std::ranges::count(options.open_protocols, protocol) > 0;
 }
 
 Status FrameServer::Parts::ask(const Peer& peer) {
@@ -168,8 +173,7 @@ FrameSink FrameServer::Parts::on_up(const ConnectionPointer& connection) {
     }
     if (older) older->close("the peer connected anew");
     // Asked again: a recheck since the first time did not include this connection.
-    if (const auto still = ask(connection->peer()); !still)
-        connection->close(still.error().message);
+    if (const auto still = admit(*connection); !still) connection->close(still.error().message);
     FrameSink sink;
     gate.pass([&] { sink = handlers.on_up(FrameStream(connection)); });
     return sink;
@@ -181,8 +185,10 @@ void FrameServer::Parts::on_closed(FrameConnection& connection, const std::strin
         const std::lock_guard lock(mutex);
         stranger = leave_strangers(connection);
         const auto seat = seats.find({connection.peer().name, connection.protocol()});
-        if (seat != seats.end() && seat->second.connection.get() == &connection)
+        if (seat != seats.end() && seat->second.connection.get() == &connection) {
             seat->second.connection.reset();
+            if (is_open(connection.protocol())) seats.erase(seat);  // such peers come and go
+        }
         if (closed) return;
     }
     if (!stranger.empty()) log_refusal(stranger, connection.peer().name, why);
@@ -193,7 +199,8 @@ void FrameServer::Parts::recheck() {
     {
         const std::lock_guard lock(mutex);
         for (const auto& [connection, stranger] : strangers) connection->reconsider();
-        for (const auto& [name, seat] : seats) peers.insert({name.first, seat.key});
+        for (const auto& [name, seat] : seats)
+            if (!is_open(name.second)) peers.insert({name.first, seat.key});
     }
     for (const auto& peer : peers)
         if (const auto admitted = ask(peer); !admitted) expel(peer, admitted.error().message);
@@ -204,7 +211,7 @@ void FrameServer::Parts::expel(const Peer& peer, const std::string& why) {
     const std::lock_guard lock(mutex);
     std::erase_if(seats, [&](const auto& entry) {
         const auto& [name, seat] = entry;
-        if (Peer{name.first, seat.key} != peer) return false;
+        if (Peer{name.first, seat.key} != peer || is_open(name.second)) return false;
         if (seat.connection) seat.connection->expel(why);
         return true;
     });

@@ -98,6 +98,8 @@ public:
         std::shared_ptr<PeerTls> tls;
         std::vector<std::string> protocols;
         FrameLimits limits;
+        /// Those of `protocols` for which a certificate of the CA is enough: `admit` is not asked.
+        std::vector<std::string> open_protocols{};
     };
     struct Handlers {
         Admit admit;
@@ -140,7 +142,7 @@ class FrameLink {
 public:
     struct Options {
         PeerAddress address;
-        PeerName peer;  // must be the name in its certificate
+        PeerName peer;  // must be the name in its certificate; empty: any will do
         std::shared_ptr<PeerTls> tls;
         std::string protocol;
         FrameLimits limits;

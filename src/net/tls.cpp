@@ -278,7 +278,8 @@ Session PeerTls::Parts::connecting(const PeerName& to, const Protocols& protocol
     CMQ_CHECK(SSL_set_alpn_protos(session.get(),
                                   reinterpret_cast<const unsigned char*>(wire.data()),
                                   static_cast<unsigned>(wire.size())) == 0);
-    CMQ_CHECK(SSL_set_tlsext_host_name(session.get(), host_of(to).c_str()) == 1);
+    if (to != PeerName{})
+        CMQ_CHECK(SSL_set_tlsext_host_name(session.get(), host_of(to).c_str()) == 1);
     SSL_set_connect_state(session.get());
     return session;
 }

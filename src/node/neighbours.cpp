@@ -27,14 +27,19 @@ Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options 
     neighbours->remember_ = std::move(options.remember);
     neighbours->on_removed_ = std::move(options.on_removed);
     neighbours->peer_ = std::move(options.peer);
+    neighbours->seeds_ =
+        std::make_unique<SeedService>(loops, clock, options.cluster, std::move(options.seeds));
     cluster::Links::Options links;
     links.self = options.self;
     links.cluster = std::move(options.cluster);
     links.credentials = std::move(options.credentials);
-    links.address = std::move(options.listen);
+    links.address = options.listen;
+    links.open_protocols = {seed_protocol, join_protocol};
     links.port = options.port;
     neighbours->links_ =
         CMQ_TRY(cluster::Links::open(loops, std::move(links), neighbours->handlers()));
+    neighbours->seeds_->call(neighbours->links_->tls(),
+                             net::local_authority(options.listen, neighbours->port()));
     return neighbours;
 }
 
@@ -42,6 +47,7 @@ Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options 
 Neighbours::~Neighbours() {
     introducer_ = {};
     links_.reset();
+    seeds_.reset();
 }
 
 cluster::Links::Handlers Neighbours::handlers() {
@@ -62,6 +68,7 @@ cluster::Links::Handlers Neighbours::handlers() {
     handlers.on_found = [this](raft::NodeId node, const net::PeerAddress& at) { found(node, at); };
     handlers.on_removed = [this](raft::NodeId by) { dismissed(by); };
     handlers.admit = [this](raft::NodeId node, std::string_view key) { return admit(node, key); };
+    handlers.on_open = [this](const net::FrameStream& stream) { return seeds_->answer(stream); };
     return handlers;
 }
 

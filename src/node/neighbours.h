@@ -19,6 +19,7 @@
 #include "engine/engine.h"
 #include "net/client_types.h"
 #include "net/loops.h"
+#include "node/seeds.h"
 
 namespace cmq::node {
 
@@ -37,6 +38,7 @@ public:
         broker::DirectoryView known;  // until the state has a later one
         /// Where some other node is, if all have moved. Used until that is connected.
         std::optional<net::PeerAddress> peer;
+        SeedService::Options seeds{};
     };
     /// Listens when it returns. Messages and calls that arrive before `serve` are not processed.
     static Result<std::unique_ptr<Neighbours>> open(net::Loops& loops, Options options,
@@ -61,6 +63,7 @@ public:
     broker::DirectoryView directory();  // as known now
     std::vector<broker::NodeEntry> nodes() { return directory().nodes; }
     cluster::Links& links() { return *links_; }
+    SeedService& seeds() { return *seeds_; }
     std::uint16_t port() const { return links_->port(); }
     std::string unreached() const;  // nodes that it is not connected to: "node 2, node 3"
 
@@ -98,6 +101,7 @@ private:
     bool is_peer_met_ = false;
     std::optional<raft::NodeId> removed_by_;  // the member that said so
 
+    std::unique_ptr<SeedService> seeds_;
     std::unique_ptr<cluster::Links> links_;
     std::jthread introducer_;  // calls what must not be called from handlers of the links
 };

@@ -77,6 +77,8 @@ Status Links::listen() {
     options.port = options_.port;
     options.tls = tls_;
     options.protocols.assign(protocols.begin(), protocols.end());
+    options.open_protocols = options_.open_protocols;
+    for (const auto& open : options_.open_protocols) options.protocols.push_back(open);
     options.limits = options_.limits;
     server_ = CMQ_TRY(net::FrameServer::open(
         loops_, std::move(options),
@@ -96,6 +98,7 @@ Status Links::admit(const net::Peer& peer) const {
 
 /// A node that connects to us has come back: connect to it without waiting for the next attempt.
 net::FrameSink Links::welcome(const net::FrameStream& stream) {
+    if (std::ranges::count(protocols, stream.protocol()) == 0) return handlers_.on_open(stream);
     const raft::NodeId from{stream.peer().node};
     if (const auto there = peer(from))
         for (const auto& link : there->links) link->connect_now();

@@ -55,6 +55,8 @@ public:
         std::size_t calls_max = 65'536;  // waiting on one stream, in each direction
         net::FrameLimits limits;         // of each connection; frame_bytes the same on all nodes
         net::Backoff backoff;
+        /// More protocols, for any certificate of the CA. Handlers::on_open serves them.
+        std::vector<std::string> open_protocols{};
     };
 
     /// They run on event loops, and must neither block nor destroy the links. Any may be left out.
@@ -74,6 +76,7 @@ public:
         /// Decides whether to talk to a node of this cluster whose key has this digest. Left out:
         /// the nodes in set_peers are admitted, whatever their keys. errors  as net::Admit.
         std::function<Status(raft::NodeId peer, std::string_view key)> admit;
+        std::function<net::FrameSink(const net::FrameStream&)> on_open{};
     };
 
     /// Listens when it returns; connects to nobody before set_peers.
@@ -126,6 +129,7 @@ public:
     Status renew(const net::PeerCredentials& credentials);
     Stamp certificate_expires() const { return tls_->expires(); }
     std::string key() const { return tls_->key(); }  // digest of this node's own key
+    const std::shared_ptr<net::PeerTls>& tls() const { return tls_; }
 
 private:
     struct Peer {

@@ -1,0 +1,125 @@
+// node/seeds.h: the connections between a node and the seeds (cluster/join/bootstrap.h).
+//
+// They use the peer port. A node without data is no member yet, so these two protocols are open to
+// every certificate of the cluster's CA:
+//
+//     cmq-seed/1   greeting, answered with a greeting; again and again
+//     cmq-join/1   text name | JoinRequest, answered with u8 1 | JoinAnswer, or u8 0 | why not
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "cluster/join/bootstrap.h"
+#include "cluster/join/join.h"
+#include "net/frames.h"
+#include "net/loops.h"
+
+namespace cmq::node {
+
+inline constexpr auto seed_protocol = "cmq-seed/1";
+inline constexpr auto join_protocol = "cmq-join/1";
+
+/// Exists while this node does not know that its cluster has formed (cluster::Formation).
+std::filesystem::path forming_file(const std::filesystem::path& data);
+
+/// Greets the seeds, and answers the greetings of other nodes.
+class Greeter {
+public:
+    /// They run on event loops.
+    struct Handlers {
+        std::function<cluster::Greeting()> own;
+        std::function<void(std::size_t seed, cluster::Greeting)> on_answer;
+        std::function<void(std::size_t seed)> on_lost;
+        std::function<void(cluster::Greeting)> on_call;
+    };
+    Greeter(net::Loops& loops, const Clock& clock, Handlers handlers);
+
+    /// Begins to greet `seeds`, which are valid peer addresses. Call it at most once.
+    void call(const std::vector<std::string>& seeds, const std::shared_ptr<net::PeerTls>& tls);
+    /// Serves a connection of `seed_protocol`. Its server must be destroyed before this object.
+    net::FrameSink answer(const net::FrameStream& stream) const;
+
+private:
+    void greet();
+
+    net::Loops& loops_;
+    const Clock& clock_;
+    const Handlers handlers_;
+    std::vector<std::unique_ptr<net::FrameLink>> links_;  // by seed
+    net::Alarm alarm_;
+};
+
+/// What a member does for nodes without data: it calls the seeds, so that they found no second
+/// cluster, and admits those that ask. Any thread.
+class SeedService {
+public:
+    struct Options {
+        std::string name{};
+        std::vector<std::string> seeds{};  // none: this node only answers
+        std::string peer_address{};        // empty: where it listens
+        bool is_new = false;               // it has just joined or founded, by its seeds
+        bool is_formed = true;
+        std::function<void()> on_formed{};  // called once, if `is_formed` was false
+    };
+    using Admitted = std::function<void(Result<cluster::JoinAnswer>)>;
+    struct Hooks {
+        std::function<bool()> has_replica{};
+        std::function<void(std::string name, cluster::JoinRequest, Admitted)> admit{};
+    };
+
+    SeedService(net::Loops& loops, const Clock& clock, std::string cluster_id, Options options);
+
+    /// `listens_at` is the address of the peer listener.
+    void call(const std::shared_ptr<net::PeerTls>& tls, const std::string& listens_at);
+    /// Until then this node has no replica, and admits nobody.
+    void serve(Hooks hooks);
+    /// Serves a connection of one of the two protocols.
+    net::FrameSink answer(const net::FrameStream& stream);
+    /// errors  unavailable: the cluster has not formed, or this new node has no replica yet.
+    Status ready() const;
+
+private:
+    Greeter::Handlers handlers();
+    cluster::Greeting own();
+    void update(const std::function<void(cluster::Formation&)>& change);
+    void admit(const net::FrameStream& stream, std::string_view bytes) const;
+
+    const std::function<void()> on_formed_;
+    const bool is_new_;
+    mutable std::mutex mutex_;
+    cluster::Greeting self_;
+    cluster::Formation formation_;
+    Hooks hooks_;
+    Greeter greeter_;  // last: its callbacks use the other members
+};
+
+/// One request of a node without data to a member. Any thread.
+class JoinAttempt {
+public:
+    JoinAttempt(net::Loops& loops, const net::PeerAddress& member,
+                std::shared_ptr<net::PeerTls> tls, const std::string& name,
+                const cluster::JoinRequest& request);
+
+    /// Sends the request once there is a connection; call it until it returns the outcome.
+    /// errors  unavailable: the member refused; unknown_outcome: the connection ended; internal.
+    std::optional<Result<cluster::JoinAnswer>> poll();
+    bool is_sent() const { return is_sent_; }
+
+private:
+    void finish(Result<cluster::JoinAnswer> outcome);
+
+    Blob request_;
+    bool is_sent_ = false;
+    std::mutex mutex_;
+    std::optional<Result<cluster::JoinAnswer>> outcome_;
+    std::unique_ptr<net::FrameLink> link_;  // last: its callbacks use the other members
+};
+
+}  // namespace cmq::node
