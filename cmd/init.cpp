@@ -15,6 +15,7 @@
 #include "net/addresses.h"
 #include "net/certificates.h"
 #include "node/place.h"
+#include "node/secrets_file.h"
 #include "node/setup.h"
 
 namespace cmq::cmd {
@@ -57,13 +58,18 @@ struct Init final : Command {
     std::uint16_t port = 7800;
     std::vector<std::string> names;
     std::string zone;
+    fs::path secrets;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Creates cmq.yaml, keys.yaml, a private certificate authority, a server certificate "
             "and a data directory. Files that contain secrets have mode 0600.");
+        arguments.about(
+            "With --secrets instead of a directory, it only creates new cluster secrets, a CA and "
+            "a root key, for the setting cluster.secrets. It prints the CA's certificate, which "
+            "clients need. See cmq-security(7).");
         arguments
-            .required("directory", directory,
+            .optional("directory", directory,
                       "where to write the files; created if it does not exist")
             .offers(Offer::directory);
         arguments.option("--listen", listen, "address to listen on").placeholder("ADDRESS");
@@ -74,6 +80,8 @@ struct Init final : Command {
         name.is_repeated = true;
         arguments.option("--zone", zone,
                          "availability zone of this node; replicas are spread across zones");
+        arguments.option("--secrets", secrets, "write new cluster secrets to this file")
+            .offers(Offer::file);
         arguments.example("cmq init broker --listen 0.0.0.0 --name cmq.example.org",
                           "set up a broker; then start it: cmq serve --config broker/cmq.yaml");
     }
@@ -85,7 +93,26 @@ struct Init final : Command {
         return net::Endpoint{net::Scheme::https, host, port}.url();
     }
 
+    Status make_secrets(Context& context) const {
+        const bool is_alone = directory.empty() && names.empty() && zone.empty() &&
+                              listen == Init().listen && port == Init().port;
+        if (!is_alone)
+            return fail(Code::invalid, "--secrets takes no directory and no other option");
+        if (std::error_code ignored; fs::exists(secrets, ignored))
+            return fail(Code::exists, secrets.string() + " exists already; nothing was changed");
+        const auto made = CMQ_TRY(node::make_generation(SystemClock().wall()));
+        CMQ_TRY(config::write_private(secrets, node::secrets_text({made})));
+        context.err
+            << "cmq: wrote " << printable(secrets.string())
+            << "; keep it secret, and keep a copy: whoever can read it controls the cluster\n";
+        context.out << made.authority.certificate;
+        return {};
+    }
+
     Status run(Context& context) override {
+        if (!secrets.empty()) return make_secrets(context);
+        if (directory.empty())
+            return fail(Code::invalid, "a directory is needed, or --secrets; see: cmq init --help");
         const auto file = directory / "cmq.yaml";
         std::error_code ignored;  // writing reports what is wrong with the directory
         if (fs::exists(file, ignored))

@@ -256,6 +256,10 @@ const std::vector<Row>& cluster_rows() {
           "private key (PEM) of tls.ca, needed to admit new nodes; a node that joined uses its own "
           "copy"},
          path([](Options & o) -> auto& { return o.ca_key_file; })},
+        {{"cluster.secrets", "path", "",
+          "file with the cluster's CA and root key, from cmq init --secrets; it keeps them out of "
+          "the data directory, and takes the place of cluster.ca_key"},
+         path([](Options & o) -> auto& { return o.secrets_file; })},
         {{"cluster.advertise", "URL", "",
           "https://host:port at which clients reach this node, if not its listen address"},
          path([](Options & o) -> auto& { return o.advertise; })},
@@ -500,9 +504,10 @@ Result<node::Options> parse_server(std::string_view text, const fs::path& file) 
     auto& options = draft.options;
     for (auto* relative :
          {&options.data, &options.certificate, &options.key, &options.ca_file, &options.ca_key_file,
-          &options.push.ca_file, &options.push.proxy_credentials_file})
+          &options.secrets_file, &options.push.ca_file, &options.push.proxy_credentials_file})
         if (!relative->empty()) *relative = (folder / *relative).lexically_normal();
     options.keys = CMQ_TRY(read_keys(folder / draft.keys_file));
+    if (!options.secrets_file.empty()) CMQ_TRY(check_private(options.secrets_file));
     options.push.proxy_credentials = CMQ_TRY(read_proxy_credentials(options.push));
     return std::move(draft.options);
 }

@@ -393,6 +393,17 @@ Result<Identity> issue_certificate(const Identity& authority, const std::vector<
     return Identity{pem_of(leaf) + authority.certificate, pem_of(key)};
 }
 
+Result<std::string> reissue_certificate(const Identity& authority, const std::string& chain,
+                                        Stamp now) {
+    const auto present = CMQ_TRY(read_certificates(chain));
+    const auto names = names_in(chain);
+    if (names.empty()) return fail(Code::invalid, "certificate: no name to issue it for");
+    const auto issuer = CMQ_TRY(read_issuer(authority));
+    const auto* key = X509_get0_pubkey(present.front().get());
+    const auto leaf = CMQ_TRY(sign_leaf(issuer, key, names.front(), alternative_names(names), now));
+    return pem_of(leaf) + authority.certificate;
+}
+
 Result<Identity> issue_node_certificate(const Identity& authority, const PeerName& name,
                                         Stamp now) {
     const auto key = draw_key();

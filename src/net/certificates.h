@@ -53,6 +53,10 @@ Status check_names(const std::vector<std::string>& names);
 /// errors  invalid: no name, or not a name; `authority` is not a certificate and its key.
 Result<Identity> issue_certificate(const Identity& authority, const std::vector<std::string>& names,
                                    Stamp now);
+/// Returns a new chain for the key and the names of the first certificate in `chain`.
+/// errors  invalid: as issue_certificate; `chain` is damaged.
+Result<std::string> reissue_certificate(const Identity& authority, const std::string& chain,
+                                        Stamp now);
 /// Whether `issued` is a certificate of `authority` and its key.
 bool has_issued(const std::string& authority, const Identity& issued);
 /// Whether `chain` names another issuer than `authority`. False for what is merely damaged.

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "cluster/join/identity.h"
+#include "node/secrets_file.h"
 #include "node/setup.h"
 
 namespace cmq::node {
@@ -75,6 +76,14 @@ Status write_identity(store::Files& files, const fs::path& folder, const std::st
     return remove_if_there(files, folder / "key.pem");
 }
 
+Status write_root_keys(store::Files& files, const fs::path& data,
+                       const cluster::JoinAnswer& answer) {
+    for (const auto& [file, text] : {std::pair{stored_secrets_file(data), answer.root_keys},
+                                     std::pair{secrets_in_use_file(data), answer.root_keys_in_use}})
+        CMQ_TRY(text.empty() ? remove_if_there(files, file) : write_whole(files, file, text));
+    return {};
+}
+
 Status write_keys(store::Files& files, const fs::path& folder,
                   const std::vector<auth::Credential>& keys) {
     CMQ_TRY(write_whole(files, folder / "keys.yaml", keys_text(keys)));
@@ -107,6 +116,7 @@ Status write_joined(store::Files& files, const fs::path& data, const std::string
     const auto folder = folder_of(data);
     CMQ_TRY(files.make_directory(folder));
     CMQ_TRY(write_identity(files, folder, key, answer));
+    CMQ_TRY(write_root_keys(files, data, answer));
     CMQ_TRY(write_keys(files, folder, answer.keys));
     CMQ_TRY(write_whole(files, facts_file(data), facts_text(answer)));
     CMQ_TRY(files.sync_directory(folder));

@@ -1,6 +1,7 @@
 // node/joined.h: the files that a node gets from the cluster that it joins.
 //
 //     identity/  ca.pem, ca_key.pem       the cluster's CA
+//                secrets.pem              its root key (node/secrets_file.h)
 //                node.pem, node_key.pem   who this node is to the others
 //                secret_id, secret_key    the first key of the clients; keys.yaml has them all
 //                joining.pem              token and key of a join that is not finished

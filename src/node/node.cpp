@@ -105,12 +105,14 @@ Status Node::Parts::start_neighbours() {
     CMQ_TRY(with_remedy(check_may_found(*files, options.data), options.data));
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
+    if (options.peer_port)
+        CMQ_TRY(with_remedy(check_has_certificates(*files, options.data, identity), options.data));
+    CMQ_TRY(with_remedy(secrets.open(identity), options.data));
     if (!options.peer_port) return {};
-    CMQ_TRY(with_remedy(check_has_certificates(*files, options.data, identity), options.data));
     Neighbours::Options links;
     links.self = identity.node;
     links.cluster = identity.cluster;
-    links.credentials = CMQ_TRY(peer_credentials(*files, issuing(), clock.wall()));
+    links.credentials = CMQ_TRY(peer_credentials(*files, secrets.issuing(), clock.wall()));
     links.listen = options.listen;
     links.port = *options.peer_port;
     links.peer = peer_address_of(options.peer);
@@ -137,13 +139,6 @@ void Node::Parts::on_removed(raft::NodeId by) {
     if (const auto noted = note_removal(*files, options.data); !noted)
         log::warn("removal_not_noted", {{"detail", noted.error().message}});
     if (options.on_removed) options.on_removed();
-}
-
-Issuing Node::Parts::issuing() const {
-    return {{identity.cluster, identity.node.value},
-            options.data,
-            options.ca_file,
-            options.ca_key_file};
 }
 
 Status Node::Parts::start_engine() {
@@ -398,7 +393,7 @@ bool Node::Parts::led_elsewhere() const {
 /// For future connections to other nodes.
 Status Node::Parts::renew_node_certificate() {
     if (!neighbours) return {};
-    const auto fresh = CMQ_TRY(peer_credentials(*files, issuing(), clock.wall()));
+    const auto fresh = CMQ_TRY(peer_credentials(*files, secrets.issuing(), clock.wall()));
     return neighbours->links().renew(fresh);
 }
 

@@ -26,6 +26,14 @@ bool is_good(const net::Validity& validity, Stamp now) {
     return validity.from <= now && validity.until > now + renew_before;
 }
 
+/// Whether the CA was rotated; or the cluster got another name from a repair, which has no CA if
+/// that is in `cluster.secrets`.
+bool is_outdated(const Issuing& issuing, const net::Identity& own) {
+    if (issuing.issuer.certificate.empty()) return false;
+    const auto tls = net::PeerTls::make({issuing.issuer.certificate, own.certificate, own.key});
+    return !tls || (*tls)->name() != issuing.name;
+}
+
 Result<std::string> issue(const net::Identity& issuer, const Issuing& issuing,
                           const std::string& key, Stamp now) {
     const auto request = CMQ_TRY(net::make_request(key));
@@ -53,6 +61,7 @@ Result<std::string> issue_again(store::Files& files, const Issuing& issuing,
 }  // namespace
 
 Result<net::Identity> authority(store::Files& files, const Issuing& issuing) {
+    if (!issuing.issuer.certificate.empty()) return issuing.issuer;
     if (CMQ_TRY(files.exists(certificate_file(issuing))))
         return identity_in(files, folder_of(issuing) / "ca.pem", folder_of(issuing) / "ca_key.pem");
     if (issuing.ca_file.empty() || issuing.ca_key_file.empty())
@@ -64,17 +73,18 @@ Result<net::Identity> authority(store::Files& files, const Issuing& issuing) {
 Result<net::PeerCredentials> peer_credentials(store::Files& files, const Issuing& issuing,
                                               Stamp now) {
     const auto issuer = CMQ_TRY(authority(files, issuing));
+    const auto& trusted = issuing.issuer.certificate.empty() ? issuer.certificate : issuing.trusted;
     const auto file = certificate_file(issuing);
     if (!CMQ_TRY(files.exists(file))) {
         auto key = CMQ_TRY(founders_key(files, issuing));
         auto chain = CMQ_TRY(issue(issuer, issuing, key, now));
-        return net::PeerCredentials{issuer.certificate, std::move(chain), std::move(key)};
+        return net::PeerCredentials{trusted, std::move(chain), std::move(key)};
     }
     auto own = CMQ_TRY(identity_in(files, file, key_file(issuing)));
     const auto validity = CMQ_TRY(net::validity(own.certificate));
-    if (!is_good(validity, now))
+    if (!is_good(validity, now) || is_outdated(issuing, own))
         own.certificate = CMQ_TRY(issue_again(files, issuing, issuer, own.key, now));
-    return net::PeerCredentials{issuer.certificate, std::move(own.certificate), std::move(own.key)};
+    return net::PeerCredentials{trusted, std::move(own.certificate), std::move(own.key)};
 }
 
 }  // namespace cmq::node

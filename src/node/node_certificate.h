@@ -20,6 +20,9 @@ struct Issuing {
     net::PeerName name;                          // this node's
     std::filesystem::path data;                  // its directory
     std::filesystem::path ca_file, ca_key_file;  // the operator's; of a founder only
+    /// If set, this CA takes the place of that in the files, and peers may have any in `trusted`.
+    net::Identity issuer{};
+    std::string trusted{};
 };
 
 /// Returns the cluster's CA. errors  invalid: a founder without `ca_file` or `ca_key_file`;

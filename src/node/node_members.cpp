@@ -15,8 +15,18 @@ Result<cluster::ClusterSecrets> Node::Parts::household() {
     if (!neighbours) return fail(Code::invalid, "this broker takes in nobody: it has no peer port");
     const auto secret = engine->secret();
     if (secret.empty()) return fail(Code::unavailable, "no leader yet, try again");
-    const auto issuer = CMQ_TRY(authority(*files, issuing()));
-    return cluster::ClusterSecrets{identity.cluster, issuer, options.keys, secret};
+    const auto issuer = CMQ_TRY(secrets.authority());
+    cluster::ClusterSecrets house{identity.cluster, issuer, options.keys, secret};
+    house.token_secrets = secrets.token_secrets(engine->format(), secret);
+    if (house.token_secrets.empty())
+        return fail(Code::unavailable, "this node lacks the new cluster secrets; try another node");
+    for (const auto& generation : secrets.in_force())
+        if (const auto fingerprint = net::fingerprint(generation.authority.certificate))
+            house.other_authorities.push_back(*fingerprint);
+    const auto held = secrets.for_new_member();
+    house.root_keys = secrets_text(held.generations);
+    house.root_keys_in_use = in_use_text(held.in_use);
+    return house;
 }
 
 void Node::Parts::make_token(const broker::CreateJoinToken& wish,
@@ -32,7 +42,8 @@ void Node::Parts::make_token(const broker::CreateJoinToken& wish,
     if (!fingerprint) return refuse(broker::Reason::no_cluster);
     const auth::JoinToken token{random_bytes(auth::join_token_id_bytes),
                                 clock.wall() + wish.lifetime, *fingerprint};
-    done({broker::Reply{broker::JoinToken{auth::make_token(house->secret, token)}}, {}});
+    const auto text = auth::make_token(house->token_secrets.front(), token);
+    done({broker::Reply{broker::JoinToken{text}}, {}});
 }
 
 void Node::Parts::on_join(const cluster::JoinRequest& request, const server::JoinApi::Done& done) {

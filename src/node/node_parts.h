@@ -25,6 +25,7 @@
 #include "node/node_certificate.h"
 #include "node/pushing.h"
 #include "node/recurring.h"
+#include "node/secrets.h"
 #include "node/tcp_routes.h"
 #include "server/amazon_api.h"
 #include "server/api_figures.h"
@@ -43,7 +44,6 @@ struct Node::Parts {
     Status start_neighbours();
     Status start_engine();
     void on_removed(raft::NodeId by);
-    Issuing issuing() const;
     Status renew_node_certificate();
     Status reload();
     Status renew();
@@ -72,6 +72,7 @@ struct Node::Parts {
     std::unique_ptr<store::Files> files = store::system_files();
     std::optional<cluster::DirectoryLock> lock;
     cluster::Identity identity;
+    Secrets secrets{*files, options, clock};
     auth::Keyring keyring;
     metrics::Registry registry;
     std::unique_ptr<net::Loops> loops;

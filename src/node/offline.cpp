@@ -6,6 +6,7 @@
 #include "log/directory.h"
 #include "net/tls.h"
 #include "node/joined.h"
+#include "node/secrets_file.h"
 #include "node/setup.h"
 #include "store/inspecting_files.h"
 
@@ -150,10 +151,16 @@ Result<net::Identity> read_authority(store::Files& files, const fs::path& folder
 /// The founder keeps no certificate: its own is issued at each start (node/node_certificate.h).
 bool is_founder(const cluster::Identity& identity) { return identity.node == cluster::founder; }
 
+/// With `cluster.secrets` the data directory has no CA, and a start issues the node's certificate.
+bool has_secrets_elsewhere(store::Files& files, const fs::path& data) {
+    return read_secrets_in_use(files, data).value_or(SecretsInUse{}).is_elsewhere;
+}
+
 /// Who a node is, and what it proves that with. Each part is nothing if its file is missing.
 struct Papers {
     std::optional<cluster::Identity> identity;  // also if node.db is damaged
     std::optional<std::string> ca, ca_key, certificate, key;
+    bool has_ca_elsewhere = false;
 
     bool has_joined() const { return identity ? !is_founder(*identity) : certificate.has_value(); }
 };
@@ -165,6 +172,7 @@ Result<Papers> read_papers(store::Files& files, const fs::path& data) {
         return tl::unexpected(identity.error());
     if (identity) papers.identity = *identity;
     const auto folder = data / "identity";
+    papers.has_ca_elsewhere = has_secrets_elsewhere(files, data);
     papers.ca = CMQ_TRY(read_if_there(files, folder / "ca.pem"));
     papers.ca_key = CMQ_TRY(read_if_there(files, folder / "ca_key.pem"));
     papers.certificate = CMQ_TRY(read_if_there(files, folder / "node.pem"));
@@ -174,6 +182,7 @@ Result<Papers> read_papers(store::Files& files, const fs::path& data) {
 
 /// A founder may have its CA elsewhere, or none yet.
 Status check_authority(const Papers& papers) {
+    if (papers.has_ca_elsewhere) return {};
     const bool is_in_use = papers.ca && papers.key;
     if (!is_in_use && !papers.has_joined() && !papers.ca_key) return {};
     if (!papers.ca) return fail(Code::corrupt, "ca.pem is missing");
@@ -191,6 +200,7 @@ Status check_own_certificate(const Papers& papers) {
     if (!papers.certificate) return fail(Code::corrupt, "node.pem is missing");
     if (!papers.key) return fail(Code::corrupt, "node_key.pem is missing");
     (void)CMQ_TRY(net::validity(*papers.certificate));
+    if (papers.has_ca_elsewhere) return {};
     if (!check_authority(papers)) return {};  // which is reported by itself
     const net::PeerCredentials own{*papers.ca, *papers.certificate, *papers.key};
     const auto name = CMQ_TRY(net::PeerTls::make(own))->name();
@@ -312,7 +322,7 @@ Status issue_own_certificate(store::Files& files, const fs::path& folder,
 
 Status issue_own_certificate(store::Files& files, const fs::path& folder,
                              const cluster::Identity& identity) {
-    if (is_founder(identity)) return {};
+    if (is_founder(identity) || has_secrets_elsewhere(files, folder.parent_path())) return {};
     const auto authority = CMQ_TRY(read_authority(files, folder));
     return issue_own_certificate(files, folder, authority, identity);
 }
@@ -496,7 +506,9 @@ Status check_may_found(store::Files& files, const fs::path& data) {
 Status check_has_certificates(store::Files& files, const fs::path& data,
                               const cluster::Identity& identity) {
     if (is_founder(identity)) return {};
-    for (const auto* name : {"node.pem", "node_key.pem", "ca.pem", "ca_key.pem"})
+    std::vector<const char*> names{"node.pem", "node_key.pem"};
+    if (!has_secrets_elsewhere(files, data)) names.insert(names.end(), {"ca.pem", "ca_key.pem"});
+    for (const auto* name : names)
         if (!CMQ_TRY(files.exists(data / "identity" / name)))
             return fail(Code::corrupt, (data / "identity" / name).string() + ": is missing");
     return {};

@@ -60,6 +60,7 @@ struct Options {
     /// Called once, on a thread of the node, when it learns that it was removed from its cluster.
     /// It can serve nobody any more, and is to be stopped.
     std::function<void()> on_removed;
+    std::filesystem::path secrets_file{};  // node/secrets_file.h; empty: they are in `data`
 };
 
 }  // namespace cmq::node

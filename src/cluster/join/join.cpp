@@ -1,5 +1,7 @@
 #include "cluster/join/join.h"
 
+#include <algorithm>
+
 #include "net/tls.h"
 
 namespace cmq::cluster {
@@ -13,12 +15,23 @@ Result<std::string> fingerprint_of(const net::Identity& authority) {
     return found;
 }
 
+Result<auth::JoinToken> checked_token(const ClusterSecrets& household, std::string_view text,
+                                      Stamp now) {
+    const auto& secrets = household.token_secrets;
+    if (secrets.empty()) return auth::check_token(household.secret, text, now);
+    for (const auto& secret : secrets)
+        if (auth::check_token(secret, text, Stamp::min()))
+            return auth::check_token(secret, text, now);
+    return auth::check_token(secrets.front(), text, now);  // says what is wrong
+}
+
 }  // namespace
 
 Result<Admitted> admit(const ClusterSecrets& household, const JoinRequest& request, Stamp now) {
-    auto token = CMQ_TRY(auth::check_token(household.secret, request.token, now));
+    auto token = CMQ_TRY(checked_token(household, request.token, now));
     const auto ours = CMQ_TRY(fingerprint_of(household.authority));
-    if (token.fingerprint != ours)
+    if (token.fingerprint != ours &&
+        std::ranges::count(household.other_authorities, token.fingerprint) == 0)
         return fail(Code::unauthenticated,
                     "the join token is for another CA than the cluster has now; ask for a new one "
                     "with: cmq cluster token");
@@ -73,6 +86,8 @@ Result<JoinAnswer> welcome(const ClusterSecrets& household, const JoinRequest& r
     answer.keys = household.keys;
     answer.nodes = std::move(nodes);
     answer.secret = household.secret;
+    answer.root_keys = household.root_keys;
+    answer.root_keys_in_use = household.root_keys_in_use;
     return answer;
 }
 

@@ -44,6 +44,8 @@ struct JoinAnswer {
     std::vector<auth::Credential> keys;
     std::vector<broker::NodeEntry> nodes;  // the whole directory, with the new node
     std::string secret;                    // the cluster's, 32 bytes
+    /// The texts of the two files of node/secrets_file.h; empty from a release without root keys.
+    std::string root_keys{}, root_keys_in_use{};
 };
 
 /// JSON, both ways. Every limit is checked when reading; unknown members are skipped.
@@ -59,6 +61,9 @@ struct ClusterSecrets {
     net::Identity authority;
     std::vector<auth::Credential> keys;
     std::string secret;
+    std::vector<std::string> token_secrets{};     // a token is signed with one; none: with `secret`
+    std::string root_keys{}, root_keys_in_use{};  // as in JoinAnswer
+    std::vector<std::string> other_authorities{};  // fingerprints; a token may name one of them
 };
 
 /// What `admit` read from a valid request.

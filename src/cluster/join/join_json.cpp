@@ -179,6 +179,10 @@ std::string encode(const JoinAnswer& answer) {
               {"keys", Json::array()},
               {"nodes", Json::array()},
               {"secret", base64_encode(answer.secret)}};
+    if (!answer.root_keys.empty()) {
+        json["root_keys"] = answer.root_keys;
+        json["root_keys_in_use"] = answer.root_keys_in_use;
+    }
     for (const auto& key : answer.keys) json["keys"].push_back(to_json(key));
     for (const auto& node : answer.nodes) json["nodes"].push_back(to_json(node));
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
@@ -197,6 +201,10 @@ Result<JoinAnswer> decode_join_answer(std::string_view body) {
     answer.keys = members.list("keys", keys_max, key_of);
     answer.nodes = members.list("nodes", broker::nodes_max, node_of);
     answer.secret = read_secret(members);
+    if (members.has("root_keys")) {
+        answer.root_keys = members.text("root_keys", pem_bytes_max);
+        answer.root_keys_in_use = members.text("root_keys_in_use", pem_bytes_max, 0);
+    }
     if (members.first_wrong().empty()) return answer;
     return fail(Code::internal, "not the answer of a cluster to a new node: " +
                                     members.first_wrong() + " is missing or wrong");

@@ -1,0 +1,81 @@
+// node/secrets.h: the cluster secrets of a running node (node/secrets_file.h), and its part in
+// their rotation (broker/rotation.h).
+//
+// A node only moves forward, from an older generation to a newer one: while it replays the log it
+// sees earlier rotations again, and those change nothing.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "auth/root_keys.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "broker/format_version.h"
+#include "broker/rotation.h"
+#include "cluster/join/identity.h"
+#include "node/node_certificate.h"
+#include "node/options.h"
+#include "node/secrets_file.h"
+#include "store/files.h"
+
+namespace cmq::node {
+
+/// Any thread may read. Only one at a time may call `reread`, `accept`, `follow` and `note_format`.
+class Secrets {
+public:
+    Secrets(store::Files& files, const Options& options, const Clock& clock)
+        : files_(files), options_(options), clock_(clock) {}
+
+    /// Reads the secrets. A node that has no root key yet gets a random one if it founds a cluster;
+    /// otherwise it is derived from the key of the CA, which all members have.
+    /// errors  as read_held_secrets.
+    Status open(const cluster::Identity& identity);
+
+    /// Never empty. It also opens what was sealed under keys that were retired since the start.
+    std::shared_ptr<const auth::RootKeys> root_keys() const;
+    std::shared_ptr<const HeldSecrets> held() const;
+    Issuing issuing() const;
+    /// The CA that issues certificates. errors  as node::authority.
+    Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
+
+    /// The generations whose root keys give access, the newest first. Once a rotation has started
+    /// that is only the new one; none if this node lacks it.
+    Generations in_force() const;
+    /// The secrets with which a join token may be signed; the first one signs new tokens.
+    /// `cluster_secret` is that of the state, which signed them before `tenant_format`.
+    std::vector<std::string> token_secrets(broker::FormatVersion format,
+                                           const std::string& cluster_secret) const;
+    HeldSecrets for_new_member() const;
+
+    // These return whether anything changed.
+    Result<bool> reread();  // `cluster.secrets`
+    /// Stores the new secrets of a rotation, in place of those of an abandoned start.
+    Result<bool> accept(const Generation& next);
+    Result<bool> follow(const broker::RotationState& rotation);
+    /// Lets the old kind of join token expire, once `format` has root keys.
+    Status note_format(broker::FormatVersion format);
+
+private:
+    Generation first_generation(const cluster::Identity& identity, SecretsInUse& in_use) const;
+    Status store(HeldSecrets next);
+    Status update_certificates(HeldSecrets& next) const;
+    Status reissue_listener(const HeldSecrets& next) const;
+    Status update_authority_files(const HeldSecrets& next) const;
+    void publish(HeldSecrets next);
+
+    store::Files& files_;
+    const Options& options_;
+    const Clock& clock_;
+    net::PeerName name_;
+    std::vector<std::string> seen_;  // every root key since the start
+
+    mutable std::mutex mutex_;
+    std::shared_ptr<const HeldSecrets> held_;
+    std::shared_ptr<const auth::RootKeys> root_keys_;
+    std::string next_;  // id of the new root key, while a rotation is under way
+};
+
+}  // namespace cmq::node
