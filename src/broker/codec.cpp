@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "broker/attributes.h"
+#include "broker/tenant_fields.h"
 
 namespace cmq::broker {
 namespace {
@@ -46,6 +47,14 @@ enum Tag : std::uint8_t {
     tag_repair_query_limits = 33,
     tag_delete_selected = 34,
     tag_redrive_selected = 35,
+    tag_create_namespace = 36,
+    tag_set_namespace = 37,
+    tag_delete_namespace = 38,
+    tag_create_key = 39,
+    tag_set_key = 40,
+    tag_rotate_key = 41,
+    tag_delete_key = 42,
+    tag_declare_keys = 43,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -225,6 +234,15 @@ struct Put {
     FormatVersion version;  // of the command
 
     Encoder& tag(Tag value) const { return out.u8(value); }
+    void fields(Tag value, const auto& command) const { FieldWriter{tag(value)}.put(command); }
+    void operator()(const CreateNamespace& command) const { fields(tag_create_namespace, command); }
+    void operator()(const SetNamespace& command) const { fields(tag_set_namespace, command); }
+    void operator()(const DeleteNamespace& command) const { fields(tag_delete_namespace, command); }
+    void operator()(const CreateKey& command) const { fields(tag_create_key, command); }
+    void operator()(const SetKey& command) const { fields(tag_set_key, command); }
+    void operator()(const RotateKey& command) const { fields(tag_rotate_key, command); }
+    void operator()(const DeleteKey& command) const { fields(tag_delete_key, command); }
+    void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
     void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
     void operator()(const CreateQueue& create) const {
         put(tag(tag_create_queue).text(create.queue), create.attributes, version);
@@ -649,6 +667,36 @@ Action get_unreceive(Decoder& in) {
     return command;
 }
 
+template <class WithMembers>
+Action get_fields(Decoder& in) {
+    WithMembers command;
+    FieldReader{in}.get(command);
+    return command;
+}
+
+/// Commands that are new in `tenant_format`.
+Result<Action> get_tenant_action(Decoder& in, unsigned tag) {
+    switch (tag) {
+        case tag_create_namespace:
+            return get_fields<CreateNamespace>(in);
+        case tag_set_namespace:
+            return get_fields<SetNamespace>(in);
+        case tag_delete_namespace:
+            return get_fields<DeleteNamespace>(in);
+        case tag_create_key:
+            return get_fields<CreateKey>(in);
+        case tag_set_key:
+            return get_fields<SetKey>(in);
+        case tag_rotate_key:
+            return get_fields<RotateKey>(in);
+        case tag_delete_key:
+            return get_fields<DeleteKey>(in);
+        case tag_declare_keys:
+            return get_fields<DeclareKeys>(in);
+    }
+    return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
+}
+
 /// Commands that are new in version 3, or later.
 Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
@@ -687,7 +735,7 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_skip_numbers:
             return Action{SkipNumbers{stamp_of(in.zigzag())}};
     }
-    return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
+    return get_tenant_action(in, tag);
 }
 
 Result<Action> get_action(Decoder& in, FormatVersion version) {

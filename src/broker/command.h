@@ -654,7 +654,9 @@ using Action =
           Receive, DeleteMessages, ChangeVisibility, Unreceive, Tick, AddNode, SetNode, DropNode,
           RaiseFormat, SetTime, CreateTopic, Publish, Subscribe, SetSubscription, Unsubscribe,
           Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
-          EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected>;
+          EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected,
+          CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey, RotateKey, DeleteKey,
+          DeclareKeys>;
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);
@@ -664,7 +666,7 @@ const std::vector<std::string_view>& bodies_of(const Action& action);
 struct Command {
     Namespace space;  // of the caller's key; requests name none
     Action action;
-    std::string_view caller{};  // client address and key id, if a track is kept
+    std::string_view caller{};  // client address, a blank, and key id; empty: not recorded
 };
 
 // Questions change nothing and make no log entry.
@@ -756,13 +758,15 @@ struct Describe {
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most a page
 };
-using Question = std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic,
-                              GetSubscription, ListSubscriptions, Describe, ListSchedules,
-                              CountQueues, Watch, ListSchedulePage, FindMessages>;
+using Question =
+    std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
+                 ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
+                 FindMessages, ListNamespaces, ListKeys>;
 
 struct Query {
     Namespace space;
     Question question;
+    std::string_view key{};  // the caller's. Nodes do not send it: the leader's router sets it
 };
 
 }  // namespace cmq::broker

@@ -118,6 +118,18 @@ inline constexpr std::int64_t all_held_max = 4'000'000;  // all queues: in fligh
 inline constexpr std::int64_t due_at_once_max = 4'096;   // steps of due work in one command
 inline constexpr std::int64_t rewinds_max = 64;          // remembered per queue
 
+inline constexpr std::size_t namespaces_max = 10'000;
+/// Per namespace, and as many temporary ones. Files may declare more.
+inline constexpr std::size_t keys_max = 10'000;
+inline constexpr std::size_t temporary_keys_max = 100;    // per parent
+inline constexpr std::size_t deleted_keys_max = 100'000;  // remembered, besides those from files
+inline constexpr std::size_t key_id_bytes_max = 128;
+inline constexpr std::size_t key_description_bytes_max = 256;
+inline constexpr std::size_t sealed_key_bytes_max = 8'192;        // secret and token
+inline constexpr std::size_t listed_links_max = 1'000;            // of a key, in one answer
+inline constexpr Range temporary_key_lifetime{1, 43'200, 3'600};  // s
+inline constexpr Range rotation_grace{0, year, 86'400};           // s
+
 inline constexpr std::size_t jumps_max = 32;  // of the clock, remembered (broker/timeline.h)
 
 inline constexpr std::size_t nodes_max = 64;  // in the directory; no more fit into a configuration

@@ -87,9 +87,18 @@ enum class Reason : std::uint8_t {
     key_refused,      // the key is unknown to the leader, disabled, or of another namespace
     no_transactions,  // the queue keeps order within groups, which they would break
     watch_gap,        // messages left the queue before a watcher read them; field: the cause
+    not_permitted,    // the key lacks a right; field: which, or empty
+    // From the state machine again.
+    namespace_missing,
+    namespace_exists,
+    namespace_in_use,  // field: by what
+    too_many_namespaces,
+    key_missing,
+    key_exists,
+    too_many_keys,  // field: the limit
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::watch_gap;
+inline constexpr auto last_reason = Reason::too_many_keys;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;
@@ -380,7 +389,8 @@ using Reply =
     std::variant<Done, QueueCreated, AttributesSet, Sent, Received, Deleted, VisibilityChanged,
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
-                 TrackFound, ScheduleList, QueuesCounted, Watched>;
+                 TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
+                 KeyChanged, KeysDeclared>;
 using Outcome = tl::expected<Reply, Refusal>;
 
 /// A body as it lies in a log entry; keeps that entry's bytes alive.

@@ -46,6 +46,9 @@ enum class Table : std::uint8_t {
     stream = 10,
     group = 11,
     schedule = 12,
+    name_space = 13,
+    key = 14,
+    tenant = 15,  // deleted keys, files of keys, and the keys that made links
 };
 
 struct Key {
@@ -142,6 +145,10 @@ public:
     std::vector<NodeEntry> nodes() const;
     std::uint64_t node_changes() const;
     std::uint64_t next_node_number() const;  // 0 before the directory is founded
+
+    /// Namespaces and keys; and the last entry that changed them, which is cheap to ask for.
+    TenantsView tenants() const;
+    LogIndex tenants_as_of() const;
 
     /// When a Tick would next have something to do; nothing: never, as things stand.
     std::optional<Stamp> next_due() const;

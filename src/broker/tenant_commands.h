@@ -90,6 +90,29 @@ struct DeleteKey {
     }
 };
 
+/// A key as a node's file has it. Its rights follow from its namespace.
+struct DeclaredKey {
+    std::string id{};
+    Namespace space{};
+    std::string sealed_secret{}, sealed_token{};
+    /// A keyed digest of the secret and the token, equal on all nodes. Replicas compare it, as they
+    /// cannot open what is sealed.
+    std::string fingerprint{};
+    bool enabled = true;
+    bool allow_sha1 = true, allow_unsigned_at = true;
+};
+/// Reports the whole file of keys that a node has read (broker/tenants/key_files.h). No API has it,
+/// but each node sends it to the leader as a client's command.
+struct DeclareKeys {
+    NodeId node{};
+    std::vector<DeclaredKey> keys{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmless, Issuer::client, Cost::free,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
+
 inline constexpr std::uint64_t tenant_page_max = 200;
 
 /// The answer is a NamespaceList, also for one.

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -12,6 +13,12 @@
 namespace cmq::broker {
 
 using Namespace = Id<struct NamespaceTag>;  // one customer; the first has 1
+inline constexpr Namespace default_namespace{1};
+inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};  // see space_of
+
+/// Stands for whoever can read the root key: an operator of the default namespace that has no row,
+/// so that no command can lock it out.
+inline constexpr std::string_view owner_key_id = "AKIDclusterowner";
 
 /// The limits of a namespace; nothing: unlimited.
 struct Quotas {
@@ -56,7 +63,7 @@ struct KeyDefinition {
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
 };
 
-/// A subscription, dead-letter queue, redrive or schedule that a key made.
+/// A subscription, dead-letter queue or schedule that a key made.
 struct LinkView {
     std::string kind{};  // "subscription", "dead-letter queue", "schedule"
     std::string from{}, to{};
@@ -72,7 +79,7 @@ struct KeyView {
 struct KeyList {
     std::uint64_t total = 0;
     std::vector<KeyView> keys{};  // by id
-    /// Changes in the nodes' files of keys that were ignored, for people; filled in by the node.
+    /// Changes in the nodes' files of keys that were ignored, for operators; on the first page.
     std::vector<std::string> warnings{};
 };
 
@@ -86,12 +93,19 @@ struct KeyChanged {
     std::vector<std::uint64_t> lacking{};  // nodes that were not seen to have the change
 };
 
+/// The answer to DeclareKeys.
+struct KeysDeclared {
+    LogIndex index{};                    // a table of keys as of then has taken in the file
+    std::vector<std::string> ignored{};  // entries of the file that are not in force, for people
+};
+
 /// All that a node needs to admit clients, after entry `as_of` changed any of it.
 struct TenantsView {
     LogIndex as_of{};
     std::vector<NamespaceView> namespaces{};  // without their usage
     std::vector<KeyDefinition> keys{};
     std::vector<std::uint64_t> imported{};  // nodes whose files of keys have been taken in
+    std::vector<std::string> deleted{};     // ids from files that no file may bring back
 };
 
 }  // namespace cmq::broker

@@ -127,6 +127,7 @@ Status Engine::Parts::open() {
     ports.fatal = options.fatal;
     ports.directory = options.on_directory;
     ports.push = options.on_push;
+    ports.tenants = options.on_tenants;
     ports.stops = [this] { return stopping.load(); };
     ports.tidied = [this] {
         next_look = Steady{};  // there may be more room

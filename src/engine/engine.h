@@ -38,6 +38,9 @@ struct Options {
     /// Takes the directory of nodes, at the start and after each change. Called in the group's
     /// turn, must not block.
     std::function<void(broker::DirectoryView)> on_directory;
+    /// Takes the namespaces and keys: within `open`, and after entries that changed them, before
+    /// any request is answered or served. Called in the group's turn, must not block.
+    std::function<void(broker::TenantsView)> on_tenants;
     /// Takes the subscriptions to push from here. Called in the group's turn, must not block.
     std::function<void(PushNews)> on_push;
     /// Takes the new leader; 0: unknown. Called in the group's turn, must not block.

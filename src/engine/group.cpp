@@ -67,6 +67,7 @@ Consensus::Outcomes Group::outcomes() {
     return {.apply = [this](const raft::Entry& entry) { apply(entry); },
             .stepped =
                 [this] {
+                    administration_.tell_tenants();
                     notice_role();
                     commands_.release_secured();  // answers the clients
                 },

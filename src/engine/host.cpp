@@ -111,6 +111,7 @@ GroupPorts Host::ports_of(raft::Group id, Seat& seat) {
     if (id == first_group) {
         ports.directory = ports_.directory;
         ports.push = ports_.push;
+        ports.tenants = ports_.tenants;
     }
     ports.track = [this, id, &seat](TrackJob job) { take_track(id, seat, std::move(job)); };
     return ports;

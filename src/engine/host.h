@@ -55,6 +55,8 @@ public:
         // From the workers.
         std::function<bool()> stops = [] { return false; };  // true: long work is given up
         std::function<void()> tidied = {};                   // disk space may have been freed
+        /// To the rest of the node: the first group's namespaces and keys.
+        std::function<void(broker::TenantsView)> tenants = {};
     };
 
     /// errors  corrupt: damage, or a state that is ahead of its log; exists: of a newer version;

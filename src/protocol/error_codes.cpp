@@ -106,6 +106,14 @@ constexpr std::array reason_rows{
     ReasonRow{no_successor, 4460, 11044,
               "the node leads, and no other may take over: they were drained or are not in sync; "
               "restart one first"},
+    ReasonRow{not_permitted, 4000, 10461, "no cam authentication"},
+    ReasonRow{namespace_missing, 4440, 11110, "namespace does not exist"},
+    ReasonRow{namespace_exists, 4460, 11111, "a namespace with this name exists already"},
+    ReasonRow{namespace_in_use, 4460, 11112, "namespace cannot be deleted"},
+    ReasonRow{too_many_namespaces, 4450, 11113, "number of namespaces has reached the limit"},
+    ReasonRow{key_missing, 4440, 11120, "key does not exist"},
+    ReasonRow{key_exists, 4460, 11121, "a key with this id exists already"},
+    ReasonRow{too_many_keys, 4450, 11122, "number of keys has reached the limit"},
 };
 
 constexpr const ReasonRow* row_of(broker::Reason reason) {
@@ -268,7 +276,9 @@ WireError wire_error(const broker::Refusal& refusal) {
     if (refusal.field == broker::quota_field)
         text.append(": the namespace has reached its quota of ")
             .append(quota_behind(refusal.reason));
-    if (refusal.reason == watch_gap && !refusal.field.empty()) text += ": " + refusal.field;
+    const bool explains = refusal.reason == watch_gap || refusal.reason == namespace_in_use ||
+                          refusal.reason == too_many_keys || refusal.reason == not_permitted;
+    if (explains && !refusal.field.empty()) text += ": " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.module, std::move(text)};
 }

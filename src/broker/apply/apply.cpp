@@ -291,6 +291,7 @@ Outcome on(Core& core, const Context&, const MoveClock& command) {
     core.clock += by;
     core.store.time.move(by, command.still);
     core.schedules.move(by);
+    core.tenants.move(by);
     // Only the clock moved: clients that renewed their subscriptions are still there.
     for (const auto& [id, queue] : core.queues)
         if (auto* subscription = core.topics.subscription(queue.id())) {

@@ -1,6 +1,7 @@
 // Commands on the directory of nodes, and on the cluster as a whole.
 #include <algorithm>
 
+#include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
 
@@ -19,6 +20,7 @@ void raise_format(Core& core, FormatVersion to) {
     if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
     if (core.format < amazon_format && to >= amazon_format)
         core.store.unsalted_ids = core.next_message - 1;
+    if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
 }
@@ -109,6 +111,7 @@ Outcome on(Core& core, const Context&, const SetNode& command) {
 Outcome on(Core& core, const Context&, const DropNode& command) {
     if (!core.directory.holds(command.node)) return refuse(Reason::node_missing, "node");
     core.directory.drop(command.node);
+    core.tenants.drop_file(command.node);
     return Done{};
 }
 

@@ -43,6 +43,7 @@ Outcome on(Core& core, const Context& context, const AddSchedule& command) {
 Outcome on(Core& core, const Context& context, const RemoveSchedule& command) {
     auto* schedule = core.schedules.find(context.space, command.name);
     if (!schedule) return refuse(Reason::schedule_missing, "scheduleName");
+    core.tenants.drop_link(schedule->view.id);
     core.schedules.remove(*schedule);
     return Done{};
 }

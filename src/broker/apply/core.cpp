@@ -146,6 +146,8 @@ tl::expected<Queue*, Refusal> Core::look_up(Namespace space, std::string_view na
 
 std::optional<Refusal> Core::check_new(Namespace space, std::string_view name) const {
     const auto& reasons = reasons_of(space);
+    if (tenants.is_deleted(space))
+        return Refusal{Reason::key_refused, {}};  // since it was admitted
     if (!is_name(space, name)) return Refusal{reasons.format, reasons.field};
     if (format < sqs_format && kind_of(space) != Kind::subscription && !is_plain_name(name))
         return Refusal{Reason::format_too_old, {}};
@@ -215,6 +217,7 @@ void Core::link(Queue& queue) {
 
 void Core::end(Queue& queue, Stamp now) {
     streams.forget(queue.id());
+    tenants.drop_link(queue.id().value);
     if (topics.find(queue.id())) topics.remove(queue.id());
     if (topics.subscription(queue.id())) topics.unsubscribe(queue.id());
     names.erase(QueueName{queue.space, queue.name});

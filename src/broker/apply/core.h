@@ -20,6 +20,7 @@
 #include "broker/queue/lease.h"
 #include "broker/queue/queue.h"
 #include "broker/state.h"
+#include "broker/tenants/registry.h"
 #include "broker/track.h"
 
 namespace cmq::broker {
@@ -65,6 +66,7 @@ struct Context {
     Stamp now;
     LogIndex index;
     std::uint32_t slot = 0;  // of its first body
+    std::string_view key{};  // the caller's; empty: the command does not name one
 };
 
 /// Pause between attempts to move messages that wait for room in another queue.
@@ -81,7 +83,8 @@ struct Core {
           directory(store.flush),
           topics(store.flush),
           streams(store.flush),
-          schedules(store.flush) {}
+          schedules(store.flush),
+          tenants(store.flush) {}
 
     Queue* find(Namespace space, std::string_view name);
     Queue* find(QueueId id);
@@ -151,6 +154,7 @@ struct Core {
     Topics topics;
     Streams streams;
     Schedules schedules;
+    Tenants tenants;
 
     FormatVersion format = oldest_format;  // in force
     Stamp clock;

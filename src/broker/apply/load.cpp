@@ -131,6 +131,7 @@ Status Core::load() {
     CMQ_TRY(topics.load(rows));
     CMQ_TRY(streams.load(rows));
     CMQ_TRY(schedules.load(rows));
+    CMQ_TRY(tenants.load(rows));
     for (auto& [id, queue] : queues) {
         link(queue);
         if (const auto* subscription = topics.subscription(queue.id())) attend_later(*subscription);

@@ -3,6 +3,7 @@
 #include <bit>
 #include <chrono>
 
+#include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/confirmation.h"
 #include "broker/limits.h"
@@ -517,8 +518,17 @@ Outcome on(Core& core, Namespace, Stamp, const ListNodes&) {
 }  // namespace
 
 Outcome answer(Core& core, const Query& query, Stamp now) {
-    return std::visit([&](const auto& question) { return on(core, query.space, now, question); },
-                      query.question);
+    return std::visit(
+        [&]<class Asked>(const Asked& question) {
+            if constexpr (std::is_same_v<Asked, ListNamespaces>) {
+                return list_namespaces(core, query.key, now, question);
+            } else if constexpr (std::is_same_v<Asked, ListKeys>) {
+                return list_keys(core, query.key, now, question);
+            } else {
+                return on(core, query.space, now, question);
+            }
+        },
+        query.question);
 }
 
 std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now) {

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/result.h"
+#include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
 #include "broker/codec.h"
@@ -82,6 +83,12 @@ void add_salts(const Core& core, Reply& reply) {
         for (auto& one : received->deliveries) one.salt = salt_of(core, one.id);
 }
 
+/// Returns the key id in a Command::caller. An id may contain blanks; an address does not.
+std::string_view key_in(std::string_view caller) {
+    const auto blank = caller.find(' ');
+    return blank == std::string_view::npos ? std::string_view() : caller.substr(blank + 1);
+}
+
 PushTarget push_target(Core& core, QueueId id) {
     PushTarget target;
     target.id = id;
@@ -134,12 +141,14 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     core.caller = command.caller;
     core.clock = std::max(core.clock, stamp);
     core.applied = std::max(core.applied, index);
-    const Context context{command.space, core.clock, index, slot};
+    const Context context{command.space, core.clock, index, slot, key_in(command.caller)};
     // Refused ones count too: their bodies lie in the entry all the same.
     slot += static_cast<std::uint32_t>(bodies_of(command.action).size());
     auto outcome =
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
+    if (outcome) record_link(core, context, command.action);
+    core.tenants.finish(index);
     if (outcome) add_salts(core, *outcome);
     return in_wall_time(std::move(outcome), core.store.time);
 }
@@ -265,6 +274,9 @@ std::uint64_t State::next_node_number() const {
 }
 
 std::uint64_t State::node_changes() const { return parts_->core.directory.changes(); }
+
+TenantsView State::tenants() const { return parts_->core.tenants.view(); }
+LogIndex State::tenants_as_of() const { return parts_->core.tenants.as_of(); }
 
 std::optional<Stamp> State::next_due() const {
     const auto& due = parts_->core.due;

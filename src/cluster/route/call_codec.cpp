@@ -9,6 +9,7 @@
 #include "broker/attributes.h"
 #include "broker/codec.h"
 #include "broker/format_version.h"
+#include "broker/tenant_fields.h"
 
 namespace cmq::cluster {
 namespace {

@@ -163,7 +163,9 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
         engine_.submit(*request, std::move(done), tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
-        engine_.submit(engine::Look{*query, errand}, std::move(done), tried, errand.get());
+        engine::Look look{*query, errand};
+        look.query.key = call->key;
+        engine_.submit(std::move(look), std::move(done), tried, errand.get());
     } else {
         // The leader knows the subscription, and is the node that pushes all its other messages.
         const auto& test = std::get<broker::TestSubscription>(what);

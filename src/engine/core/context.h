@@ -92,6 +92,8 @@ struct GroupPorts {
     std::function<void(PushNews)> push = {};
     /// If left out, no track of messages is kept.
     std::function<void(TrackJob)> track = {};
+    /// Takes the namespaces and keys, at the start and after each change. May be left out.
+    std::function<void(broker::TenantsView)> tenants = {};
 };
 
 /// What the groups of a node share.

@@ -277,6 +277,12 @@ void Administration::tell_directory() {
     if (auto news = directory_.news(group_.state)) group_.ports.directory(*std::move(news));
 }
 
+void Administration::tell_tenants() {
+    const auto as_of = group_.state.tenants_as_of();
+    if (group_.ports.tenants && std::exchange(tenants_told_, as_of) != as_of)
+        group_.ports.tenants(group_.state.tenants());
+}
+
 void Administration::tell_push() {
     auto news = push_.news(group_.state, commands_.is_open() && !group_.stops);
     if (news && group_.ports.push) group_.ports.push(*std::move(news));

@@ -47,6 +47,8 @@ public:
     /// Call after each command. Returns false if this program does not know the format in force.
     bool take_format();
     void entry_applied() { digests_.entry_applied(); }
+    /// Call after each step of consensus, before anybody is answered.
+    void tell_tenants();
 
     /// Does what time and earlier events have made due.
     void advance();
@@ -89,6 +91,7 @@ private:
     DirectoryWatch directory_;
     Digests digests_;
     PushWatch push_;
+    std::optional<LogIndex> tenants_told_;  // TenantsView::as_of
     bool checks_query_limits_ = true;  // false while a repair is under way, and once none is needed
     Steady tell_again_;                // when to tell silent nodes once more where this one is
 };

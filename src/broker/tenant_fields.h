@@ -1,0 +1,148 @@
+// broker/tenant_fields.h: namespaces, keys and their commands as bytes.
+//
+// `members` lists the fields of a struct in the order in which they are encoded: in the log, in
+// rows, and between nodes (cluster/route/call_codec.h). That order is part of `tenant_format`.
+#pragma once
+
+#include <concepts>
+#include <map>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <type_traits>
+#include <vector>
+
+#include "base/bytes.h"
+#include "broker/tenant_commands.h"
+
+namespace cmq::broker {
+
+template <class T, class Of>
+concept MaybeConst = std::same_as<std::remove_const_t<T>, Of>;
+
+auto members(MaybeConst<Grant> auto& v) { return std::tie(v.verb, v.pattern); }
+auto members(MaybeConst<Rights> auto& v) { return std::tie(v.role, v.grants); }
+auto members(MaybeConst<Quotas> auto& v) {
+    return std::tie(v.queues, v.topics, v.keys, v.stored_bytes, v.messages_per_second,
+                    v.control_per_second);
+}
+auto members(MaybeConst<KeyDefinition> auto& v) {
+    return std::tie(v.id, v.space, v.sealed_secret, v.sealed_token, v.description, v.rights,
+                    v.enabled, v.allow_sha1, v.allow_unsigned_at, v.expires, v.parent,
+                    v.for_console);
+}
+
+auto members(MaybeConst<CreateNamespace> auto& v) { return std::tie(v.name, v.quotas); }
+auto members(MaybeConst<SetNamespace> auto& v) { return std::tie(v.space, v.name, v.quotas); }
+auto members(MaybeConst<DeleteNamespace> auto& v) { return std::tie(v.space); }
+auto members(MaybeConst<CreateKey> auto& v) { return std::tie(v.space, v.key, v.lifetime); }
+auto members(MaybeConst<SetKey> auto& v) {
+    return std::tie(v.id, v.description, v.rights, v.enabled, v.expires);
+}
+auto members(MaybeConst<RotateKey> auto& v) {
+    return std::tie(v.id, v.grace, v.new_id, v.sealed_secret);
+}
+auto members(MaybeConst<DeleteKey> auto& v) { return std::tie(v.id); }
+auto members(MaybeConst<DeclaredKey> auto& v) {
+    return std::tie(v.id, v.space, v.sealed_secret, v.sealed_token, v.fingerprint, v.enabled,
+                    v.allow_sha1, v.allow_unsigned_at);
+}
+auto members(MaybeConst<DeclareKeys> auto& v) { return std::tie(v.node, v.keys); }
+auto members(MaybeConst<ListNamespaces> auto& v) { return std::tie(v.space, v.offset, v.limit); }
+auto members(MaybeConst<ListKeys> auto& v) { return std::tie(v.space, v.id, v.offset, v.limit); }
+
+auto members(MaybeConst<Usage> auto& v) {
+    return std::tie(v.queues, v.topics, v.keys, v.stored_bytes);
+}
+auto members(MaybeConst<NamespaceView> auto& v) {
+    return std::tie(v.number, v.name, v.created, v.quotas, v.usage);
+}
+auto members(MaybeConst<NamespaceList> auto& v) { return std::tie(v.total, v.namespaces); }
+auto members(MaybeConst<LinkView> auto& v) { return std::tie(v.kind, v.from, v.to); }
+auto members(MaybeConst<KeyView> auto& v) {
+    return std::tie(v.key, v.namespace_name, v.created, v.is_from_file, v.last_used);
+}
+auto members(MaybeConst<KeyList> auto& v) { return std::tie(v.total, v.keys, v.warnings); }
+auto members(MaybeConst<KeyChanged> auto& v) {
+    return std::tie(v.view, v.index, v.links, v.secret, v.lacking);
+}
+auto members(MaybeConst<KeysDeclared> auto& v) { return std::tie(v.index, v.ignored); }
+
+/// Encodes numbers, texts, containers, and structs that have `members`.
+struct FieldWriter {
+    Encoder& out;
+
+    void put(bool truth) const { out.u8(truth ? 1 : 0); }
+    void put(std::uint64_t number) const { out.varint(number); }
+    void put(std::int64_t number) const { out.zigzag(number); }
+    void put(const std::string& text) const { out.text(text); }
+    void put(Stamp time) const { out.zigzag(milliseconds_of(time)); }
+    template <class Tag>
+    void put(const Id<Tag>& id) const {
+        out.varint(id.value);
+    }
+    template <class T>
+    void put(const std::optional<T>& value) const {
+        put(value.has_value());
+        if (value) put(*value);
+    }
+    template <class T>
+    void put(const std::vector<T>& list) const {
+        out.varint(list.size());
+        for (const auto& each : list) put(each);
+    }
+    template <class T>
+    void put(const std::map<std::string, T>& named) const {
+        out.varint(named.size());
+        for (const auto& [name, each] : named) {
+            put(name);
+            put(each);
+        }
+    }
+    template <class T>
+    void put(const T& value) const {
+        if constexpr (std::is_enum_v<T>) {
+            out.u8(static_cast<std::uint8_t>(value));
+        } else {
+            std::apply([this](const auto&... each) { (this->put(each), ...); }, members(value));
+        }
+    }
+};
+
+/// Reads what a FieldWriter wrote. The decoder tells whether that succeeded.
+struct FieldReader {
+    Decoder& in;
+
+    void get(bool& truth) const { truth = in.u8() != 0; }
+    void get(std::uint64_t& number) const { number = in.varint(); }
+    void get(std::int64_t& number) const { number = in.zigzag(); }
+    void get(std::string& text) const { text = in.text(); }
+    void get(Stamp& time) const { time = stamp_of(in.zigzag()); }
+    template <class Tag>
+    void get(Id<Tag>& id) const {
+        id.value = in.varint();
+    }
+    template <class T>
+    void get(std::optional<T>& value) const {
+        if (in.u8() != 0) get(value.emplace());
+    }
+    template <class T>
+    void get(std::vector<T>& list) const {
+        for (auto left = in.varint(); left > 0 && in.ok(); --left) get(list.emplace_back());
+    }
+    template <class T>
+    void get(std::map<std::string, T>& named) const {
+        for (auto left = in.varint(); left > 0 && in.ok(); --left)
+            get(named[std::string(in.text())]);
+    }
+    template <class T>
+    void get(T& value) const {
+        if constexpr (std::is_enum_v<T>) {
+            value = static_cast<T>(in.u8());
+        } else {
+            std::apply([this](auto&... each) { (this->get(each), ...); }, members(value));
+        }
+    }
+};
+
+}  // namespace cmq::broker

@@ -1,0 +1,260 @@
+#include "broker/tenants/registry.h"
+
+#include "base/text.h"
+
+namespace cmq::broker {
+namespace {
+
+// The sections of Table::tenant.
+constexpr std::uint64_t head_section = 0, deleted_section = 1, file_section = 2, link_section = 3;
+
+bool is_usable(const KeyDefinition& key, Stamp now) {
+    return key.enabled && (!key.expires || now < *key.expires);
+}
+
+}  // namespace
+
+Tenants::Tenants(Flush& flush)
+    : namespaces_(flush, Table::name_space, 0),
+      keys_(flush, Table::key, 0),
+      head_(flush, Table::tenant, head_section),
+      deleted_(flush, Table::tenant, deleted_section),
+      files_(flush, Table::tenant, file_section),
+      links_(flush, Table::tenant, link_section) {}
+
+const NamespaceRow* Tenants::find(Namespace space) const {
+    const auto* row = namespaces_.find(space.value);
+    return row && !row->name.empty() ? row : nullptr;
+}
+
+std::optional<Namespace> Tenants::find_namespace(std::string_view text) const {
+    if (const auto number = parse_digits(text))
+        return find(Namespace{*number}) ? std::optional(Namespace{*number}) : std::nullopt;
+    if (text.empty()) return std::nullopt;
+    for (const auto& [number, item] : namespaces_.all())
+        if (equal_ignoring_case(item.value.name, text)) return Namespace{number};
+    return std::nullopt;
+}
+
+bool Tenants::is_deleted(Namespace space) const {
+    const auto* row = namespaces_.find(space_of(space, Kind::queue).value);
+    return row && row->name.empty();
+}
+
+Namespace Tenants::unused_namespace() const {
+    Namespace space{default_namespace.value + 1};
+    while (namespaces_.find(space.value)) ++space.value;
+    return space;
+}
+
+std::vector<NamespaceView> Tenants::namespaces() const {
+    std::vector<NamespaceView> views;
+    for (const auto& [number, item] : namespaces_.all())
+        if (const auto& row = item.value; !row.name.empty())
+            views.push_back({Namespace{number}, row.name, row.created, row.quotas, {}});
+    return views;
+}
+
+const Quotas& Tenants::quotas_of(Namespace space) const {
+    static const Quotas none;
+    const auto* row = namespaces_.find(space_of(space, Kind::queue).value);
+    return row ? row->quotas : none;
+}
+
+void Tenants::put(Namespace space, NamespaceRow row) {
+    namespaces_.edit(space.value) = std::move(row);
+    has_changed_ = true;
+}
+
+void Tenants::mention(Namespace space, Stamp now) {
+    if (space == Namespace{} || namespaces_.find(space.value)) return;
+    const bool is_default = space == default_namespace && !find_namespace("default");
+    put(space, NamespaceRow{is_default ? "default" : std::to_string(space.value), now});
+}
+
+const KeyRow* Tenants::find_key(std::string_view id) const {
+    const auto found = keys_by_id_.find(id);
+    return found == keys_by_id_.end() ? nullptr : keys_.find(found->second);
+}
+
+std::vector<const KeyRow*> Tenants::keys() const {
+    std::vector<const KeyRow*> rows;
+    rows.reserve(keys_by_id_.size());
+    for (const auto& [id, number] : keys_by_id_) rows.push_back(keys_.find(number));
+    return rows;
+}
+
+std::optional<Authority> Tenants::authority_of(std::string_view id, Stamp now) const {
+    if (id == owner_key_id) return Authority{id, default_namespace, {Role::cluster_operator}};
+    const auto* row = find_key(id);
+    if (!row || !is_usable(row->key, now)) return std::nullopt;
+    const auto& key = row->key;
+    if (key.parent.empty()) return Authority{id, key.space, key.rights};
+    const auto* parent = find_key(key.parent);
+    if (!parent || !is_usable(parent->key, now)) return std::nullopt;
+    return Authority{id, key.space, key.rights.within(parent->key.rights), true, key.for_console};
+}
+
+std::uint64_t Tenants::count_keys(Namespace space) const {
+    const auto found = counts_.find(space);
+    return found == counts_.end() ? 0 : found->second.permanent;
+}
+
+std::uint64_t Tenants::count_temporary_keys(Namespace space) const {
+    const auto found = counts_.find(space);
+    return found == counts_.end() ? 0 : found->second.temporary;
+}
+
+std::vector<std::string> Tenants::children_of(const std::string& id) const {
+    std::vector<std::string> ids;
+    for (auto at = children_.lower_bound({id, std::string()});
+         at != children_.end() && at->first == id; ++at)
+        ids.push_back(at->second);
+    return ids;
+}
+
+void Tenants::index(const KeyDefinition& key, std::uint64_t number) {
+    keys_by_id_[key.id] = number;
+    auto& counts = counts_[key.space];
+    ++(key.parent.empty() ? counts.permanent : counts.temporary);
+    if (key.parent.empty()) return;
+    children_.emplace(key.parent, key.id);
+    expiries_.emplace(key.expires.value_or(Stamp{}), key.id);
+}
+
+void Tenants::unindex(const KeyDefinition& key) {
+    keys_by_id_.erase(key.id);
+    auto& counts = counts_[key.space];
+    --(key.parent.empty() ? counts.permanent : counts.temporary);
+    children_.erase({key.parent, key.id});
+    expiries_.erase({key.expires.value_or(Stamp{}), key.id});
+}
+
+void Tenants::index(const DeletedKey& deleted, std::uint64_t number) {
+    deleted_by_id_[deleted.id] = number;
+    if (!deleted.was_declared) forgettable_.insert(number);
+}
+
+void Tenants::forget_deleted(const std::string& id) {
+    const auto found = deleted_by_id_.find(id);
+    if (found == deleted_by_id_.end()) return;
+    const auto number = found->second;
+    deleted_by_id_.erase(found);
+    forgettable_.erase(number);
+    deleted_.erase(number);  // last, as `id` may lie in it
+}
+
+void Tenants::put(KeyRow row) {
+    const auto found = keys_by_id_.find(row.key.id);
+    const bool is_new = found == keys_by_id_.end();
+    const auto number = is_new ? keys_.next_number() : found->second;
+    auto& stored = keys_.edit(number);
+    if (!is_new) unindex(stored.key);
+    stored = std::move(row);
+    index(stored.key, number);
+    has_changed_ = true;
+}
+
+void Tenants::reseal(std::string_view id, std::string sealed_secret, std::string sealed_token) {
+    auto& key = keys_.edit(keys_by_id_.at(std::string(id))).key;
+    key.sealed_secret = std::move(sealed_secret);
+    key.sealed_token = std::move(sealed_token);
+    has_changed_ = true;
+}
+
+void Tenants::remove_key(const std::string& id, bool by_file) {
+    for (const auto& child : children_of(id)) remove_key(child);
+    const auto number = keys_by_id_.at(id);
+    const auto row = keys_.all().at(number).value;  // a copy, as `id` may lie in the original
+    unindex(row.key);
+    keys_.erase(number);
+    has_changed_ = true;
+    const bool may_return = by_file && row.source != NodeId{};
+    if (may_return || !row.key.parent.empty() || was_deleted(row.key.id)) return;
+    const auto place = deleted_.next_number();
+    index(deleted_.edit(place) = DeletedKey{row.key.id, !row.fingerprint.empty()}, place);
+    if (forgettable_.size() > deleted_keys_max)
+        forget_deleted(deleted_.all().at(*forgettable_.begin()).value.id);
+}
+
+void Tenants::remove_expired(Stamp now) {
+    while (!expiries_.empty() && expiries_.begin()->first <= now)
+        remove_key(std::string(expiries_.begin()->second));
+}
+
+void Tenants::move(std::chrono::milliseconds by) {
+    for (const auto* row : keys()) {
+        if (!row->key.expires) continue;
+        auto moved = *row;
+        moved.key.expires = *row->key.expires - by;
+        moved.created -= by;
+        put(std::move(moved));
+    }
+}
+
+void Tenants::put(NodeId node, KeyFile file) {
+    if (const auto* before = files_.find(node.value); before && *before == file) return;
+    files_.edit(node.value) = std::move(file);
+    has_changed_ = true;
+}
+
+void Tenants::drop_file(NodeId node) {
+    if (!files_.find(node.value)) return;
+    files_.erase(node.value);
+    has_changed_ = true;
+}
+
+void Tenants::set_link(std::uint64_t owner, std::string_view key) { links_.edit(owner) = key; }
+
+std::vector<std::uint64_t> Tenants::links_of(std::string_view key) const {
+    std::vector<std::uint64_t> owners;
+    for (const auto& [owner, item] : links_.all())
+        if (item.value == key) owners.push_back(owner);
+    return owners;
+}
+
+LogIndex Tenants::as_of() const {
+    const auto* last = head_.find(0);
+    return last ? *last : LogIndex{};
+}
+
+TenantsView Tenants::view() const {
+    TenantsView all{as_of(), namespaces()};
+    all.keys.reserve(keys_by_id_.size());
+    for (const auto* row : keys()) all.keys.push_back(row->key);
+    for (const auto& [node, item] : files_.all())
+        if (item.value.is_read) all.imported.push_back(node);
+    for (const auto& [number, item] : deleted_.all())
+        if (item.value.was_declared && !find_key(item.value.id))
+            all.deleted.push_back(item.value.id);
+    return all;
+}
+
+bool Tenants::load(const Row& row) {
+    const auto number = row.key.minor;
+    if (keys_.load(row)) {
+        index(keys_.all().at(number).value.key, number);
+    } else if (deleted_.load(row)) {
+        index(deleted_.all().at(number).value, number);
+    } else {
+        return namespaces_.load(row) || head_.load(row) || files_.load(row) || links_.load(row);
+    }
+    return true;
+}
+
+Status Tenants::load(Rows& rows) {
+    for (const auto table : {Table::name_space, Table::key, Table::tenant})
+        for (const auto& row : rows.scan(table))
+            if (!load(row))
+                return fail(Code::corrupt, "row (" + std::to_string(row.key.major) + ", " +
+                                               std::to_string(row.key.minor) +
+                                               ") of namespaces or keys is not what was written");
+    return {};
+}
+
+std::uint64_t Tenants::hash(std::uint64_t seed) const {
+    seed = keys_.hash(namespaces_.hash(head_.hash(seed)));
+    return links_.hash(files_.hash(deleted_.hash(seed)));
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,164 @@
+// broker/tenants/registry.h: the namespaces and keys of a cluster, as all replicas know them.
+//
+// It stores them and keeps their indexes. The rules of commands are in apply/apply_tenants.cpp,
+// those of files in tenants/key_files.h. All times here are wall clock times.
+#pragma once
+
+#include <chrono>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/tenants/row_table.h"
+
+namespace cmq::broker {
+
+/// A deleted namespace keeps its row, so that its number is never used again.
+struct NamespaceRow {
+    std::string name{};  // its number, if nobody named it; empty: it was deleted
+    Stamp created{};
+    Quotas quotas{};
+    bool is_from_command = false;
+};
+
+struct KeyRow {
+    KeyDefinition key{};
+    Stamp created{};
+    std::string fingerprint{};  // as in DeclaredKey; empty: a command made the key
+    NodeId source{};            // the node whose file defines it; 0 once a command has changed it
+};
+
+/// Keeps a file from bringing back a key that a command has deleted.
+struct DeletedKey {
+    std::string id{};
+    bool was_declared = false;  // in a file; such an id is never forgotten
+};
+
+/// What a file says about a key.
+struct Declaration {
+    Namespace space{};
+    std::string fingerprint{};
+    bool enabled = true, allow_sha1 = true, allow_unsigned_at = true;
+    friend bool operator==(const Declaration&, const Declaration&) = default;
+};
+/// Why a declaration had no effect. Values are part of the format.
+enum class Ignored : std::uint8_t { no, by_command, by_other_file, bad_namespace, joined };
+struct FileEntry {
+    Declaration declared{};
+    Ignored ignored = Ignored::no;
+    friend bool operator==(const FileEntry&, const FileEntry&) = default;
+};
+/// A node's file of keys, as the node last read it.
+struct KeyFile {
+    bool is_read = false;  // false: the node was a member at the upgrade, and has yet to import it
+    std::map<std::string, FileEntry> entries{};
+    friend bool operator==(const KeyFile&, const KeyFile&) = default;
+};
+
+auto members(MaybeConst<NamespaceRow> auto& v) {
+    return std::tie(v.name, v.created, v.quotas, v.is_from_command);
+}
+auto members(MaybeConst<KeyRow> auto& v) {
+    return std::tie(v.key, v.created, v.fingerprint, v.source);
+}
+auto members(MaybeConst<DeletedKey> auto& v) { return std::tie(v.id, v.was_declared); }
+auto members(MaybeConst<Declaration> auto& v) {
+    return std::tie(v.space, v.fingerprint, v.enabled, v.allow_sha1, v.allow_unsigned_at);
+}
+auto members(MaybeConst<FileEntry> auto& v) { return std::tie(v.declared, v.ignored); }
+auto members(MaybeConst<KeyFile> auto& v) { return std::tie(v.is_read, v.entries); }
+
+/// A key as it may act at one moment.
+struct Authority {
+    std::string_view id{};
+    Namespace space{};
+    Rights rights{};  // those of a temporary key are narrowed to its parent's
+    bool is_temporary = false;
+    bool for_console = false;
+
+    bool is_operator() const { return rights.role == Role::cluster_operator; }
+    bool sees(Namespace other) const { return other == space || is_operator(); }
+};
+
+class Tenants {
+public:
+    explicit Tenants(Flush& flush);
+
+    const NamespaceRow* find(Namespace space) const;                       // null if deleted, too
+    std::optional<Namespace> find_namespace(std::string_view text) const;  // a name or a number
+    bool is_deleted(Namespace space) const;
+    Namespace unused_namespace() const;             // the lowest number that never had one
+    std::vector<NamespaceView> namespaces() const;  // without their usage
+    /// `space` may be of any Kind. An unknown namespace has no limits.
+    const Quotas& quotas_of(Namespace space) const;
+    void put(Namespace space, NamespaceRow row);
+    /// Creates a namespace that is only known by its number, unless it exists or was deleted.
+    void mention(Namespace space, Stamp now);
+
+    const KeyRow* find_key(std::string_view id) const;
+    std::vector<const KeyRow*> keys() const;  // by id; valid until the next change
+    /// Returns nothing if the key or its parent is unknown, disabled or expired.
+    std::optional<Authority> authority_of(std::string_view id, Stamp now) const;
+    std::uint64_t count_keys(Namespace space) const;  // the permanent ones
+    std::uint64_t count_temporary_keys(Namespace space) const;
+    std::vector<std::string> children_of(const std::string& id) const;
+    void put(KeyRow row);  // adds or replaces
+    /// Replaces the ciphertexts of a key, which must exist. It does not count as changed.
+    void reseal(std::string_view id, std::string sealed_secret, std::string sealed_token);
+    /// Removes a key, which must exist, and its temporary keys. Its id is remembered unless the
+    /// key is temporary, or is only a file's and `by_file` holds.
+    void remove_key(const std::string& id, bool by_file = false);
+    bool was_deleted(const std::string& id) const { return deleted_by_id_.contains(id); }
+    void remove_expired(Stamp now);           // temporary keys; permanent ones stay listed
+    void move(std::chrono::milliseconds by);  // all expiries, as if so much had passed
+
+    const RowTable<KeyFile>& files() const { return files_; }  // by node id
+    void put(NodeId node, KeyFile file);
+    void drop_file(NodeId node);
+
+    /// Records the key that made the dead-letter queue, subscription or schedule of `owner`, which
+    /// is the id of a queue, subscription or schedule.
+    void set_link(std::uint64_t owner, std::string_view key);
+    void drop_link(std::uint64_t owner) { links_.erase(owner); }
+    std::vector<std::uint64_t> links_of(std::string_view key) const;
+
+    /// Call after each command: if it changed namespaces, keys or files, `as_of` becomes `index`.
+    void finish(LogIndex index) {
+        if (std::exchange(has_changed_, false)) head_.edit(0) = index;
+    }
+    LogIndex as_of() const;
+    TenantsView view() const;
+
+    Status load(Rows& rows);
+    bool load(const Row& row);  // false: it is damaged
+    std::uint64_t hash(std::uint64_t seed) const;
+
+private:
+    struct KeyCounts {
+        std::uint64_t permanent = 0, temporary = 0;
+    };
+    void index(const KeyDefinition& key, std::uint64_t number);
+    void unindex(const KeyDefinition& key);
+    void index(const DeletedKey& deleted, std::uint64_t number);
+    void forget_deleted(const std::string& id);
+
+    RowTable<NamespaceRow> namespaces_;
+    RowTable<KeyRow> keys_;
+    RowTable<LogIndex> head_;
+    RowTable<DeletedKey> deleted_;
+    RowTable<KeyFile> files_;
+    RowTable<std::string> links_;
+    bool has_changed_ = false;
+
+    std::map<std::string, std::uint64_t, std::less<>> keys_by_id_, deleted_by_id_;
+    std::set<std::uint64_t> forgettable_;  // deleted keys that no file declared, oldest first
+    std::map<Namespace, KeyCounts> counts_;
+    std::set<std::pair<std::string, std::string>> children_;  // parent and temporary key
+    std::set<std::pair<Stamp, std::string>> expiries_;        // of temporary keys
+};
+
+}  // namespace cmq::broker
