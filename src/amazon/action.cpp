@@ -4,6 +4,7 @@
 #include <memory>
 #include <set>
 
+#include "auth/permission.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/attributes.h"
@@ -80,6 +81,7 @@ public:
             }
         }
         if (!without_id || !has_id) return next_round();
+        CMQ_TRY(talk_.permits(*without_id));
         const auto* send = std::get_if<broker::Send>(without_id);
         const auto name = send ? send->queue : std::get<broker::Publish>(*without_id).topic;
         const auto space = send ? talk_.space : space_of(talk_.space, broker::Kind::topic);
@@ -146,7 +148,8 @@ private:
             }
             const auto& failure = outcome->error();
             if (failure.may_pass() || failure.is(errors::no_queue) ||
-                failure.is(errors::no_topic) || failure.is(errors::no_dedup_id))
+                failure.is(errors::no_topic) || failure.is(errors::no_dedup_id) ||
+                failure.is(errors::forbidden))
                 of_all = &failure;
             failed.push_back({{"Id", id},
                               {"SenderFault", !failure.may_pass()},
@@ -257,6 +260,13 @@ Checked<std::string_view> Talk::queue() const {
     const auto name = url.substr(url.rfind('/') + 1);
     if (!broker::is_queue_name(name)) return refuse({broker::Reason::queue_missing, {}});
     return name;
+}
+
+Checked<void> Talk::permits(broker::Action command) const {
+    const broker::Command whole{space, std::move(command)};
+    if (const auto refusal = auth::check_rights(*client, broker::demand_of(whole)))
+        return refuse(*refusal);
+    return {};
 }
 
 std::optional<std::string_view> name_in(std::string_view arn, std::string_view service) {

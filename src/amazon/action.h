@@ -60,6 +60,9 @@ struct Talk {
     std::string arn_of(std::string_view service, std::string_view name) const;
     /// The queue that QueueUrl names, or else the path of the request.
     Checked<std::string_view> queue() const;
+    /// The router checks the rights of each call. An action with several calls also checks those of
+    /// its main command first, so that a refusal changes and reveals nothing. errors  forbidden.
+    Checked<void> permits(broker::Action command) const;
 
     std::deque<std::string> kept{};
     std::uint64_t uuids = 0;

@@ -227,6 +227,7 @@ struct Conversation::Parts {
         const bool answers = !step || step->result;
         if (answers && !std::exchange(has_answered, true)) {
             if (!step) failure = step.error().message;
+            is_forbidden = !step && step.error().is(errors::forbidden);
             turn.response = step ? encode(talk.dialect, action->name, *step->result, id)
                                  : encode(talk.dialect, step.error(), id);
         }
@@ -243,6 +244,7 @@ struct Conversation::Parts {
     const Action* action = nullptr;
     std::function<Next(const Answers&)> then;
     bool has_answered = false;
+    bool is_forbidden = false;
     std::string failure;
 };
 
@@ -278,5 +280,6 @@ std::string_view Conversation::key() const {
 }
 std::string_view Conversation::action() const { return parts_->action ? parts_->action->like : ""; }
 std::string_view Conversation::failure() const { return parts_->failure; }
+bool Conversation::is_forbidden() const { return parts_->is_forbidden; }
 
 }  // namespace cmq::amazon

@@ -97,7 +97,8 @@ public:
     /// The action of the CMQ API that is most like the one asked for; empty: there is none.
     std::string_view action() const;
     std::string_view failure()
-        const;  // why the request was refused, for the log; empty: it was not
+        const;                  // why the request was refused, for the log; empty: it was not
+    bool is_forbidden() const;  // that was because its key lacks a right
 
 private:
     struct Parts;

@@ -64,6 +64,10 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
         case throttled:
         case too_frequent:
             return refuse(errors::throttled, text());
+        case not_allowed:
+            return refuse(
+                errors::forbidden,
+                "Access is denied" + (refusal.field.empty() ? "" : ": " + refusal.field) + '.');
         case key_refused:
             return refuse(errors::unknown_key, text());
         case unknown_outcome:

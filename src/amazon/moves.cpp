@@ -17,8 +17,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::string_view task_label = "move:";             // then its id, which rises with time
-constexpr std::string_view cancel_label = "cancelled move";  // its value is an id
+constexpr auto task_label = broker::move_task_label;         // then its id, which rises with time
+constexpr auto cancel_label = broker::cancelled_move_label;  // its value is an id
 constexpr std::int64_t tasks_kept = 10, rate_max = 500;
 constexpr std::chrono::milliseconds silence_max = 60s;  // then a task has ended with its node
 constexpr int failures_max = 20;                        // in a row, a second apart
@@ -205,6 +205,7 @@ Next start_message_move_task(Talk& talk) {
     const auto to =
         goes_back ? std::string_view() : CMQ_TRY(queue_named_by(talk, "DestinationArn"));
     const auto rate = CMQ_TRY(talk.input().number("MaxNumberOfMessagesPerSecond", 1, rate_max));
+    CMQ_TRY(talk.permits(broker::MoveMessages{from, to}));
     auto step =
         ask_for_resource(talk, from, [&talk, to, rate](const broker::QueueView& source) -> Next {
             if (source.sources.empty())
@@ -238,12 +239,13 @@ Next cancel_message_move_task(Talk& talk) {
     const auto queue = text.substr(0, text.find(' '));
     if (queue == text || !broker::is_queue_name(queue))
         return refuse(errors::no_resource, "There is no such task.");
+    broker::SetQueueAttributes set{queue, {}};
+    set.attributes.labels.emplace_back(cancel_label, text.substr(queue.size() + 1));
+    CMQ_TRY(talk.permits(set));
     return ask_for_resource(
-        talk, queue, [&talk, handle, text, queue](const broker::QueueView& source) -> Next {
+        talk, queue, [&talk, handle, set](const broker::QueueView& source) -> Next {
             for (const auto& task : tasks_of(talk, source)) {
                 if (task.value("TaskHandle", "") != handle) continue;
-                broker::SetQueueAttributes set{queue, {}};
-                set.attributes.labels.emplace_back(cancel_label, text.substr(queue.size() + 1));
                 return finish_with(broker::Command{talk.space, set},
                                    {{"ApproximateNumberOfMessagesMoved",
                                      task.at("ApproximateNumberOfMessagesMoved")}});

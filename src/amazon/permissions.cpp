@@ -79,6 +79,7 @@ Checked<Json> editable_policy(const Talk& talk, const std::string& arn, const st
 /// statement with that label.
 Next edit_policy(Talk& talk, std::string_view label, const Json& added) {
     const auto name = CMQ_TRY(policy_owner_in(talk));
+    CMQ_TRY(talk.permits(broker::SetQueueAttributes{name, {}}));
     const bool is_topic = is_for_topic(talk);
     const auto space = is_topic ? space_of(talk.space, broker::Kind::topic) : talk.space;
     const auto edit = [=, &talk](const broker::QueueView& view) -> Next {

@@ -257,6 +257,7 @@ Next create_queue(Talk& talk) {
         CMQ_TRY(add_tags(talk, create.attributes, tags, {}));
         if (!tags.empty()) break;
     }
+    CMQ_TRY(talk.permits(create));
     const auto created = [&talk, queue, given](const broker::Outcome& outcome) -> Next {
         if (is_refused(outcome, broker::Reason::queue_exists))
             return compare_queue(talk, queue, given);
@@ -343,6 +344,7 @@ Next set_queue_attributes(Talk& talk) {
         return refuse(errors::attribute_value,
                       "Invalid value for the parameter FifoQueue. Reason: Modifying queue type is "
                       "not supported.");
+    CMQ_TRY(talk.permits(broker::SetQueueAttributes{queue, changes}));
     return ask_for_queue(
         talk, queue, [&talk, queue, changes](const QueueView& view) mutable -> Next {
             // Queues that `cmq` creates can be rewound, for no longer than their retention.
@@ -373,9 +375,10 @@ Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
             continue;
         if (!answer.outcome) return refuse(answer.outcome.error());
         const auto& source = std::get<QueueView>(*answer.outcome);
-        if (!source.attributes.sqs_redrive)
-            calls.emplace_back(
-                broker::Command{talk.space, without_dead_letters(talk.keep(source.name))});
+        if (source.attributes.sqs_redrive) continue;
+        const auto unlink = without_dead_letters(talk.keep(source.name));
+        CMQ_TRY(talk.permits(unlink));
+        calls.emplace_back(broker::Command{talk.space, unlink});
     }
     return after_removing(std::move(calls), last);
 }
@@ -384,6 +387,7 @@ Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
 /// their dead-letter queue.
 Next delete_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
+    CMQ_TRY(talk.permits(broker::DeleteQueue{queue}));
     return ask_for_queue(talk, queue, [&talk, queue](const QueueView& view) -> Next {
         auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
         if (view.sources.empty()) return last;
@@ -411,6 +415,7 @@ Next tag_queue(Talk& talk) {
     const auto tags = CMQ_TRY(talk.input().map_of_texts("Tags"));
     if (tags.empty())
         return refuse(errors::missing, "The request must contain the parameter Tags.");
+    CMQ_TRY(talk.permits(broker::SetQueueAttributes{queue, {}}));
     return ask_for_queue(talk, queue, [&talk, queue, tags](const QueueView& view) -> Next {
         broker::SetQueueAttributes set{queue, {}};
         CMQ_TRY(add_tags(talk, set.attributes, tags, labels_of(view.attributes, tag_label)));

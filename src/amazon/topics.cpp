@@ -136,6 +136,7 @@ Next create_topic(Talk& talk) {
 /// Ends the subscriptions first, a page at a time. A topic that does not exist is no error.
 Next delete_topic(Talk& talk) {
     const auto topic = CMQ_TRY(topic_in(talk));
+    CMQ_TRY(talk.permits(broker::DeleteQueue{topic}));
     const broker::ListSubscriptions page{topic, {}, 0, list_size};
     return attempt(
         broker::Query{talk.space, page}, [&talk, topic](const broker::Outcome& outcome) -> Next {
@@ -148,7 +149,7 @@ Next delete_topic(Talk& talk) {
             if (calls.empty())
                 return after_removing(
                     {broker::Command{topics_of(talk), broker::DeleteQueue{topic}}}, finish());
-            return after_removing(std::move(calls), *delete_topic(talk));
+            return after_removing(std::move(calls), CMQ_TRY(delete_topic(talk)));
         });
 }
 
@@ -195,7 +196,13 @@ Next ask_for_tags(Talk& talk, std::function<Next(std::string_view topic, const J
                                   });
 }
 
+Checked<void> permits_tagging(const Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk, "ResourceArn"));
+    return talk.permits(broker::SetQueueAttributes{topic, {}});
+}
+
 Next tag_resource(Talk& talk) {
+    CMQ_TRY(permits_tagging(talk));
     return ask_for_tags(talk, [&talk](std::string_view topic, const Json& present) -> Next {
         const auto tags = CMQ_TRY(listed_tags(talk));
         broker::SetQueueAttributes set{topic, {}};
@@ -205,6 +212,7 @@ Next tag_resource(Talk& talk) {
 }
 
 Next untag_resource(Talk& talk) {
+    CMQ_TRY(permits_tagging(talk));
     return ask_for_tags(talk, [&talk](std::string_view topic, const Json&) -> Next {
         const auto changes = CMQ_TRY(without_tags(talk));
         return finish_with(
@@ -314,6 +322,7 @@ Next subscribe(Talk& talk) {
     command.policy = given.policy.value_or("");
     command.policy_of_body = given.policy_of_body.value_or(false);
     command.attributes.kept = CMQ_TRY(kept_by_subscribe(talk));
+    CMQ_TRY(talk.permits(command));
     const auto compare = [=, &talk](const broker::SubscriptionView& present) -> Next {
         if (present.protocol != broker::Protocol::queue || present.address != *queue)
             return refuse(
@@ -374,6 +383,7 @@ Next set_subscription_attributes(Talk& talk) {
     auto set = CMQ_TRY(subscription_changes(talk, named.topic, attribute));
     set.topic = named.topic;
     set.name = named.name;
+    CMQ_TRY(talk.permits(set));
     return ask_for_subscription(
         talk, named, [&talk, set, attribute](const broker::SubscriptionView& view) mutable -> Next {
             if (is_kept_for_subscription(attribute.front().first))

@@ -204,6 +204,7 @@ Next confirm_by_token(Talk& talk, std::string_view topic) {
                         : talk.is_link ? broker::confirmation::confirmed
                                        : broker::confirmation::authenticated;
     const broker::SubscriptionName named{topic, talk.keep(token->subscription)};
+    CMQ_TRY(talk.permits(broker::SetSubscription{topic, named.name}));
     const auto confirm = [&talk, named, wanted, is_owner_only,
                           claim = *token](const broker::Outcome& outcome) -> Next {
         if (is_refused(outcome, broker::Reason::subscription_missing)) return refuse_token();

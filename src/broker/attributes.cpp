@@ -187,6 +187,14 @@ std::optional<SubscriptionName> subscription_in(std::string_view queue) {
     return SubscriptionName{queue.substr(0, dot), queue.substr(dot + 1)};
 }
 
+bool is_move_note(const AttributeChanges& changes) {
+    const auto is_note = [](const auto& label) {
+        return label.first.starts_with(move_task_label) || label.first == cancelled_move_label;
+    };
+    return !changes.labels.empty() && std::ranges::all_of(changes.labels, is_note) &&
+           !names_any(queue_table, changes) && !changes.query_interval && !changes.max_queries;
+}
+
 FormatVersion version_of(const Attributes& attributes) {
     return std::max(version_in(queue_table, attributes),
                     attributes.labels ? sqs_format : oldest_format);

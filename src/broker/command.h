@@ -128,6 +128,11 @@ struct AttributeChanges {
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
+/// Labels in which the move tasks of SQS note their progress (amazon/moves.cpp).
+inline constexpr std::string_view move_task_label = "move:",
+                                  cancelled_move_label = "cancelled move";
+/// Whether `changes` has such labels and nothing else. They are part of a redrive.
+bool is_move_note(const AttributeChanges& changes);
 /// A dead-letter queue is a link, which needs rights at both ends.
 inline Needs needs_of(const AttributeChanges& changes) {
     const auto dead_letters = changes.dead_letters.value_or("");
@@ -190,8 +195,10 @@ struct SetQueueAttributes {
     AttributeChanges attributes;
 
     Traits traits() const {
+        const auto needs = is_move_note(attributes) ? Needs(Verb::receive).or_else(Verb::manage)
+                                                    : needs_of(attributes);
         return Traits(version_of(attributes), Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload, needs_of(attributes));
+                      Effect::other, queue, no_payload, needs);
     }
 };
 struct DeleteQueue {
@@ -393,7 +400,7 @@ struct RemoveSchedule {
 
     Traits traits() const {
         return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, any_key);
+                      Effect::other, {}, no_payload, Needs(Verb::send).or_else(Verb::manage));
     }
 };
 /// From the leader: sends the run that was due at `due`, or counts it as missed if there is no
@@ -569,7 +576,7 @@ struct MoveClock {
 
     Traits traits() const {
         return Traits(clock_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, any_key);
+                      Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 

@@ -58,7 +58,7 @@ struct Payload {
 };
 inline constexpr Payload no_payload;
 
-/// The rights that the caller's key must have (cluster/route/permission.h): a role, or verbs on the
+/// The rights that the caller's key must have (broker/permission.h): a role, or verbs on the
 /// target. Rights that depend on the state are checked when the command is applied.
 struct Needs {
     constexpr Needs(Role its_role) : role(its_role) {}

@@ -140,6 +140,9 @@ Error error_of(int code, std::string_view message) {
     if (text.starts_with(lacked))
         return {Code::invalid,
                 numbered(std::string(text.substr(lacked.size())) + " is missing", number)};
+    constexpr std::string_view forbidden = "no cam authentication: ";
+    if (text.starts_with(forbidden))
+        return {Code::forbidden, numbered(text.substr(forbidden.size()), number)};
     constexpr std::string_view general = "request parameters error: ";
     if (text.starts_with(general)) text.remove_prefix(general.size());
     if (const auto cause = text.find("the namespace has reached its quota of ");

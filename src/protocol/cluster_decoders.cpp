@@ -1,20 +1,11 @@
 // Decodes actions about the cluster, and those that help to test applications (MoveClock,
 // InjectFault). None is part of the CMQ API.
-//
-// They are for operators: only keys of the first namespace are allowed.
 
 #include "broker/limits.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {
 namespace {
-
-constexpr broker::Namespace operators{1};
-
-Decoded<void> check_operator(broker::Namespace space) {
-    if (space == operators) return {};
-    return refuse(Row::not_allowed, "");
-}
 
 Call cluster_call(ClusterCall call) { return Call{std::move(call), {}}; }
 
@@ -43,46 +34,39 @@ constexpr std::int64_t usual_fault = 6000;
 
 namespace decoders {
 
-Decoded<Call> describe_cluster(const Fields&, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> describe_cluster(const Fields&, broker::Namespace) {
     return cluster_call(broker::DescribeCluster{});
 }
 
-Decoded<Call> create_join_token(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> create_join_token(const Fields& fields, broker::Namespace) {
     const auto given = CMQ_TRY(within(fields, "ttlSeconds", broker::token_lifetime));
     const std::chrono::seconds lifetime{given.value_or(broker::token_lifetime.usual)};
     return cluster_call(broker::CreateJoinToken{lifetime});
 }
 
-Decoded<Call> remove_node(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> remove_node(const Fields& fields, broker::Namespace) {
     const auto id = CMQ_TRY(node(fields));
     const auto force = CMQ_TRY(truth(fields, "force"));
     return cluster_call(broker::RemoveNode{id, force.value_or(false)});
 }
 
-Decoded<Call> transfer_lead(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> transfer_lead(const Fields& fields, broker::Namespace) {
     if (!fields.find("node")) return cluster_call(broker::TransferLead{});
     return cluster_call(broker::TransferLead{CMQ_TRY(node(fields))});
 }
 
-Decoded<Call> drain_node(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> drain_node(const Fields& fields, broker::Namespace) {
     return cluster_call(broker::DrainNode{CMQ_TRY(node(fields))});
 }
 
 Decoded<Call> move_clock(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
     const auto by = CMQ_TRY(within(fields, "milliseconds", broker::clock_move));
     const auto still = CMQ_TRY(truth(fields, "standStill"));
     const broker::MoveClock move{by.value_or(0), still};
     return Call{broker::Command{space, move}, {}, true};
 }
 
-Decoded<Call> inject_fault(const Fields& fields, broker::Namespace space) {
-    CMQ_TRY(check_operator(space));
+Decoded<Call> inject_fault(const Fields& fields, broker::Namespace) {
     const auto kind = fields.find("fault");
     if (!kind) return Call{InjectFault{}, {}, true};
     Fault fault;

@@ -74,7 +74,7 @@ void AmazonApi::Visit::begin(net::Request request) {
     cors_fields_ = amazon::cors_fields(amazon_request_of(request), api_.options_);
     remote_ = std::move(request.remote);
     memory_ = std::move(request.memory);
-    if (!conversation_.failure().empty())
+    if (!conversation_.failure().empty() && !conversation_.is_forbidden())
         log::warn("refused", {{"remote", remote_}, {"detail", conversation_.failure()}});
     const auto fault =
         turn.response ? std::nullopt
@@ -128,6 +128,8 @@ void AmazonApi::Visit::respond(amazon::Response response) {
     action.empty() ? service_.figures.count_refused()
                    : service_.figures.count(action, response.status == 200,
                                             service_.clock.steady() - asked_at_);
+    if (conversation_.is_forbidden())
+        service_.note_forbidden(remote_, conversation_.key(), action, conversation_.failure());
     if (loses_answer_) return answer.cut();
     auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();

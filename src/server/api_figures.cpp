@@ -7,7 +7,9 @@ namespace cmq::server {
 ApiFigures::ApiFigures(metrics::Registry& registry)
     : refused_(registry.counter(
           "cmq_requests_refused_total",
-          "Requests refused because they were malformed or failed authentication")) {
+          "Requests refused because they were malformed or failed authentication")),
+      forbidden_(registry.counter("cmq_requests_forbidden_total",
+                                  "Requests refused because their key lacks a right")) {
     for (const auto action : protocol::action_names()) {
         const std::string name(action);
         const auto counter = [&](const char* result) {
@@ -30,5 +32,6 @@ void ApiFigures::count(std::string_view action, bool good, std::chrono::nanoseco
 }
 
 void ApiFigures::count_refused() { refused_.add(); }
+void ApiFigures::count_forbidden() { forbidden_.add(); }
 
 }  // namespace cmq::server

@@ -17,7 +17,8 @@ public:
 
     /// Counts an answered request. `good`: it succeeded.
     void count(std::string_view action, bool good, std::chrono::nanoseconds took);
-    void count_refused();  // a request that is malformed or not authenticated
+    void count_refused();    // a request that is malformed or not authenticated
+    void count_forbidden();  // one whose key lacks a right
 
 private:
     struct Figures {
@@ -27,6 +28,7 @@ private:
     };
     std::map<std::string, Figures, std::less<>> by_action_;  // fixed after construction
     metrics::Counter& refused_;
+    metrics::Counter& forbidden_;
 };
 
 }  // namespace cmq::server

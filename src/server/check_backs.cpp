@@ -48,7 +48,11 @@ std::vector<CheckBacks::Producer>* CheckBacks::present(const Queue& queue) {
     const auto found = watched_.find(queue);
     if (found == watched_.end()) return nullptr;
     auto& all = found->second.producers;
-    std::erase_if(all, std::mem_fn(&Producer::is_gone));
+    std::erase_if(all, [&](const Producer& producer) {
+        const auto session = producer.session.lock();
+        return !session || producer.is_gone() ||
+               router_.objection_to(session->key, {broker::Verb::send, queue.second}).has_value();
+    });
     return &all;
 }
 

@@ -69,7 +69,8 @@ private:
         std::optional<std::uint64_t> lease{};  // its handle, at the node that received the message
     };
 
-    /// The connected producers of a queue; null: nobody watches it. `mutex_` must be held.
+    /// The connected producers that may still send to a queue; null: nobody watches it. `mutex_`
+    /// must be held.
     std::vector<Producer>* present(const Queue& queue);
     /// In the order in which they are asked.
     std::deque<Producer> producers_for(const Question& question);

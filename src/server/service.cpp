@@ -53,6 +53,28 @@ std::optional<OwnCall> own_call(const What& what) {
     return std::nullopt;
 }
 
+/// Returns what a key needs for a call that does not pass through the router; nothing: it does.
+std::optional<broker::Demand> own_demand(const What& what) {
+    const auto* call = std::get_if<protocol::ClusterCall>(&what);
+    if (const auto* track = call ? std::get_if<broker::QueryTrack>(call) : nullptr)
+        return track->queue.empty() ? broker::Demand{broker::any_key}
+                                    : broker::Demand{broker::Verb::inspect, track->queue};
+    if (std::holds_alternative<protocol::RouteQuery>(what)) return broker::Demand{broker::any_key};
+    if (std::holds_alternative<protocol::InjectFault>(what) || own_call(what))
+        return broker::Demand{broker::Role::cluster_operator};
+    return std::nullopt;
+}
+
+/// A message may have passed through queues that `client` may not inspect.
+broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
+                             const cluster::Router& router) {
+    if (!answer.outcome) return answer;
+    std::erase_if(std::get<broker::TrackFound>(*answer.outcome).lines, [&](const auto& line) {
+        return router.objection_to(client, {broker::Verb::inspect, line.event.queue}).has_value();
+    });
+    return answer;
+}
+
 /// What is for the leader, as the router takes it.
 decltype(cluster::Call::what) routed(What& what) {
     if (auto* command = std::get_if<broker::Command>(&what)) return std::move(*command);
@@ -99,6 +121,14 @@ bool Exchange::may_poll() {
 
 /// The text is made on the connection's loop, not on this thread.
 void Exchange::answered(const broker::Answer& answer) {
+    if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_allowed) {
+        const auto& detail = answer.outcome.error().field;
+        if (request) {
+            service.note_forbidden(request->remote, request->client->id, action, detail);
+        } else {
+            service.note_forbidden(call()->remote, call()->key, action, detail);
+        }
+    }
     if (loses_answer) return cut();
     std::function<void(bool)> written;
     if (auto leases = leases_in(answer)) written = service.giving_back(*std::move(leases), action);
@@ -165,6 +195,9 @@ void Service::begin(const Shared& exchange, protocol::Call call) {
 void Service::submit(const Shared& exchange, protocol::Call call) {
     auto& what = call.what;
     const auto done = [exchange](const broker::Answer& answer) { exchange->answered(answer); };
+    if (const auto demand = own_demand(what))
+        if (const auto refusal = router.objection_to(exchange->request->client, *demand))
+            return done({tl::unexpected(*refusal), {}});
     const auto* wish = std::get_if<protocol::InjectFault>(&what);
     if (wish) faults.take(*wish);
     if (wish || std::holds_alternative<protocol::RouteQuery>(what))
@@ -172,6 +205,10 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     if (const auto own = own_call(what)) {
         if (const auto reason = router.charge({engine::ClusterRequest{}}))
             return done({tl::unexpected(broker::Refusal{*reason, {}}), {}});
+        if (std::holds_alternative<broker::QueryTrack>(*own))
+            return options_.on_own(*own, [this, exchange](const broker::Answer& answer) {
+                exchange->answered(visible_track(answer, exchange->request->client, router));
+            });
         return options_.on_own(*own, done);
     }
     const auto& request = *exchange->request;
@@ -193,6 +230,16 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
         });
     }
     router.ask(exchange, exchange->session.get());
+}
+
+void Service::note_forbidden(std::string_view remote, std::string_view key, std::string_view action,
+                             std::string_view detail) {
+    figures.count_forbidden();
+    log::warn("forbidden",
+              {{"remote", remote},
+               {"key", key},
+               {"action", action},
+               {"detail", detail.empty() ? "this key lacks the role operator" : detail}});
 }
 
 void Service::log_refusal(const Exchange& exchange, const protocol::WireError& error) const {

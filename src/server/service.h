@@ -113,6 +113,9 @@ public:
     /// its connection.
     void serve(const Shared& exchange, protocol::Call call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
+    /// Counts and logs a call that was refused because its key lacks a right.
+    void note_forbidden(std::string_view remote, std::string_view key, std::string_view action,
+                        std::string_view detail);
     /// What to do once an answer with messages is written, or could not be: then they go back.
     std::function<void(bool written)> giving_back(engine::GiveBack leases, std::string_view action);
     std::uint64_t next_request_id() { return ++request_ids_; }

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "auth/permission.h"
 #include "broker/codec.h"
 #include "cluster/route/call_codec.h"
 #include "cluster/rpc/notices.h"
@@ -46,6 +47,16 @@ std::optional<broker::Namespace> customer_of(const Call& call) {
     return std::nullopt;
 }
 
+broker::Demand demand_in(const Call& call) {
+    if (const auto* command = std::get_if<broker::Command>(&call.what))
+        return broker::demand_of(*command);
+    if (const auto* query = std::get_if<broker::Query>(&call.what))
+        return broker::demand_of(*query);
+    if (const auto* test = std::get_if<broker::TestSubscription>(&call.what))
+        return {broker::Verb::manage, test->topic};
+    return {broker::Role::cluster_operator};  // It is about the cluster.
+}
+
 /// A call that another node forwarded.
 class Forwarded final : public Errand {
 public:
@@ -86,7 +97,8 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
-    if (const auto reason = objection_to(*call)) return end(errand, refused(*reason));
+    if (const auto refusal = objection_to(*call))
+        return end(errand, {tl::unexpected(*refusal), {}});
     errand->is_permitted_ = true;
     if (call->client) call->client->secret->note_use(clock_.wall());
     if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
@@ -121,18 +133,26 @@ bool Router::leader_may_be_old() {
     return !has_call_format_;
 }
 
-std::optional<broker::Reason> Router::objection_to(const Call& call) const {
+std::optional<broker::Refusal> Router::objection_to(const Call& call) const {
     if (!call.client) return std::nullopt;
     const auto key = keyring_.latest(call.client);
     if (!key || customer_of(call).value_or(key->space) != key->space)
-        return broker::Reason::key_refused;
-    return std::nullopt;
+        return broker::Refusal{broker::Reason::key_refused, {}};
+    return auth::check_rights(*key, demand_in(call));
+}
+
+std::optional<broker::Refusal> Router::objection_to(const auth::Key& client,
+                                                    const broker::Demand& demand) const {
+    const auto key = keyring_.latest(client);
+    if (!key) return broker::Refusal{broker::Reason::key_refused, {}};
+    return auth::check_rights(*key, demand);
 }
 
 std::optional<broker::Reason> Errand::objection() const {
     const auto* key = client();
     if (!key || (is_permitted_ && !key->is_outdated)) return std::nullopt;
-    return router_->objection_to(*call());
+    const auto refusal = router_->objection_to(*call());
+    return refusal ? std::optional(refusal->reason) : std::nullopt;
 }
 
 /// Limits are counted at the leader, where all calls meet. It first checks the key again: the node
@@ -178,10 +198,24 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
     }
 }
 
-/// For a command. While a track of messages is kept, it names its client.
+/// The track needs the client of every command; the audit log and the checks of rights in apply
+/// need that of control commands. A key with limited rights is named even if this node has not yet
+/// learnt that `tenant_format` is in force.
+bool Router::names_caller(const Call& call) const {
+    if (engine_.keeps_track()) return true;
+    const auto& action = std::get<broker::Command>(call.what).action;
+    const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
+                            std::holds_alternative<broker::DeleteSelected>(action);
+    if (!is_control || !call.client) return false;
+    return engine_.format() >= broker::tenant_format ||
+           broker::version_of(action) >= broker::tenant_format ||
+           !call.client->rights.covers(broker::all_verbs());
+}
+
+/// For a command.
 engine::Request Router::request_of(const Call& call) const {
     const auto& command = std::get<broker::Command>(call.what);
-    if (!engine_.keeps_track()) return engine::request_of(command, call.wait);
+    if (!names_caller(call)) return engine::request_of(command, call.wait);
     const auto caller = std::string(call.remote) + ' ' + std::string(call.key);
     return engine::request_of({command.space, command.action, caller}, call.wait);
 }

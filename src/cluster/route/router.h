@@ -22,6 +22,7 @@
 
 #include "auth/keyring.h"
 #include "base/clock.h"
+#include "broker/permission.h"
 #include "cluster/route/errand.h"
 #include "cluster/route/lanes.h"
 #include "cluster/route/rate_limit.h"
@@ -58,8 +59,11 @@ public:
     /// way.
     void drop(const Shared& errand) { errand->under_way_.cancel(); }
     void give_back(const engine::GiveBack& receives);
-    /// Returns the reason if the client's key, as this node knows it now, may not make the call.
-    std::optional<broker::Reason> objection_to(const Call& call) const;
+    /// Returns the refusal if the client's key, as this node knows it now, may not make the call.
+    std::optional<broker::Refusal> objection_to(const Call& call) const;
+    /// The same for what a node does without the router.
+    std::optional<broker::Refusal> objection_to(const auth::Key& client,
+                                                const broker::Demand& demand) const;
     /// For a call that is answered without the router: returns the reason if it exceeds a limit.
     std::optional<broker::Reason> charge(const Call& call) {
         const auto refusal = rate_limit_.take(call, clock_.steady(), quotas_of(call));
@@ -91,6 +95,7 @@ private:
     void submit(const Shared& errand, raft::NodeId tried);
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                 engine::Continuation done);
+    bool names_caller(const Call& call) const;
     engine::Request request_of(const Call& call) const;
     std::optional<broker::Refusal> refuses(Errand& errand, const Call& call);
     broker::Quotas quotas_of(const Call& call) const;

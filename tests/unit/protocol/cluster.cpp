@@ -164,15 +164,6 @@ TEST_SUITE("unit/protocol") {
               R"({"code":4460,"message":"(11042)all copies that are left would lie in one zone",)"
               R"("requestId":"4711"})");
     }
-
-    SCENARIO("only keys of the first namespace ask about the cluster") {
-        Asked asked;
-        asked.space = broker::Namespace{2};
-        for (const auto* action :
-             {"DescribeCluster", "CreateJoinToken", "RemoveNode", "TransferLead", "DrainNode"})
-            CHECK(asked.refused(std::string("node=65537&Action=") + action) ==
-                  "(10461)no cam authentication");
-    }
 }
 
 }  // namespace cmq::protocol
