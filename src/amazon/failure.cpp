@@ -64,7 +64,7 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
         case throttled:
         case too_frequent:
             return refuse(errors::throttled, text());
-        case not_allowed:
+        case not_permitted:
             return refuse(
                 errors::forbidden,
                 "Access is denied" + (refusal.field.empty() ? "" : ": " + refusal.field) + '.');

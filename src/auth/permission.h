@@ -8,12 +8,12 @@
 
 namespace cmq::auth {
 
-/// Returns broker::Reason::not_allowed, with the cause, unless `key` meets `demand`.
+/// Returns broker::Reason::not_permitted, with the cause, unless `key` meets `demand`.
 inline std::optional<broker::Refusal> check_rights(const Credentials::Known& key,
                                                    const broker::Demand& demand) {
     if (auto refusal = broker::check_rights(key.rights, demand)) return refusal;
     if (!demand.needs.is_lasting || !key.is_temporary || key.for_console) return std::nullopt;
-    return broker::Refusal{broker::Reason::not_allowed,
+    return broker::Refusal{broker::Reason::not_permitted,
                            "a temporary key manages no keys, and makes no links or schedules"};
 }
 

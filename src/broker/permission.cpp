@@ -23,7 +23,7 @@ bool has_verb(const Rights& rights, Verb verb, std::string_view target) {
 Refusal lack_of(Verb verb, std::string_view target) {
     auto text = "this key lacks the right " + std::string(name_of(verb));
     if (const auto name = granted_name(target); is_topic_name(name)) text.append(":").append(name);
-    return {Reason::not_allowed, std::move(text)};
+    return {Reason::not_permitted, std::move(text)};
 }
 
 /// Any key may ask for a list: it shows what the key may inspect.
@@ -67,7 +67,7 @@ std::optional<Refusal> check_rights(const Rights& rights, const Demand& demand) 
     const auto& needs = demand.needs;
     // Without a field, the text is the one that the CMQ API has for this error.
     if (rights.role < needs.role)
-        return Refusal{Reason::not_allowed,
+        return Refusal{Reason::not_permitted,
                        needs.role == Role::admin ? "this key lacks the role admin" : ""};
     const auto has = [&](Verb verb) { return has_verb(rights, verb, demand.target); };
     if (needs.verb && !has(*needs.verb) && !(needs.alternative && has(*needs.alternative)))

@@ -25,8 +25,8 @@ Demand demand_of(const Query& query);
 /// name no subscriptions: those of the topic count.
 bool permits(const Rights& rights, Verb verb, std::string_view name);
 
-/// Returns Reason::not_allowed, with the missing right, unless `rights` meet `demand`. Whether the
-/// key may make something that lasts is for auth/permission.h.
+/// Returns Reason::not_permitted, with the missing right, unless `rights` meet `demand`. Whether
+/// the key may make something that lasts is for auth/permission.h.
 std::optional<Refusal> check_rights(const Rights& rights, const Demand& demand);
 
 }  // namespace cmq::broker

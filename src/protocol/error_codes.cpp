@@ -196,8 +196,6 @@ WireError wire_error(Row row, std::string_view parameter) {
             return error(10530, "undefined notify content format");
         case Row::illegal_endpoint:
             return error(10630, "illegal endpoint");
-        case Row::not_allowed:
-            return error(10461, "no cam authentication");
         case Row::development:
             return error(11090, "only a broker in development does this: cmq serve --dev");
     }

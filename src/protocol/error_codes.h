@@ -37,7 +37,6 @@ enum class Row {
     unknown_action,    // 10430
     empty_action,      // 10280
     no_tcp,            // 10050
-    not_allowed,       // 10461
     endpoint_format,   // 10500
     unknown_protocol,  // 10510
     unknown_retry,     // 10520

@@ -121,7 +121,7 @@ bool Exchange::may_poll() {
 
 /// The text is made on the connection's loop, not on this thread.
 void Exchange::answered(const broker::Answer& answer) {
-    if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_allowed) {
+    if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_permitted) {
         const auto& detail = answer.outcome.error().field;
         if (request) {
             service.note_forbidden(request->remote, request->client->id, action, detail);
