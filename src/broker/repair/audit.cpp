@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "broker/apply/core.h"
+#include "broker/repair/salvage_tenants.h"
 
 namespace cmq::broker {
 namespace {
@@ -173,6 +174,7 @@ Result<Audit> audit(std::uint64_t group, Rows& rows, const Options& options,
                     const std::function<bool(LogIndex)>& has_body) {
     Core core(group, rows, options);
     CMQ_TRY(core.load());
+    CMQ_TRY(audit_tenants(core.tenants));
     return Auditor(core, has_body).run();
 }
 

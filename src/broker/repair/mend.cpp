@@ -8,6 +8,7 @@
 #include "broker/apply/core.h"
 #include "broker/repair/audit.h"
 #include "broker/repair/known_topics.h"
+#include "broker/repair/salvage_tenants.h"
 
 namespace cmq::broker {
 namespace {
@@ -612,6 +613,11 @@ private:
             if (!queues_.contains(row.key.major) || !Dedup(core_.store.time).load(scratch, row))
                 rows_.put(Row{row.table, row.key, {}});
         topics_.write(rows_);
+        std::set<Namespace> in_use;
+        for (const auto& [id, found] : queues_)
+            if (!found.queue.ended) in_use.insert(space_of(found.queue.space, Kind::queue));
+        for (auto& loss : salvage_tenants(rows_, core_, std::move(in_use)))
+            mended_.forgotten.push_back(std::move(loss));
         if (!Streams(scratch).load(rows_)) {
             rows_.drop(Table::stream);
             mended_.forgotten.push_back(

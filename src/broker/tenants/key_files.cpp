@@ -79,7 +79,7 @@ private:
         if (!key.enabled && (!last || last->declared.enabled)) disable(*row);
         if (declaration_of(*row) == wanted) return Ignored::no;
         if (row->source == NodeId{}) return Ignored::by_command;
-        if (!is_as_read) return Ignored::by_other_file;
+        if (!is_as_read && nodes_.size() > 1) return Ignored::by_other_file;
         return define(key) ? Ignored::no : Ignored::bad_namespace;
     }
 

@@ -5,7 +5,7 @@
 //     an entry was removed or disabled   always holds
 //     an entry is new                    holds unless the id exists, or a command deleted it
 //     an entry was changed               holds if no command has changed the key, and the key is
-//                                        still as this node last read it
+//                                        still as this node last read it, or there is no other node
 //
 // A node's first file has no predecessor. It is imported if the node was a member at the upgrade,
 // is the only member, or is the first to have a file. Then a key that any file disables is
