@@ -22,6 +22,7 @@
 #include "cmd/init.h"
 #include "cmd/joining.h"
 #include "config/files.h"
+#include "config/identical_nodes.h"
 #include "config/server.h"
 #include "launch/announcing.h"
 #include "launch/background.h"
@@ -30,6 +31,7 @@
 #include "net/addresses.h"
 #include "net/certificates.h"
 #include "node/disk_limits.h"
+#include "node/empty_node.h"
 #include "node/joined.h"
 #include "node/node.h"
 #include "node/place.h"
@@ -118,7 +120,7 @@ Status move_http_port(node::Options& options, std::uint16_t port) {
 
 /// A broker that this process has started, and that is ready.
 struct StartedBroker {
-    std::unique_ptr<node::Node> node;
+    std::unique_ptr<node::Node> node;  // none: it was stopped while it looked for its cluster
     Served served;
     sigset_t signals;
 };
@@ -133,7 +135,7 @@ struct Serve final : Command {
     std::optional<std::uint16_t> port;
     std::vector<std::string> names;
     struct {
-        std::string join, token, peer, zone;
+        std::string join, token, peer, zone, name;
     } cluster;  // how this node finds the others, and where it is
     struct {
         std::optional<std::uint16_t> port;
@@ -189,6 +191,11 @@ struct Serve final : Command {
                     "peer address of another cluster node; needed only if every node's address has "
                     "changed, so that the nodes cannot find each other")
             .placeholder("HOST:PORT");
+        arguments
+            .option("--node-name", cluster.name,
+                    "name of this node, in place of cluster.name (default: the host name)")
+            .placeholder("NAME")
+            .goes_with("--config");
         arguments
             .option(
                 "--copies", copies,
@@ -302,7 +309,7 @@ struct Serve final : Command {
         } else {
             started = CMQ_TRY(start(context));
         }
-        if (!started) return {};
+        if (!started || !started->node) return {};
         if (apart) CMQ_TRY(apart->detach(started->served.data / "cmq.log"));
         service.ready();
         forget_startup_code();
@@ -385,6 +392,11 @@ struct Serve final : Command {
         if (dev) log::set_level(log::Level::warn);
         if (verbose) log::set_level(log::Level::all);
         auto options = CMQ_TRY(choose());
+        const auto pause = [this] {
+            service.still_starting();
+            return goes_on();
+        };
+        if (!CMQ_TRY(node::find_cluster(options, pause))) return StartedBroker{};
         auto opened = node::Node::open(options);
         // Another program may have taken a port since it was chosen.
         for (int tries = 0; tries < 3 && port == 0 && is_busy(opened); ++tries) {
@@ -431,6 +443,7 @@ struct Serve final : Command {
         if (remote_queue_metrics) options.remote_queue_metrics = true;
         if (!copies.empty()) options.copies = CMQ_TRY(config::parse_copies(copies));
         CMQ_TRY(take_ports(options));
+        if (!dev) CMQ_TRY(config::apply_to_this_node(options, cluster.name, names));
         return options;
     }
 

@@ -7,9 +7,11 @@
 #include "base/text.h"
 #include "base/userinfo.h"
 #include "config/files.h"
+#include "config/identical_nodes.h"
 #include "config/values.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
+#include "net/certificates.h"
 
 namespace cmq::config {
 namespace {
@@ -186,6 +188,14 @@ Assign copies() {
     };
 }
 
+Status add_tls_name(Draft& draft, const std::string& text) {
+    constexpr std::size_t names_max = 100;
+    auto& names = draft.options.tls_names;
+    if (names.size() == names_max) return fail(Code::invalid, "at most 100 names are allowed");
+    names.push_back(text);
+    return net::check_names({text});
+}
+
 struct Row {
     ServerKey about;
     Assign assign;
@@ -214,14 +224,19 @@ const std::vector<Row>& general_rows() {
         {{"tcps_port", "port or off", "off", "port for the CMQ TCP protocol with TLS"},
          port([](Options & o) -> auto& { return o.tcps_port; })},
         {{"tls.certificate", "path", "",
-          "server certificate chain (PEM); required for https_port and tcps_port"},
+          "server certificate chain (PEM) for https_port and tcps_port; with cluster.secrets, the "
+          "node issues one to itself unless this is set"},
          path([](Options & o) -> auto& { return o.certificate; })},
-        {{"tls.key", "path", "", "server private key (PEM); required for https_port and tcps_port"},
+        {{"tls.key", "path", "", "private key (PEM) of tls.certificate"},
          path([](Options & o) -> auto& { return o.key; })},
         {{"tls.ca", "path", "",
           "CA certificate (PEM) that clients are told to trust; with cluster.ca_key, it also "
           "issues node certificates"},
          path([](Options & o) -> auto& { return o.ca_file; })},
+        {{"tls.names", "list of names", "",
+          "more host names and addresses for the certificate that a node issues to itself, such as "
+          "that of a load balancer"},
+         add_tls_name},
         {{"keys", "path", "",
           "file with the keys that clients sign requests with (keys.yaml, mode 0600)"},
          [](Draft& draft, const std::string& text) -> Status {
@@ -269,6 +284,17 @@ const std::vector<Row>& cluster_rows() {
         {{"cluster.zone", "word", "",
           "availability zone of this node; replicas are spread across zones"},
          path([](Options & o) -> auto& { return o.zone; })},
+        {{"cluster.seeds", "list of host:port", "",
+          "peer addresses of 1 to 9 nodes, the same on all nodes; a node without data asks them, "
+          "and joins their cluster or founds one; needs cluster.secrets"},
+         [](Draft& draft, const std::string& text) { return add_seed(draft.options.seeds, text); }},
+        {{"cluster.name", "word", "",
+          "name of this node, by default the host name; {name} stands for it in "
+          "cluster.peer_address and cluster.advertise"},
+         [](Draft& draft, const std::string& text) -> Status {
+             draft.options.name = CMQ_TRY(parse_node_name(text));
+             return {};
+         }},
         {{"cluster.copies", "in-sync, majority or all", "in-sync",
           "replicas that must have a message on disk before the send is acknowledged; with all, "
           "sends are refused while a replica is missing"},
@@ -404,7 +430,8 @@ const std::vector<Row>& rows() {
 const std::vector<FieldOf<Draft>>& server_fields() {
     static const auto fields = [] {
         std::vector<FieldOf<Draft>> all;
-        for (const auto& row : rows()) all.push_back({row.about.name, row.assign});
+        for (const auto& row : rows())
+            all.push_back({row.about.name, row.assign, row.about.value.starts_with("list")});
         return all;
     }();
     return fields;
@@ -418,7 +445,10 @@ Status check_whole(const Draft& draft, std::string_view file) {
     if (!options.https_port && !options.http_port)
         return missing("https_port or http_port is needed");
     const bool needs_certificate = options.https_port || options.tcps_port;
-    if (needs_certificate && (options.certificate.empty() || options.key.empty()))
+    if (const auto checked = check_seed_settings(options); !checked)
+        return missing(checked.error().message);
+    if (needs_certificate && (options.certificate.empty() || options.key.empty()) &&
+        !issues_certificate(options))
         return missing(
             "https_port and tcps_port need tls.certificate and tls.key; cmq init makes "
             "them");
@@ -434,7 +464,7 @@ Status check_whole(const Draft& draft, std::string_view file) {
             if (const auto [other, is_new] = ports.emplace(*port, name); !is_new)
                 return missing(std::string(other->second) + " and " + std::string(name) +
                                " are the same");
-    if (!options.advertise.empty() && !net::Endpoint::parse(options.advertise))
+    if (!options.advertise.empty() && !net::Endpoint::parse(with_name(options.advertise, "name")))
         return missing("cluster.advertise is not like https://host:port");
     if (draft.keys_file.empty()) return missing("keys is needed; cmq init makes a first key");
     if (const auto reachable = check_reachable(options); !reachable)
@@ -447,6 +477,8 @@ void note_scalars(const Yaml& map, const std::string& section, ServerText& all) 
         const auto name = section + map.keys[at].name;
         const auto& value = map.items[at];
         if (value.kind == Yaml::Kind::scalar) all[name] = value.text;
+        if (value.kind == Yaml::Kind::list)
+            for (const auto& item : value.items) all[name] += item.text + '\n';
         note_scalars(value, name + '.', all);
     }
 }
@@ -515,7 +547,7 @@ Result<node::Options> parse_server(std::string_view text, const fs::path& file) 
 Status check_reachable(const node::Options& options) {
     const bool everywhere = net::is_wildcard(options.listen);
     const bool told = !options.advertise.empty() && !options.peer_address.empty();
-    if (!options.peer_port || !everywhere || told) return {};
+    if (!options.peer_port || !everywhere || told || !options.seeds.empty()) return {};
     return fail(Code::invalid, "the other nodes cannot reach " + options.listen +
                                    ": cluster.advertise and cluster.peer_address are needed");
 }

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -57,7 +58,25 @@ template <class Target>
 struct FieldOf {
     std::string_view name;
     std::function<Status(Target&, const std::string&)> assign;
+    bool takes_list = false;  // `assign` is then called for each item
 };
+
+template <class Target>
+Status assign_field(Target& target, const Yaml& value, const FieldOf<Target>& field,
+                    std::string_view file) {
+    const std::string name(field.name);
+    const bool is_list = field.takes_list && value.kind == Yaml::Kind::list;
+    for (const auto& item : is_list ? std::span(value.items) : std::span(&value, 1)) {
+        if (item.kind != Yaml::Kind::scalar)
+            return tl::unexpected(wrong_at(
+                file, item.place,
+                name + (field.takes_list ? " needs a list of values" : " needs one value")));
+        if (const auto assigned = field.assign(target, item.text); !assigned)
+            return tl::unexpected(
+                wrong_at(file, item.place, name + ": " + assigned.error().message));
+    }
+    return {};
+}
 
 /// Assigns every entry of `map`, whose keys are prefixed with `section`; nested maps become
 /// sections: {tls: {key: x}} is "tls.key". errors  invalid, with file, line and column.
@@ -78,12 +97,7 @@ Status assign_fields(Target& target, const Yaml& map, const std::string& section
         const auto is_it = [&](const auto& field) { return is_word && field.name == name; };
         if (const auto field = std::find_if(fields.begin(), fields.end(), is_it);
             field != fields.end()) {
-            if (value.kind != Yaml::Kind::scalar)
-                return tl::unexpected(wrong_at(file, value.place, name + " needs one value"));
-            const auto assigned = field->assign(target, value.text);
-            if (!assigned)
-                return tl::unexpected(
-                    wrong_at(file, value.place, name + ": " + assigned.error().message));
+            CMQ_TRY(assign_field(target, value, *field, file));
         } else if (std::any_of(fields.begin(), fields.end(), begins_section)) {
             CMQ_TRY(assign_fields(target, value, name + '.', fields, file));
         } else {

@@ -46,6 +46,7 @@ ServiceManager::ServiceManager() : socket_(variable("NOTIFY_SOCKET")) {
         watchdog_ = std::max<microseconds>(microseconds(*silence), least_silence);
 }
 
+void ServiceManager::still_starting() const { tell("EXTEND_TIMEOUT_USEC=30000000"); }
 void ServiceManager::ready() const { tell("READY=1"); }
 void ServiceManager::stopping() const { tell("STOPPING=1"); }
 void ServiceManager::reloading() const {

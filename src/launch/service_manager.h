@@ -15,6 +15,8 @@ class ServiceManager {
 public:
     ServiceManager();
 
+    /// Keeps the service manager from giving up on the start in the next half minute.
+    void still_starting() const;
     void ready() const;
     void reloading() const;  // until `ready` is called again
     void stopping() const;

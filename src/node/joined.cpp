@@ -109,6 +109,19 @@ Result<std::string> joining_key(store::Files& files, const fs::path& data,
     return key;
 }
 
+Status note_joining(store::Files& files, const fs::path& data) {
+    if (CMQ_TRY(has_begun_to_join(files, data))) return {};
+    const auto folder = folder_of(data);
+    CMQ_TRY(files.make_directory(folder));
+    CMQ_TRY(write_whole(files, folder / joining_file, ""));
+    CMQ_TRY(files.sync_directory(folder));
+    return files.sync_directory(data);
+}
+
+Result<bool> has_begun_to_join(store::Files& files, const fs::path& data) {
+    return files.exists(folder_of(data) / joining_file);
+}
+
 Status write_joined(store::Files& files, const fs::path& data, const std::string& key,
                     const cluster::JoinAnswer& answer) {
     if (CMQ_TRY(cluster::has_identity(files, data)))

@@ -29,6 +29,11 @@ namespace cmq::node {
 Result<std::string> joining_key(store::Files& files, const std::filesystem::path& data,
                                 const std::string& token);
 
+/// Records that this node is to join a cluster, so that it never founds one. errors  io.
+Status note_joining(store::Files& files, const std::filesystem::path& data);
+/// Whether `joining_key` or `note_joining` was called, and the join is not finished.
+Result<bool> has_begun_to_join(store::Files& files, const std::filesystem::path& data);
+
 /// `key` is that of the request. What an earlier attempt left behind is replaced.
 /// errors  exists: a node lives there already; io.
 Status write_joined(store::Files& files, const std::filesystem::path& data, const std::string& key,

@@ -14,6 +14,7 @@
 #include "net/budget.h"
 #include "node/disk_limits.h"
 #include "node/joined.h"
+#include "node/listener_certificate.h"
 #include "node/node_parts.h"
 #include "node/offline.h"
 #include "node/place.h"
@@ -116,6 +117,7 @@ Status Node::Parts::start_neighbours() {
     links.listen = options.listen;
     links.port = *options.peer_port;
     links.peer = peer_address_of(options.peer);
+    links.seeds = CMQ_TRY(seed_options());
     links.remember = [this](const broker::DirectoryView& directory) {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
@@ -226,6 +228,7 @@ Status Node::Parts::start_listeners() {
         [this](cluster::JoinRequest request, server::JoinApi::Done done) {
             on_join(request, done);
         });
+    CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
     if (options.https_port || options.tcps_port)
         tls = CMQ_TRY(net::Tls::load(options.certificate, options.key));
     show_engine(registry, *engine);
@@ -243,6 +246,7 @@ Status Node::Parts::start_listeners() {
 /// Whether it can store messages; an error says why not.
 Status Node::Parts::ready() const {
     auto can = engine->ready();
+    if (can && neighbours) return neighbours->seeds().ready();
     if (can || !neighbours || can.error().code != Code::unavailable) return can;
     if (const auto nodes = neighbours->unreached(); !nodes.empty())
         can.error().message += "; not connected to " + nodes;
@@ -302,7 +306,7 @@ void Node::Parts::tell_where_we_are() {
     const auto peers = at(neighbours->port());
     engine->set_self({identity.node, options.peer_address.empty() ? peers : options.peer_address,
                       options.advertise.empty() ? listens : options.advertise, options.zone,
-                      neighbours->links().key()},
+                      neighbours->links().key(), options.name},
                      neighbours->directory());
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
         if (tcp_routes.hear(request) || check_backs->hear(request))
@@ -310,6 +314,7 @@ void Node::Parts::tell_where_we_are() {
         router->on_call(std::move(request), reply);
     });
     tcp_routes.announce(*loops, *neighbours);
+    serve_seeds();
 }
 
 Status Node::Parts::open_listeners() {
@@ -414,6 +419,7 @@ Status Node::Parts::renew() {
     if (neighbours && neighbours->links().certificate_expires() <= soon)
         CMQ_TRY(renew_node_certificate());
     if (!tls || tls->expires() > soon) return {};
+    CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
     CMQ_TRY(tls->reload());  // somebody may have put a new one there
     if (const auto left = tls->expires() - clock.wall(); left <= renew_before)
         log::warn("certificate_ends",

@@ -1,5 +1,6 @@
 // New nodes of the cluster: makes join tokens, and admits the nodes that bring them.
 
+#include "base/log.h"
 #include "cluster/legacy/old_leader.h"
 #include "node/node_parts.h"
 
@@ -73,6 +74,54 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     };
     router->ask(std::make_shared<cluster::OwnErrand>(
         clock.steady(), cluster::Call{engine::ClusterRequest{add}}, answered));
+}
+
+Result<SeedService::Options> Node::Parts::seed_options() {
+    SeedService::Options made{options.name, options.seeds, options.peer_address};
+    if (options.seeds.empty()) return made;
+    const auto file = forming_file(options.data);
+    made.is_new = identity.is_new;
+    made.is_formed = !CMQ_TRY(files->exists(file));
+    made.on_formed = [this, file] {
+        log::info("cluster_formed");
+        // If the file stays, the next start learns the same from the other members.
+        if (const auto removed = files->remove(file); !removed)
+            log::warn("formation_not_noted", {{"detail", removed.error().message}});
+    };
+    return made;
+}
+
+void Node::Parts::serve_seeds() {
+    SeedService::Hooks hooks;
+    // The directory that it knows lists this node, so it has then applied its own admission.
+    hooks.has_replica = [this] {
+        const auto listed_at = neighbours->directory().as_of.value;
+        const auto group = engine->figures().group;
+        return listed_at > 0 && group.applied >= listed_at && group.bodies_lack == raft::Index{};
+    };
+    // Only the leader knows who is silent. Without a majority there is none, and nobody is
+    // replaced.
+    hooks.admit = [this](const std::string& name, const cluster::JoinRequest& asked,
+                         const SeedService::Admitted& done) {
+        const auto described = [this, name, asked, done](const broker::Answer& answer) {
+            if (!answer.outcome)
+                return done(fail(Code::unavailable,
+                                 "the cluster has no leader; if a majority of its nodes is lost "
+                                 "for good, see: cmq repair --help"));
+            const auto replaced = cluster::member_to_replace(
+                std::get<broker::ClusterView>(*answer.outcome), name, asked.peer_address);
+            if (!replaced) return done(tl::unexpected(replaced.error()));
+            auto request = asked;
+            request.replaces = *replaced;
+            on_join(request, [done](Result<cluster::JoinAnswer> admitted) {
+                if (admitted) admitted->keys.clear();  // the node has the same file of keys
+                done(std::move(admitted));
+            });
+        };
+        const cluster::Call describe{engine::ClusterRequest{broker::DescribeCluster{}}};
+        router->ask(std::make_shared<cluster::OwnErrand>(clock.steady(), describe, described));
+    };
+    neighbours->seeds().serve(std::move(hooks));
 }
 
 }  // namespace cmq::node

@@ -52,6 +52,8 @@ struct Node::Parts {
     void on_own(const server::OwnCall& call, const engine::Continuation& done);
     void make_token(const broker::CreateJoinToken& wish, const engine::Continuation& done);
     void on_join(const cluster::JoinRequest& request, const server::JoinApi::Done& done);
+    Result<SeedService::Options> seed_options();
+    void serve_seeds();
     Result<cluster::ClusterSecrets> household();
     Status start_listeners();
     void limit_connections();

@@ -60,6 +60,10 @@ struct Options {
     /// Called once, on a thread of the node, when it learns that it was removed from its cluster.
     /// It can serve nobody any more, and is to be stopped.
     std::function<void()> on_removed;
+    std::vector<std::string> seeds{};  // peer addresses (cluster/join/bootstrap.h); may be empty
+    std::string name{};                // of this node; not empty if there are seeds
+    bool issues_certificate = false;   // node/listener_certificate.h
+    std::vector<std::string> tls_names{};  // for that certificate, besides the usual ones
     std::filesystem::path secrets_file{};  // node/secrets_file.h; empty: they are in `data`
 };
 

@@ -1,0 +1,17 @@
+// node/listener_certificate.h: the server certificate that a node issues to itself if it has
+// `cluster.secrets` and no `tls.certificate`, so that all nodes can have the same configuration.
+#pragma once
+
+#include "base/result.h"
+#include "node/options.h"
+#include "node/secrets_file.h"
+#include "store/files.h"
+
+namespace cmq::node {
+
+/// Does nothing unless `options.issues_certificate` is set. Replaces a certificate that ends soon,
+/// lacks a name or is not of the CA in use. errors  invalid: a name; io.
+Status keep_listener_certificate(store::Files& files, const Options& options,
+                                 const HeldSecrets& secrets, Stamp now);
+
+}  // namespace cmq::node
