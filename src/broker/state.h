@@ -196,9 +196,13 @@ public:
         Namespace space;
         QueueView queue;
     };
-    /// The `most` queues with the most messages, as of `now`. Looks at every queue, so do not call
-    /// it for each command.
-    std::vector<BusyQueue> busiest(std::size_t most, Stamp now);
+    struct Overview {
+        std::vector<BusyQueue> queues{};
+        std::vector<NamespaceView> namespaces{};  // all, with their usage
+    };
+    /// Has the `most` queues with the most messages, as of `now`. Looks at every queue, so do not
+    /// call it for each command.
+    Overview overview(std::size_t most, Stamp now);
 
 private:
     struct Parts;

@@ -255,7 +255,8 @@ const std::vector<Row>& general_rows() {
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},
         {{"remote_queue_metrics", "true or false", "false",
-          "show queue names and depths in /metrics to other machines; the page needs no key"},
+          "show the names and usage of queues and namespaces in /metrics to other machines; the "
+          "page needs no key"},
          truth([](Options & o) -> auto& { return o.remote_queue_metrics; })},
     };
     return table;

@@ -321,8 +321,7 @@ void Engine::receive(raft::Message message, Stamp wall, const JournalNote& note,
 void Engine::look_back(broker::QueryTrack query, Continuation done) {
     parts_->bring({first_group, LookBack{std::move(query), std::move(done)}});
 }
-void Engine::look_at_queues(std::size_t most,
-                            std::function<void(std::vector<broker::State::BusyQueue>)> done) {
+void Engine::look_at_queues(std::size_t most, std::function<void(broker::State::Overview)> done) {
     parts_->bring({first_group, LookAtQueues{most, std::move(done)}});
 }
 bool Engine::keeps_track() const { return parts_->keeps_track; }

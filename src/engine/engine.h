@@ -72,9 +72,8 @@ public:
     /// Asks what became of messages. `done` is called once, on any thread.
     void look_back(broker::QueryTrack query, Continuation done);
     /// Passes at most `most` queues to `done`: those with the most messages, as this node knows
-    /// them. `done` is called once, on any thread.
-    void look_at_queues(std::size_t most,
-                        std::function<void(std::vector<broker::State::BusyQueue>)> done);
+    /// them, and the namespaces. `done` is called once, on any thread.
+    void look_at_queues(std::size_t most, std::function<void(broker::State::Overview)> done);
     /// Whether a queue or topic keeps a track of its messages. Commands then name their caller.
     bool keeps_track() const;
 

@@ -86,7 +86,7 @@ void Group::handle(Event event) {
         [this](const Recheck&) { receives_.recheck(); },
         [this](LookBack& one) { look_back(std::move(one)); },
         [this](const LookAtQueues& one) {
-            one.done(context_.state.busiest(one.most, context_.time.now()));
+            one.done(context_.state.overview(one.most, context_.time.now()));
         },
         [this](const GiveBack& one) { receives_.give_back(one); },
         [this](FromPeer& one) { receive(std::move(one)); },

@@ -11,6 +11,7 @@
 #include "engine/engine.h"
 #include "metrics/registry.h"
 #include "net/server.h"
+#include "node/namespace_metrics.h"
 
 namespace cmq::node {
 
@@ -30,6 +31,12 @@ private:
     const Clock& clock_;
     mutable std::mutex mutex_;
     std::vector<broker::State::BusyQueue> queues_;
+};
+
+/// The metrics that come from broker::State::overview.
+struct OverviewMetrics {
+    BusyQueues queues;
+    NamespaceMetrics namespaces;
 };
 
 /// These register metrics that are kept elsewhere. `engine` must outlive the last scrape of

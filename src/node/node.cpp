@@ -73,12 +73,12 @@ Result<T> with_remedy(Result<T> result, const std::filesystem::path& data) {
 }
 
 /// A page of metrics without the lines that name a queue.
-std::string without_queues(std::string_view page) {
+std::string without_namespaces(std::string_view page) {
     std::string rest;
     while (!page.empty()) {
         const auto end = std::min(page.find('\n'), page.size() - 1) + 1;
         const auto line = page.substr(0, end);
-        if (line.find("queue=\"") == line.npos) rest.append(line);
+        if (line.find("namespace=\"") == line.npos) rest.append(line);
         page.remove_prefix(end);
     }
     return rest;
@@ -378,16 +378,18 @@ void Node::Parts::show_metrics(const net::Request& request, const net::Responder
     const auto send = [this, answer, is_local] {
         answer.send_made([this, is_local] {
             auto page = metrics_page.text();
-            if (!is_local && !options.remote_queue_metrics) page = without_queues(page);
+            if (!is_local && !options.remote_queue_metrics) page = without_namespaces(page);
             return net::Response{200, "text/plain; version=0.0.4", std::move(page), false};
         });
     };
     if (!metrics_page.is_due()) return send();
-    engine->look_at_queues(BusyQueues::most,
-                           [this, send](std::vector<broker::State::BusyQueue> queues) {
-                               busy_queues.set(std::move(queues));
-                               send();
-                           });
+    engine->look_at_queues(BusyQueues::most, [this, send](broker::State::Overview overview) {
+        overview_metrics.queues.set(std::move(overview.queues));
+        loops->post([this, send, namespaces = std::move(overview.namespaces)] {
+            overview_metrics.namespaces.set(namespaces, router->rate_usage());
+            send();
+        });
+    });
 }
 
 bool Node::Parts::led_elsewhere() const {

@@ -162,7 +162,7 @@ Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for
     return in_wall_time(std::move(outcome), core.store.time, stopped_for);
 }
 
-std::vector<State::BusyQueue> State::busiest(std::size_t most, Stamp now) {
+State::Overview State::overview(std::size_t most, Stamp now) {
     auto& core = parts_->core;
     auto busy = broker::busiest(core, most, std::max(core.clock, now));
     core.store.blocks.trim();
@@ -170,7 +170,9 @@ std::vector<State::BusyQueue> State::busiest(std::size_t most, Stamp now) {
         auto in_wall = in_wall_time(Reply{std::move(each.queue)}, core.store.time);
         each.queue = std::get<QueueView>(*std::move(in_wall));
     }
-    return busy;
+    auto namespaces = core.tenants.namespaces();
+    for (auto& view : namespaces) view.usage = usage_of(core, view.number);
+    return {std::move(busy), std::move(namespaces)};
 }
 
 std::optional<QueueId> State::find(Namespace space, std::string_view queue) const {

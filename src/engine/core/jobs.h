@@ -183,7 +183,7 @@ struct LookBack {
 /// while the groups work.
 struct LookAtQueues {
     std::size_t most = 0;
-    std::function<void(std::vector<broker::State::BusyQueue>)> done;
+    std::function<void(broker::State::Overview)> done;
 };
 struct Written {
     std::optional<raft::Persisted> persisted;  // nothing: bodies alone

@@ -1,0 +1,32 @@
+// node/namespace_metrics.h: what /metrics shows of each namespace's usage and quotas.
+#pragma once
+
+#include <cstddef>
+#include <mutex>
+#include <vector>
+
+#include "broker/tenants.h"
+#include "cluster/route/rate_limit.h"
+#include "metrics/registry.h"
+
+namespace cmq::node {
+
+/// Any thread.
+class NamespaceMetrics {
+public:
+    /// Of more namespaces, those with quotas are shown, and then those that store the most.
+    static constexpr std::size_t most = 1'000;
+
+    explicit NamespaceMetrics(metrics::Registry& registry);
+    void set(std::vector<broker::NamespaceView> namespaces,
+             const std::vector<cluster::RateUsage>& rates);
+
+private:
+    using Samples = std::vector<metrics::Registry::Sample>;
+    Samples copy_of(const Samples& samples) const;
+
+    mutable std::mutex mutex_;
+    Samples usage_, quotas_, throttled_;
+};
+
+}  // namespace cmq::node
