@@ -72,7 +72,7 @@ Result<T> with_remedy(Result<T> result, const std::filesystem::path& data) {
     std::abort();
 }
 
-/// A page of metrics without the lines that name a queue.
+/// A page of metrics without the lines that name a namespace or one of its queues.
 std::string without_namespaces(std::string_view page) {
     std::string rest;
     while (!page.empty()) {

@@ -209,16 +209,13 @@ bool State::exceeds_quota(std::string_view command) const {
     return decoded && broker::exceeds_quota(core, *decoded);
 }
 
-bool State::wants_renewal(QueueId queue) const {
+bool State::must_log_receive(QueueId queue, std::uint64_t attempt) const {
     const auto& core = parts_->core;
+    auto* found = attempt == 0 ? nullptr : parts_->core.find(queue);
+    if (found && !leased_by(*found, attempt, core.clock).empty()) return true;
     const auto* subscription = parts_->core.topics.subscription(queue);
     if (!subscription || subscription->lifetime == 0) return false;
     return core.clock >= subscription->renewed + std::chrono::seconds{subscription->lifetime / 4};
-}
-
-bool State::repeats_receive(QueueId queue, std::uint64_t attempt) const {
-    auto* found = attempt == 0 ? nullptr : parts_->core.find(queue);
-    return found && !leased_by(*found, attempt, parts_->core.clock).empty();
 }
 
 std::vector<QueueId> State::take_woken() {

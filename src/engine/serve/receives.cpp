@@ -43,8 +43,8 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     const bool may_get_one = is_due || state.ready(*queue) > waiting_.promised(*queue);
     // Receives that are parked already come first. One that keeps a temporary subscription alive
     // goes through the log even without a message, and so does one that is repeated.
-    if ((may_get_one && !waiting_.has(*queue)) || state.wants_renewal(*queue) ||
-        state.repeats_receive(*queue, waiter.poll.attempt))
+    if ((may_get_one && !waiting_.has(*queue)) ||
+        state.must_log_receive(*queue, waiter.poll.attempt))
         return enqueue(std::move(waiter));
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.
     // So only the log can say "no message" then.
