@@ -94,6 +94,14 @@ TEST_SUITE("api") {
                        "limits: {messages_per_second: 1, control_per_second: 1}\n");
     }
 
+    SCENARIO(
+        "a namespace that floods is the only one refused, and a stranger the only one delayed") {
+        run_configured("tests/api/quotas.py", {"AKIDown", "secret"},
+                       "  - {id: AKIDown, secret_key: secret}\n"
+                       "  - {id: AKIDflood, secret_key: secret, namespace: 2}\n",
+                       "limits: {unauthenticated_per_second: 5}\n");
+    }
+
     SCENARIO("silent connections keep nobody out") {
         run_configured("tests/api/places.py", {"AKIDown", "secret"},
                        "  - {id: AKIDown, secret_key: secret}\n",

@@ -40,6 +40,7 @@ void Cluster::Counts::add(const Counts& other) {
     bodies_repaired += other.bodies_repaired;
     gave_up += other.gave_up;
     sent_after_purges += other.sent_after_purges;
+    over_quota += other.over_quota;
 }
 
 Cluster::Cluster(std::uint64_t seed, Options options) : chance_(seed), options_(options) {
@@ -391,6 +392,7 @@ Cluster::Counts Cluster::counts() const {
     counts.received = clients.received;
     counts.deleted = clients.deleted;
     counts.sent_after_purges = clients.sent_after_purges;
+    counts.over_quota = clients.over_quota;
     return counts;
 }
 

@@ -59,8 +59,8 @@ void tell(const Totals& all) {
                       << counts.snapshots << " snapshots, " << counts.bodies_fetched
                       << " bodies fetched, " << counts.bodies_repaired << " repaired, "
                       << counts.gave_up << " nodes gave up, " << counts.messages << " messages, "
-                      << counts.sent_after_purges << " sent after all purges, " << all.violations
-                      << " violations");
+                      << counts.sent_after_purges << " sent after all purges, " << counts.over_quota
+                      << " refused by a quota, " << all.violations << " violations");
     MESSAGE(all.coverage.table());
 }
 
@@ -87,6 +87,7 @@ TEST_SUITE("simulation") {
         CHECK(all.counts.sent_after_purges > 0);
         if (all.seeds < usual_hours * lives_an_hour) return;  // too few for everything to happen
         CHECK(all.coverage.missing(least_covered) == "");
+        CHECK(all.counts.over_quota >= least_struck);
         CHECK(all.counts.snapshots >= least_covered);
         CHECK(all.coverage.rare(least_struck) == "");
         CHECK(all.counts.commits >= least_commits * all.counts.milliseconds / 1000);

@@ -32,6 +32,7 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
     lines_.emplace_back(Line::Kind{"claims", "disputes"}, seed += 7, *this);
     timetables_.emplace_back("rounds", seed += 7, *this);
     webhook_.emplace(seed + 3, *this);
+    if (newest >= broker::tenant_format) small_tenant_.emplace(seed + 5, *this);
 }
 
 Moment Customers::now() const { return std::chrono::duration_cast<Moment>(clock_.ticks - began_); }
@@ -84,6 +85,7 @@ void Customers::act() {
     if (!lines_.empty() && draw(5) == 0) return lines_[draw(lines_.size())].act();
     if (!timetables_.empty() && draw(16) == 0) return timetables_.front().act();
     if (webhook_ && draw(16) == 0) return webhook_->act();
+    if (small_tenant_ && draw(16) == 0) return small_tenant_->act();
     auto& shop = shops_[draw(shops_.size())];
     shop.is_open() ? act_in(shop) : shop.open();
 }
@@ -114,6 +116,7 @@ bool Customers::drain() {
     for (auto& line : lines_) all &= line.drain();
     for (auto& timetable : timetables_) all &= timetable.drain();
     if (webhook_) all &= webhook_->drain();
+    if (small_tenant_) all &= small_tenant_->drain();
     return all;
 }
 
@@ -126,6 +129,7 @@ std::optional<std::string> Customers::verdict(bool drained) const {
         if (auto wrong = timetable.verdict(drained)) return wrong;
     if (webhook_)
         if (auto wrong = webhook_->verdict(drained)) return wrong;
+    if (small_tenant_ && small_tenant_->problem()) return small_tenant_->problem();
     for (const auto& clerk : clerks_)
         if (clerk.problem()) return clerk.problem();
     return {};
@@ -142,6 +146,7 @@ std::vector<broker::MessageId> Customers::ended() const {
 
 Customers::Counts Customers::counts() const {
     auto counts = counts_;
+    if (small_tenant_) counts.over_quota = small_tenant_->refusals();
     for (const auto& shop : shops_) {
         const auto seen = shop.counts();
         counts.sent += seen.acknowledged;

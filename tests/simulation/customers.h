@@ -7,6 +7,7 @@
 #include "tests/simulation/clerk.h"
 #include "tests/simulation/line.h"
 #include "tests/simulation/shop.h"
+#include "tests/simulation/small_tenant.h"
 #include "tests/simulation/timetable.h"
 #include "tests/simulation/webhook.h"
 
@@ -34,7 +35,7 @@ public:
 
     struct Counts {
         std::uint64_t answered = 0, lost = 0, sent = 0, received = 0, deleted = 0;
-        std::uint64_t sent_after_purges = 0;
+        std::uint64_t sent_after_purges = 0, over_quota = 0;
     };
     Counts counts() const;
     std::uint64_t hash() const { return hash_; }  // of everything that was answered
@@ -66,6 +67,7 @@ private:
     std::deque<Line> lines_;
     std::deque<Timetable> timetables_;
     std::optional<Webhook> webhook_;
+    std::optional<SmallTenant> small_tenant_;
     bool spares_ = false;
     Steady wrong_from_, wrong_to_;  // the clocks
     Counts counts_;

@@ -32,6 +32,21 @@ private:
     std::uint64_t state_;
 };
 
+/// The Command::caller of an operator.
+inline const std::string& owner_caller() {
+    static const auto caller = "127.0.0.1:1 " + std::string(owner_key_id);
+    return caller;
+}
+
+/// Returns the usage of the first namespace.
+inline Usage usage_in(State& state, Stamp now) {
+    Query query{Namespace{1}, ListNamespaces{"1"}};
+    query.key = owner_key_id;
+    const auto answer = state.ask(query, now);
+    REQUIRE(answer);
+    return std::get<NamespaceList>(*answer).namespaces.at(0).usage;
+}
+
 /// `ranked`: the queues have priorities, fairness or both. It needs a seed that 3 does not divide.
 enum class Order : std::uint8_t { plain, ranked };
 
@@ -76,6 +91,16 @@ public:
             step();
             look_at_flush();
         }
+        if (has_more_) compare_usage();
+        return difference_;
+    }
+
+    /// The same with bodies of many sizes, under a quota that some sends must exceed.
+    std::string differs_under_quota(int steps) {
+        has_quota_ = true;
+        run(SetNamespace{"1", {}, {.stored_bytes = 1'500}});
+        differs(steps);
+        if (over_quota_ < 10) note("hardly a send was refused", Tick{});
         return difference_;
     }
 
@@ -130,6 +155,18 @@ private:
 
     void settle() {
         while (state_->next_due() && *state_->next_due() <= now_) run(Tick{});
+    }
+
+    /// Usage follows expiry only once ticks have swept. Setting attributes makes that due at once.
+    void compare_usage() {
+        std::vector<std::string> all;
+        for (const auto& [name, queue] : model_.queues()) all.push_back(name);
+        for (const auto& name : all) run(SetQueueAttributes{name, {}});
+        settle();
+        const auto usage = usage_in(*state_, now_);
+        compare("stored bytes", std::to_string(usage.stored_bytes),
+                std::to_string(model_.stored_bytes()), Tick{});
+        compare("queues", std::to_string(usage.queues), std::to_string(all.size()), Tick{});
     }
 
     void step() {
@@ -269,7 +306,9 @@ private:
     }
     void send(const char* name) {
         if (random_.below(6) == 0) return send_again(name);
-        const std::vector<std::string_view> bodies(1 + random_.below(16), "body");
+        std::vector<std::string_view> bodies(1 + random_.below(16), "body");
+        if (has_quota_)
+            for (auto& body : bodies) body = std::string_view(secret).substr(random_.below(32));
         const auto wait = random_.below(4) == 0 ? static_cast<std::int64_t>(random_.below(90)) : 0;
         Send command{name, name == in_groups ? 0 : wait, {}, bodies};
         if (has_more_ && random_.below(4) != 0)
@@ -310,13 +349,17 @@ private:
 
     /// What it delivered, if anything.
     std::vector<Delivery> run(const Action& action) {
+        if (has_quota_ && !bodies_of(action).empty()) compare_usage();
+        const bool is_operators = std::holds_alternative<SetNamespace>(action);
+        const auto caller = is_operators ? std::string_view(owner_caller()) : std::string_view();
         std::string bytes;
-        encode(Command{Namespace{1}, action}, bytes);
+        encode(Command{Namespace{1}, action, caller}, bytes);
         ++index_;
         const auto outcome = apply(*state_, bytes, now_, index_);
         if (cut_) since_cut_.push_back({bytes, now_, index_});
         const auto expected = model_.apply(action, now_, LogIndex{index_}, outcome);
         note_handles(outcome);
+        over_quota_ += refused(outcome) == Reason::queue_full ? 1 : 0;
         compare("reply", describe(outcome), describe(expected), action);
         compare_queue(queue_of(action), action);
         if (const auto* receive = std::get_if<Receive>(&action)) check_ready(*receive, outcome);
@@ -508,7 +551,9 @@ private:
     std::vector<Row> taken_;
     std::string difference_;
     bool has_more_ = false;  // than version 2 knows
-    Stamp run_due_{};        // of the schedule
+    bool has_quota_ = false;
+    int over_quota_ = 0;  // refused sends
+    Stamp run_due_{};     // of the schedule
 };
 
 }  // namespace cmq::broker::test

@@ -301,6 +301,7 @@ void ModelQueue::add_moved(const ModelMessage& message, const std::string& origi
     moved.reason = message.reason;
     moved.tried = message.receives;
     moved.is_moved = true;
+    moved.bytes = message.bytes;
     add(moved);
 }
 
@@ -369,6 +370,10 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
         format_ = raise->to;
         return Done{};
     }
+    if (const auto* set = std::get_if<SetNamespace>(&action); set && set->quotas.stored_bytes) {
+        bytes_max_ = static_cast<std::uint64_t>(*set->quotas.stored_bytes);
+        return actual;
+    }
     if (const auto* run = std::get_if<RunSchedule>(&action)) return on(*run, now, index);
     const auto found = queues_.find(std::string(queue_of(action)));
     if (found == queues_.end()) return refusal(Reason::queue_missing);
@@ -399,6 +404,13 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     }
     if (std::holds_alternative<DeleteQueue>(action)) queues_.erase(found);
     return Done{};
+}
+
+std::uint64_t Model::stored_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [name, queue] : queues_)
+        for (const auto& message : queue.messages) bytes += message.bytes;
+    return bytes;
 }
 
 Outcome Model::on(const CreateQueue& command, Stamp now) {
@@ -454,6 +466,9 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
     if (send.delay > 0 && delayed + count > options_.held_per_queue_max) {
         return refusal(Reason::too_many_held);
     }
+    auto bytes = bytes_max_ == UINT64_MAX ? 0 : stored_bytes();
+    for (const auto body : send.bodies) bytes += body.size();
+    if (bytes > bytes_max_) return refusal(Reason::queue_full);
     const Sent sent{MessageId{(7ULL << 53) | next_message_}, static_cast<std::uint32_t>(count),
                     false};
     for (std::uint32_t i = 0; i < sent.count; ++i) {
@@ -463,6 +478,7 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
         message.group = send.properties.group;
         message.until = message.eligible;
         message.priority = send.properties.priority;
+        if (format_ >= tenant_format) message.bytes = send.bodies[i].size();
         queue.add(message);
     }
     if (format_ < FormatVersion{2}) content.clear();

@@ -36,6 +36,7 @@ struct ModelMessage {
     std::uint32_t tried = 0;  // receives in that queue
     bool by_sqs = false;      // its latest receive had the rules of SQS
     std::vector<std::uint64_t> earlier_handles{};  // that still delete it
+    std::uint64_t bytes = 0;                       // that count against the quota
 
     bool ready() const { return phase == Phase::fresh || phase == Phase::returned; }
     bool held() const { return phase != Phase::fresh && phase != Phase::done; }
@@ -94,6 +95,7 @@ public:
     /// As State::apply; `actual` is what that answered: its handles are taken over.
     Outcome apply(const Action& action, Stamp now, LogIndex index, const Outcome& actual);
     const std::map<std::string, ModelQueue>& queues() const { return queues_; }
+    std::uint64_t stored_bytes() const;
 
 private:
     void pass(ModelQueue& queue, Stamp now);
@@ -118,6 +120,7 @@ private:
     std::uint64_t next_queue_ = 1;
     std::uint64_t next_message_ = 1;
     FormatVersion format_ = oldest_format;
+    std::uint64_t bytes_max_ = UINT64_MAX;
     struct Schedule {
         std::string queue;
         Stamp next{};
