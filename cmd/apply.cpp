@@ -170,7 +170,7 @@ Status check_endpoint(client::Client& client, const std::string& to) {
     options.to = url->secure ? "https" : "http";
     options.to += to.substr(to.find("://"));
     auto tried = client.topics().subscribe("none-" + hex_encode(random_bytes(16)), "all", options);
-    return !tried && tried.error().code == Code::forbidden ? tried : Status();
+    return !tried && tried.error().message.ends_with("(10630)") ? tried : Status();
 }
 
 /// The names of queues, of topics, or of the subscriptions of one topic. The broker does not tell

@@ -38,7 +38,11 @@ Result<Inventory> look(client::Client& client) {
     for (auto& queue : CMQ_TRY(client.all_queues("", client::Client::Counts::wanted)))
         view.queues[queue.name] = std::move(queue);
     for (auto& topic : CMQ_TRY(client.topics().all(""))) view.topics[topic.name] = topic.id;
-    view.cluster = CMQ_TRY(client.admin().cluster());
+    if (auto cluster = client.admin().cluster()) {
+        view.cluster = *std::move(cluster);
+    } else if (cluster.error().code != Code::forbidden) {  // Only operators see the nodes.
+        return tl::unexpected(cluster.error());
+    }
     const auto ready = client.admin().ready();
     if (!ready && ready.error().code != Code::unavailable) return tl::unexpected(ready.error());
     if (!ready) view.refuses = ready.error().message;
@@ -199,7 +203,8 @@ struct EventsCommand final : Command {
             "dead-letter (with the source queue); node-joined, -left, -down, -up, -behind and "
             "-in-sync; leader-elected (also after a restart); format-raised (all nodes run the new "
             "release); not-ready (with the reason why sends are refused); ready; broker-lost and "
-            "broker-back.");
+            "broker-back. Events of nodes need an operator's key, and dead-letter needs the right "
+            "to receive from that queue.");
         arguments.about(
             "Events are detected by polling, so an object that is created and deleted between two "
             "polls is not reported. Each event has the time of the poll, except that queue-created "

@@ -112,9 +112,8 @@ private:
     std::string stayed(const client::Moved& moved) const {
         if (moved.left_alone == 0) return {};
         return "; " + counted(moved.left_alone, "message") +
-               " left: sent here directly, or their queue no longer exists. To move them: cmq "
-               "queue "
-               "drain " +
+               " left: sent here directly, or their queue no longer exists, or this key may not "
+               "send to it. To move them: cmq queue drain " +
                queue + " QUEUE";
     }
 
@@ -160,7 +159,8 @@ private:
             const auto target = name.empty()
                                     ? Result<client::QueueDetails>(fail(Code::not_found, ""))
                                     : pass.client.queue(name);
-            if (!target && !name.empty() && !is_queue_missing(target.error()))
+            if (!target && !name.empty() && !is_queue_missing(target.error()) &&
+                target.error().code != Code::forbidden)
                 return tl::unexpected(target.error());
             (target ? all.count : all.left_alone) += count;
             if (target) where += "; " + std::to_string(count) + " to " + name;

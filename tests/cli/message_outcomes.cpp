@@ -64,8 +64,8 @@ TEST_SUITE("cli") {
         send({"failed", "no dead letter"});
         CHECK(good({"queue", "redrive", "failed", "--dry-run"}).out ==
               "would move 1 message; 1 to jobs; 1 message left: sent here directly, or their queue "
-              "no "
-              "longer exists. To move them: cmq queue drain failed QUEUE\n");
+              "no longer exists, or this key may not send to it. To move them: cmq queue drain "
+              "failed QUEUE\n");
         CHECK(peek("failed").size() == 2);
         CHECK(good({"queue", "redrive", "failed", "-o", "template={moved} {left}"}).out == "1 1\n");
         const auto again = Json::parse(good({"receive", "jobs", "-o", "ndjson"}).out);

@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "base/text.h"
+#include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
 
@@ -212,8 +213,10 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
     for (const auto id : core.dead_letter_sources.of(**reached))
         if (const auto& source = core.queues.at(id.value); !source.attributes.sqs_redrive)
             return refuse(Reason::dead_letters,
-                          '"' + source.name +
-                              "\" sends its dead letters to this queue: set another there "
+                          (permits(rights_of(core, context), Verb::inspect, source.name)
+                               ? '"' + source.name + '"'
+                               : "one that this key may not inspect") +
+                              " sends its dead letters to this queue: set another there "
                               "first, or none");
     core.track(**reached, {}, Happening::purged, "the queue was deleted");
     clear(core, **reached, context.now);

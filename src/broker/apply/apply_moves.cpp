@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
 
@@ -124,6 +125,11 @@ bool is_there(Store& store, Queue& queue, const Selected& selected) {
     if (sequence >= queue.next || next_block(queue, number) != number) return false;
     return !is_over(store, queue, sequence) &&
            store.blocks.get(queue.id(), number).stored(sequence).id == selected.id;
+}
+
+/// Returns where a dead letter goes back to; null: that is gone, or `rights` may not send there.
+Queue* way_back(Core& core, const Queue& queue, const Origin& origin, const Rights& rights) {
+    return permits(rights, Verb::send, origin.queue) ? source_of(core, queue, origin) : nullptr;
 }
 
 bool is_selection(const std::vector<Selected>& messages) {
@@ -367,6 +373,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
     if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
     const bool was_full = !has_room(queue, 1);
+    const auto rights = rights_of(core, context);
     Moved moved;
     auto looked_at = due_at_once_max;
     auto sequence = std::max(command.from, queue.floors.retention);
@@ -377,7 +384,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         if (sequence >= queue.next) break;
         if (is_over(core.store, queue, sequence)) continue;
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
-        auto* to = chosen || !origin ? chosen : source_of(core, queue, *origin);
+        auto* to = chosen || !origin ? chosen : way_back(core, queue, *origin, rights);
         const auto group = group_of(core.store, queue, sequence);
         if (to && !takes(*to, group)) {
             moved.full = to->name;
@@ -425,13 +432,14 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
     auto& queue = **reached;
     if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
     const bool was_full = !has_room(queue, 1);
+    const auto rights = rights_of(core, context);
     Moved moved;
     for (const auto& selected : command.messages) {
         if (!is_there(core.store, queue, selected)) continue;
         const auto sequence = selected.sequence.value;
         const auto origin =
             core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
-        auto* to = origin ? source_of(core, queue, *origin) : nullptr;
+        auto* to = origin ? way_back(core, queue, *origin, rights) : nullptr;
         if (to == nullptr) {
             ++moved.left_alone;
             continue;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/attributes.h"
 #include "broker/limits.h"
@@ -42,7 +43,11 @@ Outcome on(Core& core, const Context& context, const AddSchedule& command) {
 
 Outcome on(Core& core, const Context& context, const RemoveSchedule& command) {
     auto* schedule = core.schedules.find(context.space, command.name);
-    if (!schedule) return refuse(Reason::schedule_missing, "scheduleName");
+    const auto rights = rights_of(core, context);
+    if (!schedule || !permits(rights, Verb::inspect, schedule->view.queue))
+        return refuse(Reason::schedule_missing, "scheduleName");
+    if (auto refusal = check_rights(rights, {command.traits().needs, schedule->view.queue}))
+        return tl::unexpected(std::move(*refusal));
     core.tenants.drop_link(schedule->view.id);
     core.schedules.remove(*schedule);
     return Done{};

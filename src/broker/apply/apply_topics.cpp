@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "base/text.h"
+#include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/confirmation.h"
 #include "broker/limits.h"
@@ -328,6 +329,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         core.look_up(space_of(context.space, Kind::subscription), name_of(**topic, command.name));
     if (!found) return tl::unexpected(found.error());
     auto& subscription = *core.topics.subscription((*found)->id());
+    if (auto refusal = check_change(rights_of(core, context), command, subscription))
+        return tl::unexpected(std::move(*refusal));
     auto filter = subscription.filter;
     if (command.tags) filter.tags = copies_of(*command.tags);
     const auto type = core.topics.find((*topic)->id())->routes.type();
@@ -386,9 +389,15 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
 Outcome on(Core& core, const Context& context, const Unsubscribe& command) {
     const auto topic = look_up_topic(core, context, command.topic);
     if (!topic) return tl::unexpected(topic.error());
+    const auto name = name_of(**topic, command.name);
+    if (const auto* waiting = core.find(space_of(context.space, Kind::subscription), name))
+        if (const auto* subscription = core.topics.subscription(waiting->id()))
+            if (auto refusal =
+                    check_may_alter(rights_of(core, context), command.topic, *subscription))
+                return tl::unexpected(std::move(*refusal));
     const Context of_waiting{space_of(context.space, Kind::subscription), context.now,
                              context.index, context.slot};
-    return on(core, of_waiting, DeleteQueue{name_of(**topic, command.name)});
+    return on(core, of_waiting, DeleteQueue{name});
 }
 
 Outcome on(Core& core, const Context& context, const Settle& settle) {

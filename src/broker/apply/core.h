@@ -53,6 +53,7 @@ private:
 struct Listing {
     std::vector<Queue*> all, matches;
     std::string search;
+    Rights rights{};  // of the key that searched
 };
 struct NamespaceQueues {
     std::int64_t count = 0;

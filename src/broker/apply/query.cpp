@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "broker/apply/apply_tenants.h"
+#include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/confirmation.h"
 #include "broker/limits.h"
@@ -23,29 +24,33 @@ bool contains_ignoring_case(std::string_view text, std::string_view part) {
     return false;
 }
 
-Outcome on(Core& core, Namespace space, Stamp, const ListSchedules&) {
+Outcome on(Core& core, Namespace space, Stamp, const ListSchedules&, const Rights& rights) {
     ScheduleList list;
     for (const auto& [id, schedule] : core.schedules.all())
-        if (space == Namespace{} || schedule.view.space == space)
+        if ((space == Namespace{} || schedule.view.space == space) &&
+            permits(rights, Verb::inspect, schedule.view.queue))
             list.schedules.push_back(schedule.view);
     return list;
 }
 
-Outcome on(Core& core, Namespace space, Stamp, const ListSchedulePage& question) {
+Outcome on(Core& core, Namespace space, Stamp, const ListSchedulePage& question,
+           const Rights& rights) {
     const auto most = std::min(question.limit, schedule_page_max);
     ScheduleList list;
     std::uint64_t position = 0;
     for (const auto& [id, schedule] : core.schedules.all()) {
         if (list.schedules.size() == most) break;
-        if (schedule.view.space == space && position++ >= question.offset)
+        if (schedule.view.space == space && permits(rights, Verb::inspect, schedule.view.queue) &&
+            position++ >= question.offset)
             list.schedules.push_back(schedule.view);
     }
     return list;
 }
 
-/// Returns the queues whose names contain `search`, in the order in which clients see them. The
-/// result is cached, so that reading all pages takes linear time.
-const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_view search) {
+/// Returns the queues that `rights` may inspect and whose names contain `search`, in the order in
+/// which clients see them. The result is cached, so that reading all pages takes linear time.
+const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_view search,
+                                    const Rights& rights) {
     static const std::vector<Queue*> none;
     constexpr auto longest = topic_name_bytes_max + 1 + plain_name_bytes_max;
     const auto entry = core.queues_of.find(space);
@@ -60,22 +65,25 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
             return std::tie(a->created, a->name) < std::tie(b->created, b->name);
         });
     }
-    if (search.empty()) return listing.all;
-    if (search != listing.search) {
+    if (search.empty() && rights.allows(Verb::inspect, "*")) return listing.all;
+    if (search != listing.search || rights != listing.rights) {
         listing.search = search;
+        listing.rights = rights;
         listing.matches.clear();
         for (auto* queue : listing.all)
-            if (contains_ignoring_case(queue->name, search)) listing.matches.push_back(queue);
+            if (contains_ignoring_case(queue->name, search) &&
+                permits(rights, Verb::inspect, queue->name))
+                listing.matches.push_back(queue);
     }
     return listing.matches;
 }
 
-Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question) {
+Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question, const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
     const auto& to = question.dead_letters_to;
     if (!to.empty() && !core.find(space, to))
         return refuse(Reason::queue_missing, "deadLetterQueueName");
-    const auto& matches = find_all(core, space, question.search);
+    const auto& matches = find_all(core, space, question.search, rights);
     std::vector<Queue*> sources;
     if (!to.empty())
         for (auto* queue : matches)
@@ -102,9 +110,10 @@ Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
     return core.store.blocks.get(queue.id(), *fresh / block_messages).stored(*fresh).born;
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question) {
+Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
+           const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
-    const auto& found = find_all(core, space, question.search);
+    const auto& found = find_all(core, space, question.search, rights);
     QueuesCounted answer;
     answer.total = found.size();
     const auto most = std::min<std::uint64_t>(question.limit, queue_counts_max);
@@ -246,9 +255,10 @@ Outcome list_of_topic(Core& core, Namespace space, const ListSubscriptions& ques
 }
 
 /// The same for all topics.
-SubscriptionList list_of_all_topics(Core& core, Namespace space,
-                                    const ListSubscriptions& question) {
-    const auto& found = find_all(core, space_of(space, Kind::subscription), question.search);
+SubscriptionList list_of_all_topics(Core& core, Namespace space, const ListSubscriptions& question,
+                                    const Rights& rights) {
+    const auto& found =
+        find_all(core, space_of(space, Kind::subscription), question.search, rights);
     SubscriptionList list;
     list.total = found.size();
     const auto most = std::min<std::uint64_t>(question.limit, queue_counts_max);
@@ -258,8 +268,9 @@ SubscriptionList list_of_all_topics(Core& core, Namespace space,
     return list;
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const ListSubscriptions& question) {
-    auto list = question.topic.empty() ? Outcome{list_of_all_topics(core, space, question)}
+Outcome on(Core& core, Namespace space, Stamp now, const ListSubscriptions& question,
+           const Rights& rights) {
+    auto list = question.topic.empty() ? Outcome{list_of_all_topics(core, space, question, rights)}
                                        : list_of_topic(core, space, question);
     if (!list) return list;
     for (auto& item : std::get<SubscriptionList>(*list).subscriptions) {
@@ -277,19 +288,21 @@ struct Page {
 };
 
 /// The queues, topics or subscriptions that have one of the given names.
-Page named(Core& core, Namespace space, const Describe& question) {
+Page named(Core& core, Namespace space, const Describe& question, const Rights& rights) {
     const auto prefix =
         question.kind == Kind::subscription ? std::string(question.topic) + '.' : std::string();
     Page page;
     for (const auto name : question.names) {
         const auto* found = core.find(space_of(space, question.kind), prefix + std::string(name));
-        if (!found || page.total++ < question.offset || page.ids.size() >= question.limit) continue;
+        if (!found || !permits(rights, Verb::inspect, found->name)) continue;
+        if (page.total++ < question.offset || page.ids.size() >= question.limit) continue;
         page.ids.push_back(found->id());
     }
     return page;
 }
 
-tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& question) {
+tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& question,
+                                   const Rights& rights) {
     const auto& [kind, topic, search, names, offset, limit] = question;
     Page page;
     if (kind == Kind::subscription) {
@@ -300,7 +313,8 @@ tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& 
         for (const auto& each : found.subscriptions) page.ids.push_back(each.id);
         return page;
     }
-    const auto list = on(core, space_of(space, kind), {}, ListQueues{search, offset, limit});
+    const auto list =
+        on(core, space_of(space, kind), {}, ListQueues{search, offset, limit}, rights);
     if (!list) return tl::unexpected(list.error());
     const auto& found = std::get<QueueList>(*list);
     page.total = found.total;
@@ -308,12 +322,12 @@ tl::expected<Page, Refusal> listed(Core& core, Namespace space, const Describe& 
     return page;
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const Describe& question) {
+Outcome on(Core& core, Namespace space, Stamp now, const Describe& question, const Rights& rights) {
     if (question.kind == Kind::subscription)
         if (const auto topic = look_up_topic(core, space, question.topic); !topic)
             return tl::unexpected(topic.error());
-    const auto page =
-        question.names.empty() ? listed(core, space, question) : named(core, space, question);
+    const auto page = question.names.empty() ? listed(core, space, question, rights)
+                                             : named(core, space, question, rights);
     if (!page) return tl::unexpected(page.error());
     Described all;
     all.total = page->total;
@@ -515,6 +529,21 @@ Outcome on(Core& core, Namespace, Stamp, const ListNodes&) {
     return NodeList{core.directory.nodes()};
 }
 
+/// Answers a question about queues and topics with what the caller's key may see.
+template <class Asked>
+Outcome answer_for_key(Core& core, const Query& query, Stamp now, const Asked& question) {
+    const auto rights = rights_of(core, query.key, now);
+    if (!rights) return refuse(Reason::key_refused);
+    Outcome outcome;
+    if constexpr (requires { on(core, query.space, now, question, *rights); }) {
+        outcome = on(core, query.space, now, question, *rights);  // It is a list.
+    } else {
+        outcome = on(core, query.space, now, question);
+    }
+    if (outcome) hide_forbidden(*outcome, *rights);
+    return outcome;
+}
+
 }  // namespace
 
 Outcome answer(Core& core, const Query& query, Stamp now) {
@@ -525,7 +554,7 @@ Outcome answer(Core& core, const Query& query, Stamp now) {
             } else if constexpr (std::is_same_v<Asked, ListKeys>) {
                 return list_keys(core, query.key, now, question);
             } else {
-                return on(core, query.space, now, question);
+                return answer_for_key(core, query, now, question);
             }
         },
         query.question);
