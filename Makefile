@@ -78,6 +78,7 @@ help:
 	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
 	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
 	  'make test-package   unpack those files and run them' \
+	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
 	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline)' \
 	  'make asan tsan  all tests under a sanitizer' \
