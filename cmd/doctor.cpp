@@ -511,6 +511,33 @@ Status check_schedules(client::Client& client, Findings& findings) {
     return {};
 }
 
+/// Keys of a file that are in the default namespace are operators, as they always were. One is
+/// needed; where there are more, most of them are probably those of applications.
+/// errors  as the questions to the broker.
+Status check_keys(client::Client& client, Findings& findings) {
+    const auto listed = CMQ_TRY(client.tenants().keys());
+    Findings ignored;
+    for (const auto& warning : listed.warnings)
+        ignored.push_back(
+            {"key-not-in-force", warning,
+             "clients that rely on it are refused, or have other rights",
+             "cmq key list   # change the key by command, or correct the file and reload"});
+    add_some(std::move(ignored), "cmq key list", findings);
+    std::vector<std::string> operators;
+    for (const auto& view : listed.keys)
+        if (view.is_from_file && view.key.enabled &&
+            view.key.rights.role == broker::Role::cluster_operator)
+            operators.push_back(view.key.id);
+    if (operators.size() < 2) return {};
+    findings.push_back({"keys-too-wide",
+                        std::to_string(operators.size()) +
+                            " keys from a file are operators, such as " + operators.back(),
+                        "each of them controls the cluster, and can read every namespace",
+                        "cmq key set " + shell_word(operators.back()) +
+                            " --allow 'send:QUEUE'   # or to keep it: --role operator"});
+    return {};
+}
+
 const std::vector<Column> doctor_columns{
     {"finding", "FINDING"}, {"what", "WHAT"}, {"why", "WHY"}, {"remedy", "REMEDY"}};
 
@@ -538,7 +565,7 @@ struct Doctor final : Command {
         arguments.about(
             "Checks the user's settings, each node (address, certificate, clock, disk, open files, "
             "release), the cluster (replicas, zones, endpoints that belong to another cluster), "
-            "and queues, subscriptions and schedules. It changes nothing. An HTTP or HTTPS "
+            "queues, subscriptions, schedules and keys. It changes nothing. An HTTP or HTTPS "
             "endpoint is required; TCP endpoints in the same list are also tested. The exit status "
             "is 0 if no problem is found and 1 otherwise.");
         arguments.about(
@@ -614,7 +641,9 @@ private:
         const auto queues = CMQ_TRY(client.all_queues("", wanted));
         check_queues(queues, client.broker_time(), idle, findings);
         CMQ_TRY(check_subscriptions(client, findings));
-        return check_schedules(client, findings);
+        CMQ_TRY(check_schedules(client, findings));
+        if (cluster.format_version < broker::tenant_format.value) return {};
+        return check_keys(client, findings);
     }
 
     /// Asks the nodes that the settings do not name, or name by another address.

@@ -604,6 +604,8 @@ struct Serve final : Command {
         options.key = setup.key;
         options.ca_file = setup.ca_file;
         options.keys = CMQ_TRY(dev_keys(options.data));
+        if (const auto joined = node::joined_keys_file(data); CMQ_TRY(files->exists(joined)))
+            options.read_keys = [joined] { return config::read_keys(joined); };
         options.https_port = node::default_port;
         options.http_port = node::default_port + 1;
         options.tcp_port = node::default_port + 2;
@@ -721,7 +723,7 @@ struct Serve final : Command {
         }
     }
 
-    /// Reads certificates again, and logs which other settings were changed and need a restart.
+    /// Reads certificates and keys again, and logs which other settings need a restart.
     /// Writes no certificate: one that somebody put there is theirs.
     void reload(node::Node& node) const {
         service.reloading();

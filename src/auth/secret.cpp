@@ -6,15 +6,12 @@
 #include "base/text_input.h"
 
 namespace cmq::auth {
-namespace {
 
 /// A value that has nothing else must not become empty, which anybody could guess.
 std::string_view without_framing(std::string_view text) {
     const auto value = bare_value(text);
     return value.empty() ? text : value;
 }
-
-}  // namespace
 
 Secret::Secret(std::string secret_key, std::string token)
     : secret_key_(without_framing(secret_key)), token_(without_framing(token)) {

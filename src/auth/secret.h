@@ -15,6 +15,9 @@
 
 namespace cmq::auth {
 
+/// Returns a secret or token without a byte order mark and line ends around it.
+std::string_view without_framing(std::string_view text);
+
 /// A secret key and its token. All versions of a key share it. Any thread.
 ///
 /// A byte order mark or line end around either is not part of it. Clients that read the same file

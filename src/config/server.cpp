@@ -50,6 +50,9 @@ const std::vector<FieldOf<Entry>>& key_fields() {
              entry.credential.space.value = CMQ_TRY(parse_whole(text));
              if (entry.credential.space.value == 0)
                  return fail(Code::invalid, "namespaces count from 1");
+             if (entry.credential.space > broker::namespace_max)
+                 return fail(Code::invalid, "the highest namespace is " +
+                                                std::to_string(broker::namespace_max.value));
              return {};
          }},
         {"enabled",
@@ -539,7 +542,8 @@ Result<node::Options> parse_server(std::string_view text, const fs::path& file) 
          {&options.data, &options.certificate, &options.key, &options.ca_file, &options.ca_key_file,
           &options.secrets_file, &options.push.ca_file, &options.push.proxy_credentials_file})
         if (!relative->empty()) *relative = (folder / *relative).lexically_normal();
-    options.keys = CMQ_TRY(read_keys(folder / draft.keys_file));
+    options.read_keys = [keys = folder / draft.keys_file] { return read_keys(keys); };
+    options.keys = CMQ_TRY(options.read_keys());
     if (!options.secrets_file.empty()) CMQ_TRY(check_private(options.secrets_file));
     options.push.proxy_credentials = CMQ_TRY(read_proxy_credentials(options.push));
     return std::move(draft.options);

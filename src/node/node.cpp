@@ -93,6 +93,7 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     CMQ_TRY(check_place({options.peer_address, options.advertise, options.zone}));
     auto parts = std::make_unique<Parts>(std::move(options));
     CMQ_TRY(parts->start_neighbours());
+    parts->open_keys();
     CMQ_TRY(parts->start_engine());
     CMQ_TRY(parts->start_listeners());
     return std::unique_ptr<Node>(new Node(std::move(parts)));
@@ -143,6 +144,27 @@ void Node::Parts::on_removed(raft::NodeId by) {
     if (options.on_removed) options.on_removed();
 }
 
+void Node::Parts::open_keys() {
+    keys = std::make_unique<Keys>(Keys::Options{.self = identity.node,
+                                                .file = options.keys,
+                                                .declares = !options.only_copies,
+                                                .root_keys = [this] { return secrets.root_keys(); },
+                                                .on_change = [this] { end_revoked(); }},
+                                  clock);
+}
+
+/// Ends the long polls and the TCP connections of keys that cannot be used any more.
+void Node::Parts::end_revoked() {
+    if (phase != Phase::serving) return;
+    engine->recheck();
+    const auto is_revoked = [this](const net::ClientSession& session) {
+        return !keys->keyring().latest(static_cast<const server::Session&>(session).key);
+    };
+    for (const auto& listener : listeners)
+        if (listener.server && listener.speaks == net::Speaks::packets)
+            listener.server->end_sessions(is_revoked);
+}
+
 Status Node::Parts::start_engine() {
     engine::Options engine_options;
     engine_options.directory = options.data;
@@ -176,6 +198,7 @@ Status Node::Parts::start_engine() {
         pushing->know(directory);
         if (neighbours) neighbours->know(std::move(directory));
     };
+    engine_options.on_tenants = std::bind_front(&Keys::know, keys.get());
     options.push.private_networks |= options.dev;
     pushing = CMQ_TRY(Pushing::open(options.push, clock));
     engine_options.on_push = [this](engine::PushNews news) { pushing->hear(std::move(news)); };
@@ -192,18 +215,18 @@ Status Node::Parts::start_engine() {
 }
 
 Status Node::Parts::start_listeners() {
-    auth::Credentials credentials;
-    for (const auto& key : options.keys) credentials.add(key);
-    keyring.replace(std::move(credentials));
+    const auto& keyring = keys->keyring();
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
+    keys->start(*router, *engine);
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
                                       const engine::Continuation& done) { on_own(call, done); },
                                [this](std::chrono::milliseconds pause, std::function<void()> task) {
                                    loops->post_after(pause, std::move(task));
-                               }},
+                               },
+                               std::bind_front(&KeyCalls::serve, key_calls())},
         clock, *router, *api_figures);
     api = std::make_unique<server::HttpApi>(
         server::HttpApi::Options{
@@ -246,8 +269,9 @@ Status Node::Parts::start_listeners() {
 /// Whether it can store messages; an error says why not.
 Status Node::Parts::ready() const {
     auto can = engine->ready();
+    if (can) return keys->ready();
     if (can && neighbours) return neighbours->seeds().ready();
-    if (can || !neighbours || can.error().code != Code::unavailable) return can;
+    if (!neighbours || can.error().code != Code::unavailable) return can;
     if (const auto nodes = neighbours->unreached(); !nodes.empty())
         can.error().message += "; not connected to " + nodes;
     return can;
@@ -311,6 +335,7 @@ void Node::Parts::tell_where_we_are() {
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
         if (tcp_routes.hear(request) || check_backs->hear(request))
             return void(reply.send(std::string()));
+        if (key_calls().hear(request, reply)) return;
         router->on_call(std::move(request), reply);
     });
     tcp_routes.announce(*loops, *neighbours);
@@ -435,7 +460,7 @@ Status Node::Parts::renew() {
 /// clients.
 void Node::Parts::stop() {
     if (phase == Phase::stopped) return;
-    const bool serves = std::exchange(phase, Phase::stopped) == Phase::serving;
+    const bool serves = phase.exchange(Phase::stopped) == Phase::serving;
     recurring.reset();
     if (serves && pushing) pushing->retire(retire_time);
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
@@ -445,6 +470,7 @@ void Node::Parts::stop() {
     if (neighbours) neighbours->take_no_calls();
     if (pushing) pushing->stop();
     if (router) router->stop();
+    if (keys) keys->stop();
     if (engine) engine->stop();
     if (router) router->refuse_polls();  // no new ones are forwarded now
     // A removed node has no leader for what it holds, but may still get answers that are under way.
@@ -536,7 +562,17 @@ Status Node::create_queue(const std::string& name) {
                     "\": " + protocol::wire_error(made.outcome.error()).text);
 }
 
-Status Node::reload() { return parts_->reload(); }
+Status Node::reload() {
+    auto certificates = parts_->reload();
+    if (const auto& read_keys = parts_->options.read_keys) {
+        auto file = read_keys();
+        if (file) parts_->keys->redeclare(*std::move(file));
+        if (!file && certificates) return tl::unexpected(file.error());
+        if (!file) certificates.error().message += "; " + file.error().message;
+    }
+    return certificates;
+}
+
 Status Node::renew() { return parts_->renew(); }
 void Node::stop() { parts_->stop(); }
 

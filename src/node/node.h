@@ -46,7 +46,8 @@ public:
     /// Creates a queue in the namespace of the first key. A queue that exists stays as it is.
     /// errors  invalid: the name; unavailable: there is no leader.
     Status create_queue(const std::string& name);
-    Status reload();  // certificates; the old ones stay when the new are bad
+    /// Reads the certificates and the file of keys again; the old ones stay when the new are bad.
+    Status reload();
     /// Replaces certificates that expire soon. Call it regularly, but not while `reload` runs.
     Status renew();
 

@@ -19,6 +19,8 @@
 #include "net/loops.h"
 #include "net/server.h"
 #include "net/tls.h"
+#include "node/key_calls.h"
+#include "node/keys.h"
 #include "node/metrics_page.h"
 #include "node/neighbours.h"
 #include "node/node.h"
@@ -42,6 +44,9 @@ struct Node::Parts {
     ~Parts() { stop(); }  // also after a start that failed halfway
 
     Status start_neighbours();
+    void open_keys();
+    void end_revoked();
+    KeyCalls key_calls() { return {*keys, *router, neighbours.get(), clock}; }
     Status start_engine();
     void on_removed(raft::NodeId by);
     Status renew_node_certificate();
@@ -75,7 +80,7 @@ struct Node::Parts {
     std::optional<cluster::DirectoryLock> lock;
     cluster::Identity identity;
     Secrets secrets{*files, options, clock};
-    auth::Keyring keyring;
+    std::unique_ptr<Keys> keys;
     metrics::Registry registry;
     std::unique_ptr<net::Loops> loops;
     std::unique_ptr<Neighbours> neighbours;  // none: alone
@@ -110,7 +115,7 @@ struct Node::Parts {
     TcpRoutes tcp_routes{clock};
     std::optional<std::uint16_t> port_of(std::string_view name) const;
     enum class Phase { starting, serving, stopped };
-    Phase phase = Phase::starting;
+    std::atomic<Phase> phase = Phase::starting;
     std::atomic<bool> is_removed = false;  // from its cluster
 };
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "auth/verify.h"
+#include "base/result.h"
 #include "cluster/route/rate_limit.h"
 #include "net/server.h"
 #include "raft/options.h"
@@ -44,9 +45,11 @@ struct Options {
     std::string peer;  // host:port of another node, if all have moved; empty: none
     raft::Copies copies = raft::Copies::in_sync;
     bool dev = false;
-    bool remote_queue_metrics = false;  // /metrics names queues to other machines, too
-    bool only_copies = false;           // gets no vote, and no answer waits for it: for a backup
-    std::vector<auth::Credential> keys;
+    bool remote_queue_metrics = false;   // /metrics names queues to other machines, too
+    bool only_copies = false;            // gets no vote, and no answer waits for it: for a backup
+    std::vector<auth::Credential> keys;  // of the file, at the start
+    /// Reads that file again. Empty: the keys are not from a file.
+    std::function<Result<std::vector<auth::Credential>>()> read_keys;
     std::chrono::seconds timestamp_window{300};         // 0: any timestamp is taken
     std::chrono::seconds amazon_timestamp_window{900};  // the same for SQS and SNS
     unsigned loops = 2;                                 // threads that own connections

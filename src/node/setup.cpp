@@ -60,8 +60,8 @@ Result<bool> has_key(store::Files& files, const Setup& setup, const fs::path& id
 }
 
 Status make_key(store::Files& files, const Setup& setup, const fs::path& id_file) {
-    CMQ_TRY(write_whole(files, setup.secret_key_file, random_word(32) + "\n"));
-    return write_whole(files, id_file, "AKID" + random_word(32) + "\n");
+    CMQ_TRY(write_whole(files, setup.secret_key_file, new_secret_key() + "\n"));
+    return write_whole(files, id_file, new_key_id() + "\n");
 }
 
 Status make_certificates(store::Files& files, const Setup& setup, const fs::path& ca_key,
@@ -119,6 +119,9 @@ Result<std::vector<std::uint16_t>> read_port_numbers(store::Files& files, const 
 }
 
 }  // namespace
+
+std::string new_key_id() { return "AKID" + random_word(32); }
+std::string new_secret_key() { return random_word(32); }
 
 std::vector<std::string> certificate_names(const std::string& listen,
                                            const std::vector<std::string>& more) {

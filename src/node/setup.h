@@ -41,6 +41,10 @@ std::vector<std::string> certificate_names(const std::string& listen,
 Result<Setup> set_up(store::Files& files, const std::filesystem::path& directory,
                      const std::vector<std::string>& names, Stamp now);
 
+/// Both are random, in the form that the SDKs expect.
+std::string new_key_id();
+std::string new_secret_key();
+
 inline constexpr std::uint16_t default_port = 7800;
 
 struct StoredPorts {

@@ -90,6 +90,20 @@ decltype(cluster::Call::what) routed(What& what) {
     return request;
 }
 
+template <class... Kinds, class Variant>
+bool holds_one_of(const Variant& variant) {
+    return (std::holds_alternative<Kinds>(variant) || ...);
+}
+
+bool is_about_tenants(const cluster::Call& call) {
+    using namespace broker;
+    if (const auto* query = std::get_if<Query>(&call.what))
+        return holds_one_of<ListKeys, ListNamespaces>(query->question);
+    const auto* command = std::get_if<Command>(&call.what);
+    return command && holds_one_of<CreateKey, SetKey, RotateKey, DeleteKey, CreateNamespace,
+                                   SetNamespace, DeleteNamespace>(command->action);
+}
+
 /// Null: the call neither creates nor changes a queue.
 broker::AttributeChanges* attribute_changes_in(decltype(protocol::Call::what)& what) {
     auto* command = std::get_if<broker::Command>(&what);
@@ -222,6 +236,8 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
             router.format() >= broker::jobs_format || broker::exceeds_cmq_ranges(*changes);
     exchange->set_call(
         {routed(what), call.polling_wait, request.remote, request.client->id, request.client});
+    if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
+        return options_.on_tenants(*exchange->call(), done);
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));

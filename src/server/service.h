@@ -94,6 +94,8 @@ struct ServiceOptions {
     /// Answers once, on any thread.
     std::function<void(const OwnCall& call, const engine::Continuation& done)> on_own;
     std::function<void(std::chrono::milliseconds pause, std::function<void()> task)> later;
+    /// Takes the calls about keys and namespaces. Answers once, on any thread.
+    std::function<void(cluster::Call call, engine::Continuation done)> on_tenants{};
 };
 
 /// Any thread. Outlives the servers whose requests it gets.

@@ -1,0 +1,54 @@
+// node/key_table.h: builds a node's table of keys from the replicated state and its file of keys.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "auth/root_keys.h"
+#include "auth/verify.h"
+#include "broker/tenants.h"
+
+namespace cmq::node {
+
+/// The `purpose` under which the token of a key is sealed; that of its secret is the id itself.
+std::string token_purpose(std::string_view id);
+
+/// One thread at a time.
+class KeyTableBuilder {
+public:
+    struct Sources {
+        const broker::TenantsView& tenants;
+        const std::vector<auth::Credential>& file;
+        bool is_imported;  // the state has taken in `file`, which then adds no keys
+        const auth::RootKeys& root_keys;
+        Stamp now;
+    };
+    struct Built {
+        auth::Credentials table{};
+        std::optional<Stamp> next_expiry{};     // then the table must be built again
+        std::vector<std::string> unreadable{};  // ids of keys whose secret does not decrypt
+    };
+
+    /// The new table shares all unchanged keys with `previous`, so that they do not become
+    /// outdated. Only secrets that are new are decrypted.
+    Built build(const Sources& sources, const auth::Credentials& previous);
+
+private:
+    struct Opened {
+        std::string sealed_secret{}, sealed_token{};
+        std::shared_ptr<const auth::Secret> secret{};
+    };
+
+    /// Returns null if the secret cannot be had.
+    std::shared_ptr<const auth::Secret> secret_of(const broker::KeyDefinition& key,
+                                                  const Sources& sources,
+                                                  const auth::Credentials& previous);
+
+    std::unordered_map<std::string, Opened> opened_;  // by id
+};
+
+}  // namespace cmq::node
