@@ -631,12 +631,19 @@ private:
                 {"not-ready", ready.error().message, "messages are refused meanwhile",
                  "cmq health --wait 30s   # start the other nodes; if all have new "
                  "addresses: cmq serve --peer; if they are lost for good: cmq repair --alone"});
-        auto cluster = CMQ_TRY(client.admin().cluster());
-        std::erase_if(cluster.nodes, [](const client::ClusterNode& node) {
-            return node.endpoint == engine::copier_endpoint;
-        });
-        check_cluster(cluster, findings);
-        if (cluster.nodes.size() > 1) ask_others(cluster, ca_file, deadline, pages, findings);
+        if (auto cluster = client.admin().cluster()) {
+            std::erase_if(cluster->nodes, [](const client::ClusterNode& node) {
+                return node.endpoint == engine::copier_endpoint;
+            });
+            check_cluster(*cluster, findings);
+            if (cluster->nodes.size() > 1) ask_others(*cluster, ca_file, deadline, pages, findings);
+        } else if (cluster.error().code == Code::forbidden) {
+            findings.push_back({"key-refused", "this key is not an operator's",
+                                "only the queues and topics that it may inspect are checked",
+                                "cmq key show"});
+        } else {
+            return tl::unexpected(cluster.error());
+        }
         using enum client::Client::Counts;
         const auto queues = CMQ_TRY(client.all_queues("", wanted));
         check_queues(queues, client.broker_time(), idle, findings);

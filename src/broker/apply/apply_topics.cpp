@@ -48,6 +48,18 @@ std::optional<Refusal> check(const Filter& filter, FilterType type) {
     return std::nullopt;
 }
 
+Filter changed_filter(const Core& core, Filter filter, const SetSubscription& command,
+                      FilterType type) {
+    if (command.tags) filter.tags = copies_of(*command.tags);
+    if (command.bindings && type != FilterType::tags)
+        filter.bindings = copies_of(*command.bindings);
+    filter.policy = std::string(command.policy.value_or(filter.policy));
+    filter.policy_of_body = command.policy_of_body.value_or(filter.policy_of_body);
+    if (command.policy)
+        filter.policy_has_paths = !filter.policy.empty() && core.format >= amazon_format;
+    return filter;
+}
+
 tl::expected<Queue*, Refusal> look_up_topic(Core& core, const Context& context,
                                             std::string_view name) {
     auto found = core.look_up(space_of(context.space, Kind::topic), name);
@@ -331,15 +343,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     auto& subscription = *core.topics.subscription((*found)->id());
     if (auto refusal = check_change(rights_of(core, context), command, subscription))
         return tl::unexpected(std::move(*refusal));
-    auto filter = subscription.filter;
-    if (command.tags) filter.tags = copies_of(*command.tags);
     const auto type = core.topics.find((*topic)->id())->routes.type();
-    if (command.bindings && type != FilterType::tags)
-        filter.bindings = copies_of(*command.bindings);
-    filter.policy = std::string(command.policy.value_or(filter.policy));
-    filter.policy_of_body = command.policy_of_body.value_or(filter.policy_of_body);
-    if (command.policy)
-        filter.policy_has_paths = !filter.policy.empty() && core.format >= amazon_format;
+    auto filter = changed_filter(core, subscription.filter, command, type);
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     auto to = command.to;
     if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;
