@@ -1,0 +1,415 @@
+"""Every action of every API against every set of verbs and each role, on granted, other and foreign names.
+
+Usage: rights.py HOST:PORT SECRET_ID SECRET_KEY 0, with the key of an operator of a broker in development.
+"""
+
+import base64
+import collections
+import itertools
+import json
+import re
+import sys
+import time
+import urllib.request
+
+from rights_clients import Key
+from tcp import message
+
+host = sys.argv[1]
+operator = Key(*sys.argv[1:4])
+numbers = itertools.count(1)
+failures = []
+receipts = collections.defaultdict(str)  # of SQS, by queue
+
+SEND, RECEIVE, MANAGE = {"send"}, {"receive"}, {"manage"}
+INSPECT, ANY_KEY = {"inspect"}, set()
+ADMIN, OPERATOR = {"admin"}, {"operator"}
+REFUSALS = {"CMQ": 10461, "CMQ over TCP": 10461, "TCP": 10461, "cmq-3.0": "UnauthorizedOperation",
+            "tdmq-3.0": "UnauthorizedOperation", "SQS": "403 AccessDeniedException", "SNS": "403 AuthorizationError"}
+
+# `ask` takes a key and a name. With the rights, the answer has one of `errors`; None is success.
+# `on` is what an allowed call gets: the shared name, one with objects of its own, or a free one.
+Row = collections.namedtuple("Row", "api action needs ask errors on")
+rows = []
+
+
+def filled(value, name):
+    """@ stands for the name, # for a new number, and $ for a receipt handle of SQS."""
+    text = json.dumps(value).replace("@", name).replace("$", receipts[name])
+    return json.loads(text.replace("#", str(next(numbers))))
+
+
+def add(api, call, action, needs, errors=(None,), on="shared", **given):
+    rows.append(Row(api, action, needs, lambda key, name: call(key, action, **filled(given, name)), errors, on))
+
+
+def cmq(*words, **given):
+    add("CMQ", Key.cmq, *words, **given)
+    add("CMQ over TCP", Key.cmq_over_tcp, *words, **given)
+
+
+def v3(in_cmq, in_tdmq, *words, **given):
+    for product, action in ("cmq", in_cmq), ("tdmq", in_tdmq):
+        if action:
+            add(f"{product}-3.0", lambda key, name, product=product, **all: key.v3(product, name, **all),
+                action, *words, **given)
+
+
+def sqs(*words, **given):
+    add("SQS", Key.sqs, *words, **given)
+
+
+def sns(*words, **given):
+    add("SNS", Key.sns, *words, **given)
+
+
+def tcp(command, field, needs, *members, errors=(None,)):
+    rows.append(Row("TCP", command, needs, lambda key, name: key.tcp(command, field, (1, name), *members),
+                    errors, "shared"))
+
+
+def add_cmq_queues():
+    queue, now = {"queueName": "@"}, int(time.time())
+    cmq("CreateQueue", MANAGE, on="free", **queue)
+    cmq("CreateQueue", MANAGE | RECEIVE | SEND, on="own", queueName="@-new", deadLetterQueueName="@-to",
+        maxReceiveCount=3)
+    cmq("SetQueueAttributes", MANAGE, visibilityTimeout=31, **queue)
+    cmq("SetQueueAttributes", MANAGE | RECEIVE | SEND, deadLetterQueueName="@-dead", maxReceiveCount=4, **queue)
+    cmq("UnbindDeadLetter", MANAGE, on="own", **queue)
+    cmq("DeleteQueue", MANAGE, on="own", **queue)
+    cmq("ClearQueue", MANAGE, **queue)
+    cmq("ClearQueue", MANAGE, queueName="@.sub")
+    cmq("RewindQueue", MANAGE, startConsumeTime=now - 10, **queue)
+    cmq("PeekRewind", INSPECT, startConsumeTime=now - 10, **queue)
+    cmq("GetQueueAttributes", INSPECT, **queue)
+    cmq("QueryMessageTrace", INSPECT, **queue)
+    cmq("QueryMessageTrace", ANY_KEY, msgId=1)
+    cmq("ListQueue", ANY_KEY)
+    cmq("ListQueue", INSPECT, deadLetterQueueName="@-dead")
+    cmq("QueryQueueRoute", ANY_KEY, **queue)
+    cmq("CreateSchedule", SEND, scheduleName="s#", msgBody="m", intervalSeconds=3600, **queue)
+    cmq("ListSchedule", ANY_KEY)
+
+
+def add_cmq_messages():
+    queue = {"queueName": "@"}
+    cmq("SendMessage", SEND, msgBody="m", **queue)
+    cmq("BatchSendMessage", SEND, msgBody__0="m", **queue)
+    cmq("CancelMessage", SEND, errors=[11070], msgId=1, **queue)
+    cmq("ConfirmTransaction", SEND, errors=[10750], msgId__0=1, state=1, **queue)
+    for place in "@", "@.sub":
+        cmq("ReceiveMessage", RECEIVE, errors=[None, 10200], queueName=place)
+        cmq("BatchReceiveMessage", RECEIVE, errors=[None, 10200], numOfMsg=2, queueName=place)
+        cmq("DeleteMessage", RECEIVE, errors=[10260], receiptHandle=1, queueName=place)
+        cmq("PeekMessage", RECEIVE, queueName=place)
+    cmq("BatchDeleteMessage", RECEIVE, errors=[10290], receiptHandle__0=1, **queue)
+    cmq("ChangeMessageVisibility", RECEIVE, errors=[10260], receiptHandle=1, visibilityTimeout=5, **queue)
+    cmq("FindMessages", RECEIVE, msgId__0=1, **queue)
+    cmq("ListTransactions", RECEIVE, **queue)
+    cmq("WatchMessages", RECEIVE, **queue)
+    cmq("UnwatchMessages", RECEIVE, cursor="1-1-1-1-1-1", **queue)
+    cmq("DeleteMessagesById", RECEIVE, msgId__0=1, sequence__0=0, **queue)
+    cmq("RedriveMessagesById", RECEIVE, msgId__0=1, sequence__0=0, **queue)
+    cmq("MoveMessages", RECEIVE, **queue)
+    cmq("MoveMessages", RECEIVE | SEND, targetQueueName="@-to", **queue)
+
+
+def add_cmq_topics():
+    topic = {"topicName": "@"}
+    subscription, new = {"subscriptionName": "sub", **topic}, {"subscriptionName": "s#", **topic}
+    cmq("CreateTopic", MANAGE, on="free", **topic)
+    cmq("SetTopicAttributes", MANAGE, maxMsgSize=2048, **topic)
+    cmq("DeleteTopic", MANAGE, errors=[10540], **topic)
+    cmq("GetTopicAttributes", INSPECT, **topic)
+    cmq("ListTopic", ANY_KEY)
+    cmq("QueryTopicRoute", ANY_KEY, **topic)
+    cmq("PublishMessage", SEND, msgBody="m", **topic)
+    cmq("BatchPublishMessage", SEND, msgBody__0="m", **topic)
+    cmq("Subscribe", RECEIVE, protocol="pull", **new)
+    cmq("Subscribe", RECEIVE | SEND, protocol="pull", deadLetterQueueName="@-to", maxReceiveCount=3, **new)
+    cmq("Subscribe", RECEIVE | SEND, protocol="queue", endpoint="@-to", **new)
+    cmq("Subscribe", RECEIVE | MANAGE, on="own", protocol="http", endpoint=f"http://{host}/healthz", **new)
+    cmq("SetSubscriptionAttributes", RECEIVE | SEND, on="own", protocol="queue", endpoint="@-to", **subscription)
+    cmq("SetSubscriptionAttributes", RECEIVE, on="own", filterTag__0="t", **subscription)
+    cmq("ClearSubscriptionFilterTags", RECEIVE, **subscription)
+    cmq("GetSubscriptionAttributes", INSPECT, **subscription)
+    cmq("ListSubscriptionByTopic", INSPECT, **topic)
+    cmq("ListSubscriptionByTopic", ANY_KEY, allTopics="true")
+    cmq("TestSubscription", MANAGE, errors=[11060], **subscription)
+    cmq("Unsubscribe", [RECEIVE, MANAGE], on="own", **subscription)
+
+
+def add_cmq_control():
+    cmq("DescribeCluster", OPERATOR)
+    cmq("CreateJoinToken", OPERATOR)
+    for action in "RemoveNode", "TransferLead", "DrainNode":
+        cmq(action, OPERATOR, errors=[11010], node=65537 * 9)
+    cmq("MoveClock", OPERATOR, milliseconds=0)
+    cmq("InjectFault", OPERATOR)
+    cmq("CreateNamespace", OPERATOR, namespaceName="n#")
+    cmq("SetNamespace", OPERATOR, namespace="rival", maxQueues=100)
+    cmq("DeleteNamespace", OPERATOR, errors=[11112], namespace="rival")
+    cmq("GetNamespace", ANY_KEY)
+    cmq("ListNamespaces", ANY_KEY)
+    cmq("CreateKey", ADMIN, allow__0="inspect:own")
+    cmq("CreateKey", ANY_KEY, ttlSeconds=600)
+    cmq("ImportKey", ADMIN, keyId="AKIDimported#", keySecret="a secret of enough length", allow__0="inspect:own")
+    for action in "SetKey", "RotateKey", "DeleteKey":
+        cmq(action, ADMIN, errors=[11114], keyId="AKIDabsent", description="d")
+    cmq("GetKey", ANY_KEY)
+    cmq("ListKeys", ANY_KEY)
+    cmq("ListAudit", ADMIN)
+    cmq("SetAuditRetention", OPERATOR, maxRecords=10000)
+
+
+def add_tcp():
+    tcp(1021, 200, SEND, (2, "m"))
+    tcp(1022, 201, SEND, (2, "m"))
+    tcp(1022, 201, SEND, (2, "m"), (4, 1), (5, 900))
+    tcp(1023, 202, RECEIVE, (2, 0), errors=[None, 10200])
+    tcp(1024, 204, RECEIVE, (2, 2), (3, 0), errors=[None, 10200])
+    tcp(1025, 206, RECEIVE, (2, 1), errors=[10260])
+    tcp(1026, 207, RECEIVE, (2, 1), errors=[10290])
+    tcp(1027, 208, SEND, (2, "m"))
+    tcp(1028, 209, SEND, (2, "m"))
+    tcp(1041, 221, SEND, (2, message((1, 1), (2, 1))))
+
+
+def add_v3():
+    queue, topic = {"QueueName": "@"}, {"TopicName": "@"}
+    subscription = {"SubscriptionName": "sub", **topic}
+    v3("CreateQueue", "CreateCmqQueue", MANAGE, on="free", **queue)
+    v3("DeleteQueue", "DeleteCmqQueue", MANAGE, on="own", **queue)
+    v3("ClearQueue", "ClearCmqQueue", MANAGE, **queue)
+    v3("RewindQueue", "RewindCmqQueue", MANAGE, StartConsumeTime=int(time.time()) - 10, **queue)
+    v3("ModifyQueueAttribute", "ModifyCmqQueueAttribute", MANAGE, VisibilityTimeout=32, **queue)
+    v3("UnbindDeadLetter", "UnbindCmqDeadLetter", MANAGE, on="own", SourceQueueName="@")
+    v3("DescribeQueueDetail", "DescribeCmqQueues", ANY_KEY, **queue)
+    v3("", "DescribeCmqQueueDetail", INSPECT, **queue)
+    v3("DescribeDeadLetterSourceQueues", "DescribeCmqDeadLetterSourceQueues", INSPECT, DeadLetterQueueName="@-dead")
+    v3("CreateTopic", "CreateCmqTopic", MANAGE, on="free", **topic)
+    v3("DeleteTopic", "DeleteCmqTopic", MANAGE, errors=["FailedOperation"], **topic)
+    v3("ModifyTopicAttribute", "ModifyCmqTopicAttribute", MANAGE, MaxMsgSize=4096, **topic)
+    v3("DescribeTopicDetail", "DescribeCmqTopics", ANY_KEY, **topic)
+    v3("", "DescribeCmqTopicDetail", INSPECT, **topic)
+    v3("CreateSubscribe", "CreateCmqSubscribe", RECEIVE | SEND, SubscriptionName="s#", Protocol="queue",
+       Endpoint="@-to", **topic)
+    v3("DeleteSubscribe", "DeleteCmqSubscribe", [RECEIVE, MANAGE], on="own", **subscription)
+    v3("ModifySubscriptionAttribute", "ModifyCmqSubscriptionAttribute", RECEIVE, on="own", FilterTags=["t"],
+       **subscription)
+    v3("ClearSubscriptionFilterTags", "ClearCmqSubscriptionFilterTags", RECEIVE, **subscription)
+    v3("DescribeSubscriptionDetail", "DescribeCmqSubscriptionDetail", INSPECT, **topic)
+    v3("", "SendCmqMsg", SEND, MsgContent="m", **queue)
+    v3("", "PublishCmqMsg", SEND, MsgContent="m", **topic)
+
+
+def add_sqs():
+    queue, arn = {"QueueUrl": "http://host/000000000000/@"}, "arn:aws:sqs:eu-west-1:000000000000:@"
+    policy = {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn + "-to", "maxReceiveCount": 3})}
+    hiding = {"ReceiptHandle": "$", "VisibilityTimeout": 5}
+    sqs("CreateQueue", MANAGE, on="free", QueueName="@")
+    sqs("CreateQueue", MANAGE | RECEIVE | SEND, on="own", QueueName="@-new", Attributes=policy)
+    sqs("GetQueueUrl", INSPECT, QueueName="@")
+    sqs("ListQueues", ANY_KEY)
+    for action in "ListDeadLetterSourceQueues", "GetQueueAttributes", "ListQueueTags":
+        sqs(action, INSPECT, **queue)
+    sqs("SetQueueAttributes", MANAGE, Attributes={"VisibilityTimeout": "33"}, **queue)
+    sqs("SetQueueAttributes", MANAGE | RECEIVE | SEND, on="own", Attributes=policy, **queue)
+    sqs("DeleteQueue", MANAGE, on="own", QueueUrl=queue["QueueUrl"] + "-dead")
+    sqs("PurgeQueue", MANAGE, **queue)
+    sqs("TagQueue", MANAGE, Tags={"a": "b"}, **queue)
+    sqs("UntagQueue", MANAGE, TagKeys=["a"], **queue)
+    sqs("AddPermission", MANAGE, Label="l#", AWSAccountIds=["000000000001"], Actions=["SendMessage"], **queue)
+    sqs("RemovePermission", MANAGE, errors=["400 InvalidParameterValueException"], Label="none", **queue)
+    sqs("SendMessage", SEND, MessageBody="m", **queue)
+    sqs("SendMessageBatch", SEND, Entries=[{"Id": "a", "MessageBody": "m"}], **queue)
+    sqs("ReceiveMessage", RECEIVE, **queue)
+    sqs("DeleteMessage", RECEIVE, ReceiptHandle="$", **queue)
+    sqs("DeleteMessageBatch", RECEIVE, Entries=[{"Id": "a", "ReceiptHandle": "$"}], **queue)
+    sqs("ChangeMessageVisibility", RECEIVE, errors=["400 InvalidParameterValueException"], **hiding, **queue)
+    sqs("ChangeMessageVisibilityBatch", RECEIVE, Entries=[{"Id": "a", **hiding}], **queue)
+    sqs("StartMessageMoveTask", RECEIVE, on="own", SourceArn=arn + "-dead")
+    sqs("StartMessageMoveTask", RECEIVE | SEND, on="own", SourceArn=arn + "-dead", DestinationArn=arn + "-to")
+    sqs("ListMessageMoveTasks", INSPECT, SourceArn=arn)
+    rows.append(Row("SQS", "CancelMessageMoveTask", [RECEIVE, MANAGE],
+                    lambda key, name: key.sqs("CancelMessageMoveTask", TaskHandle=task_handle(name)),
+                    ["404 ResourceNotFoundException"], "shared"))
+
+
+def task_handle(queue):
+    return base64.urlsafe_b64encode(f"{queue} 1".encode()).decode().rstrip("=")
+
+
+def add_sns():
+    arn = "arn:aws:sns:eu-west-1:000000000000:@"
+    topic, subscription = {"TopicArn": arn}, {"SubscriptionArn": arn + ":sub"}
+    sns("Publish", SEND, Message="m", **topic)
+    sns("PublishBatch", SEND, PublishBatchRequestEntries__member__1__Id="a",
+        PublishBatchRequestEntries__member__1__Message="m", **topic)
+    sns("CreateTopic", MANAGE, on="free", Name="@")
+    sns("DeleteTopic", MANAGE, on="own", **topic)
+    sns("ListTopics", ANY_KEY)
+    sns("ListSubscriptions", ANY_KEY)
+    sns("GetTopicAttributes", INSPECT, **topic)
+    sns("ListSubscriptionsByTopic", INSPECT, **topic)
+    sns("SetTopicAttributes", MANAGE, AttributeName="DisplayName", AttributeValue="d", **topic)
+    sns("AddPermission", MANAGE, Label="l#", AWSAccountId__member__1="000000000001", ActionName__member__1="Publish",
+        **topic)
+    sns("RemovePermission", MANAGE, Label="none", **topic)
+    sns("TagResource", MANAGE, ResourceArn=arn, Tags__member__1__Key="a", Tags__member__1__Value="b")
+    sns("UntagResource", MANAGE, ResourceArn=arn, TagKeys__member__1="a")
+    sns("ListTagsForResource", INSPECT, ResourceArn=arn)
+    sns("Subscribe", RECEIVE | SEND, Protocol="sqs", Endpoint="arn:aws:sqs:eu-west-1:000000000000:@-dead", **topic)
+    sns("Subscribe", RECEIVE | MANAGE, on="own", Protocol="http", Endpoint=f"http://{host}/healthz", **topic)
+    sns("ConfirmSubscription", [RECEIVE, MANAGE], errors=["400 InvalidParameter"],
+        Token="0" * 64 + b"sub/nonce/key".hex(), **topic)
+    sns("GetSubscriptionAttributes", INSPECT, **subscription)
+    sns("SetSubscriptionAttributes", RECEIVE, on="own", AttributeName="FilterPolicy", AttributeValue='{"a":["b"]}',
+        **subscription)
+    sns("Unsubscribe", [RECEIVE, MANAGE], on="own", **subscription)
+
+
+def new_key(namespace, **given):
+    made = operator.must("CreateKey", namespace=namespace, **given)
+    return Key(host, made["key"]["keyId"], made["secretKey"])
+
+
+def make_objects(admin, name):
+    for suffix in "-to", "-dead":
+        admin.must("CreateQueue", queueName=name + suffix)
+    admin.must("CreateQueue", queueName=name, rewindSeconds=3600, deadLetterQueueName=name + "-dead", maxReceiveCount=9)
+    admin.must("CreateTopic", topicName=name)
+    admin.must("Subscribe", topicName=name, subscriptionName="sub", protocol="pull")
+    return name
+
+
+def note_receipt(admin, name):
+    admin.must("SendMessage", queueName=name, msgBody="m")
+    receipts[name] = admin.sqs("ReceiveMessage", QueueUrl=name).content["Messages"][0]["ReceiptHandle"]
+    assert admin.sqs("DeleteMessage", QueueUrl=name, ReceiptHandle=receipts[name]).error is None
+
+
+def metric(name):
+    with urllib.request.urlopen(f"http://{host}/metrics") as page:
+        return float(re.search(rf"^{name} (\S+)", page.read().decode(), re.M)[1])
+
+
+def metric_reaches(name, least):
+    """The page may be a moment old."""
+    while (value := metric(name)) < least:
+        time.sleep(0.05)
+    return value
+
+
+def objects_of(admin):
+    return [admin.v3("tdmq", "DescribeCmqQueues", Limit=50).content["QueueList"],
+            admin.v3("tdmq", "DescribeCmqTopics", Limit=50).content["TopicList"],
+            admin.must("ListSubscriptionByTopic", allTopics="true")["subscriptionList"]]
+
+
+def has(rights, needs):
+    """A list has alternatives."""
+    return any(one <= rights for one in (needs if isinstance(needs, list) else [needs]))
+
+
+def is_about_name(row):
+    return row.needs not in (ANY_KEY, ADMIN, OPERATOR)
+
+
+def expect(row, rights, name, answer, errors):
+    if answer.error not in errors:
+        failures.append(f"{row.api} {row.action} on {name} with {sorted(rights)}: {answer.error} {answer.text}")
+
+
+def check_all_actions_have_rows():
+    with open("tests/releases/interface.txt") as interface:
+        listed = set(re.findall(r"^action (\S+): (\S+)$", interface.read(), re.M))
+    assert len(listed) >= 130, listed
+    # DeleteSchedule names no queue; rights_links.py has it.
+    missing = listed - {(row.api, row.action) for row in rows} - {("CMQ", "DeleteSchedule")}
+    assert not missing, missing
+
+
+def check_refusals(keys):
+    """Returns how many calls were refused."""
+    count = 0
+    for row, (rights, key) in itertools.product(rows, keys):
+        names = [] if has(rights, row.needs) else ["own", "own-absent"]
+        if is_about_name(row) and not ADMIN <= rights:
+            names += ["other", "absent", "foreign"]
+        texts = collections.defaultdict(set)
+        for name in names:
+            answer = row.ask(key, name)
+            expect(row, rights, name, answer, [REFUSALS[row.api]])
+            texts[name.startswith("own")].add(re.sub(rf"\b{name}\b", "@", answer.text or ""))
+        if any(len(same) > 1 for same in texts.values()):
+            failures.append(f"{row.api} {row.action} with {sorted(rights)} tells names apart: {texts}")
+        count += len(names)
+    return count
+
+
+def check_allowed(keys, admin):
+    for row in rows:
+        print(row.api, row.action, flush=True)
+        # Those with the fewest rights that suffice, and the roles.
+        least = [rights for rights, _ in keys if has(rights, row.needs)]
+        for rights, key in keys:
+            if rights not in least or (not ADMIN <= rights and any(other < rights for other in least)):
+                continue
+            if OPERATOR <= rights and row.needs != OPERATOR:
+                continue
+            name = "own" if row.on == "shared" else f"own-{next(numbers)}"
+            if row.on == "own":
+                make_objects(admin, name)
+            expect(row, rights, name, row.ask(key, name), row.errors)
+
+
+def check_foreign(keys):
+    """A granted name that only another namespace has stands for nothing."""
+    for row, (rights, key) in itertools.product(rows, keys):
+        if is_about_name(row) and row.on != "free" and {"send", "receive", "manage"} <= rights:
+            answer = row.ask(key, "own-foreign")
+            if answer.error is None and row.action not in ("QueryMessageTrace", "UnwatchMessages") and \
+                    (row.api, row.action) not in (("SNS", "DeleteTopic"), ("SNS", "Unsubscribe")):
+                failures.append(f"{row.api} {row.action} found a name of another namespace: {answer.content}")
+
+
+def main():
+    for add_rows in (add_cmq_queues, add_cmq_messages, add_cmq_topics, add_cmq_control, add_tcp, add_v3, add_sqs,
+                     add_sns):
+        add_rows()
+    check_all_actions_have_rows()
+    for namespace in "team", "rival":
+        operator.must("CreateNamespace", namespaceName=namespace)
+    admin, rival = new_key("team", role="admin"), new_key("rival", role="admin")
+    keys = []
+    for size in range(4):
+        for verbs in itertools.combinations(["send", "receive", "manage"], size):
+            grants = {f"allow__{at}": f"{verb}:own*" for at, verb in enumerate(verbs or ["inspect"])}
+            keys.append((INSPECT | set(verbs), new_key("team", **grants)))
+    keys.append((keys[-1][0] | ADMIN, admin))
+    keys.append((keys[-1][0] | OPERATOR, new_key("team", role="operator")))
+    for owner, name in (admin, "own"), (admin, "other"), (rival, "foreign"), (rival, "own-foreign"):
+        note_receipt(owner, make_objects(owner, name))
+    for name in "absent", "own-absent":
+        admin.must("CreateQueue", queueName=name)
+        note_receipt(admin, name)
+        admin.must("DeleteQueue", queueName=name)
+
+    ours, theirs = objects_of(admin), objects_of(rival)
+    time.sleep(0.15)  # until /metrics is made anew
+    commands = metric("cmq_commands_total")
+    refused = check_refusals(keys)
+    assert objects_of(admin) == ours, "a refused call changed something"
+    assert not failures, "\n".join(failures)
+    assert metric_reaches("cmq_requests_forbidden_total", refused) == refused
+    # Only the broker's own timers may have written to the log.
+    assert metric("cmq_commands_total") - commands < 8, "refused calls entered the log"
+    check_foreign(keys)
+    check_allowed(keys, admin)
+    assert objects_of(rival) == theirs, "a call changed another namespace"
+    assert not failures, "\n".join(failures)
+    print(f"ok    all {len(rows)} kinds of call, {refused} refusals")
+
+
+main()

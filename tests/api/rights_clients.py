@@ -1,0 +1,134 @@
+"""One key, through each API, with the standard library only; for rights.py.
+
+Each call returns an Answer, whose `error` is what that API calls it, or None.
+"""
+
+import base64
+import collections
+import hashlib
+import hmac
+import http.client
+import json
+import re
+import socket
+import struct
+import time
+from urllib.parse import urlencode
+
+from tcp import fields, message, packet
+
+Answer = collections.namedtuple("Answer", "error text content")
+VERSIONS = {"cmq": "2019-03-04", "tdmq": "2020-02-17"}
+
+
+def sha256(text):
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def chained_mac(secret, *texts):
+    key = secret.encode()
+    for text in texts:
+        key = hmac.new(key, text.encode(), hashlib.sha256).digest()
+    return key.hex()
+
+
+def dotted(given):
+    """`a__1` is the parameter `a.1`."""
+    return {name.replace("__", "."): value for name, value in given.items()}
+
+
+class Key:
+    def __init__(self, host, identity, secret):
+        self.host, self.id, self.secret = host, identity, secret
+        self.http = http.client.HTTPConnection(host)
+        self.socket = self.packets = None
+        self.questions = []  # about transactions, as they arrive between the answers over TCP
+
+    def post(self, path, body, headers):
+        self.http.request("POST", path, body, headers)
+        response = self.http.getresponse()
+        return response.status, response.read().decode()
+
+    def sha1(self, text):
+        return base64.b64encode(hmac.new(self.secret.encode(), text.encode(), hashlib.sha1).digest()).decode()
+
+    def cmq(self, action, **given):
+        form = {"Action": action, "Nonce": 1, "SecretId": self.id, "Timestamp": int(time.time()), **dotted(given)}
+        pairs = "&".join(f"{name}={form[name]}" for name in sorted(form))
+        form["Signature"] = self.sha1(f"POST{self.host}/v2/index.php?{pairs}")
+        return self.cmq_answer(self.post("/v2/index.php", urlencode(form), {})[1])
+
+    @staticmethod
+    def cmq_answer(text):
+        content = json.loads(text)
+        error = int(re.match(r"\((\d+)\)", content["message"])[1]) if content["code"] else None
+        return Answer(error, content["message"], content)
+
+    def must(self, action, **given):
+        answer = self.cmq(action, **given)
+        assert answer.error is None, (action, given, answer.text)
+        return answer.content
+
+    def v3(self, product, action, **given):
+        now, body = int(time.time()), json.dumps(given)
+        date = time.strftime("%Y-%m-%d", time.gmtime(now))
+        scope = f"{date}/{product}/tc3_request"
+        request = f"POST\n/\n\ncontent-type:application/json\nhost:{self.host}\n\ncontent-type;host\n{sha256(body)}"
+        signature = chained_mac("TC3" + self.secret, *scope.split("/"),
+                                f"TC3-HMAC-SHA256\n{now}\n{scope}\n{sha256(request)}")
+        content = json.loads(self.post("/", body, {
+            "Content-Type": "application/json", "X-TC-Action": action, "X-TC-Timestamp": str(now),
+            "X-TC-Version": VERSIONS[product],
+            "Authorization": f"TC3-HMAC-SHA256 Credential={self.id}/{scope}, "
+                             f"SignedHeaders=content-type;host, Signature={signature}"})[1])["Response"]
+        error = content.get("Error", {})
+        return Answer(error.get("Code"), error.get("Message"), content)
+
+    def amazon(self, service, body, headers):
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        scope = f"{now[:8]}/eu-west-1/{service}/aws4_request"
+        request = f"POST\n/\n\nhost:{self.host}\nx-amz-date:{now}\n\nhost;x-amz-date\n{sha256(body)}"
+        signature = chained_mac("AWS4" + self.secret, *scope.split("/"),
+                                f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{sha256(request)}")
+        return self.post("/", body, {
+            **headers, "X-Amz-Date": now,
+            "Authorization": f"AWS4-HMAC-SHA256 Credential={self.id}/{scope}, "
+                             f"SignedHeaders=host;x-amz-date, Signature={signature}"})
+
+    def sqs(self, action, **given):
+        status, text = self.amazon("sqs", json.dumps(given), {"X-Amz-Target": f"AmazonSQS.{action}"})
+        content = json.loads(text or "{}")
+        if status == 200:
+            return Answer(None, None, content)
+        return Answer(f"{status} {content['__type'].split('#')[1]}", content["message"], content)
+
+    def sns(self, action, **given):
+        status, text = self.amazon("sns", urlencode({"Action": action, "Version": "2010-03-31", **dotted(given)}), {})
+        if status == 200:
+            return Answer(None, None, text)
+        code, explanation = re.search("<Code>(.*)</Code>.*<Message>(.*)</Message>", text, re.S).groups()
+        return Answer(f"{status} {code}", explanation, text)
+
+    def connect(self):
+        host, port = self.must("QueryQueueRoute", queueName="any")["addr"][0].rsplit(":", 1)
+        self.socket = socket.create_connection((host, int(port)))
+        self.packets = self.socket.makefile("rb")
+        assert self.tcp(1020, 199, (1, self.id), (2, self.sha1("test" + self.id)), (3, "test")).error is None
+
+    def read_packet(self):
+        return fields(self.packets.read(struct.unpack("<I", self.packets.read(6)[2:])[0] - 6))
+
+    def exchange(self, command, field, body):
+        if not self.socket:
+            self.connect()
+        self.socket.sendall(packet(1, command, (field, body)))
+        while (reply := self.read_packet())[2] == [1042]:
+            self.questions.append(reply)
+        return reply
+
+    def tcp(self, command, field, *members):
+        reply = self.exchange(command, field, message(*members))
+        return Answer(reply[3][0] or None, reply.get(4, [b""])[0].decode(), reply)
+
+    def cmq_over_tcp(self, action, **given):
+        return self.cmq_answer(self.exchange(2000, 250, urlencode({"Action": action, **dotted(given)}))[250][0])

@@ -1,0 +1,190 @@
+"""The rights that depend on the state: links, lists, secrets, temporary keys and check-backs.
+
+Usage: rights_links.py, under `cmq with --nodes 3`. All calls go to a node that does not lead.
+"""
+
+import os
+import re
+import sys
+import time
+import urllib.request
+
+sys.argv[1:] = [os.environ["CMQ_HTTP_ENDPOINT"].split(",")[0].removeprefix("http://"),
+                os.environ["CMQ_SECRET_ID"], os.environ["CMQ_SECRET_KEY"], "0"]  # for calls.py
+
+from rights_clients import Key  # noqa: E402
+
+FORBIDDEN = 10461
+ARN = "arn:aws:{}:eu-west-1:000000000000:{}"
+host = sys.argv[1]
+operator = Key(*sys.argv[1:4])
+
+
+def leads():
+    with urllib.request.urlopen(f"http://{host}/metrics") as page:
+        return re.search(r"^cmq_leader 1", page.read().decode(), re.M)
+
+
+def key_from(maker, *grants, **given):
+    made = maker.must("CreateKey", **given, **{f"allow__{at}": grant for at, grant in enumerate(grants)})
+    return Key(host, made["key"]["keyId"], made["secretKey"])
+
+
+def key_with(*grants):
+    return key_from(operator, *grants)
+
+
+def refused(answer, missing):
+    assert answer.error == FORBIDDEN and answer.text.endswith(missing), answer
+
+
+def create(queues="", topics=""):
+    for queue in queues.split():
+        operator.must("CreateQueue", queueName=queue, trace=1)
+    for topic in topics.split():
+        operator.must("CreateTopic", topicName=topic, trace=1)
+
+
+def ready_in(queue):
+    return operator.must("GetQueueAttributes", queueName=queue)["activeMsgNum"]
+
+
+def names(items, member):
+    return [item[member] for item in items]
+
+
+def subscriptions_need_both_ends():
+    create("mine theirs", "news")
+    mine, theirs = ({"topicName": "news", "subscriptionName": name} for name in ("mine", "theirs"))
+    hook = {"topicName": "news", "subscriptionName": "hook"}
+    operator.must("Subscribe", protocol="queue", endpoint="theirs", **theirs)
+    operator.must("Subscribe", protocol="http", endpoint=f"http://{host}/healthz", secret="hush", **hook)
+    key = key_with("receive:news", "send:mine")
+    refused(key.cmq("Subscribe", protocol="queue", endpoint="theirs", **mine), "send:theirs")
+    key.must("Subscribe", protocol="queue", endpoint="mine", **mine)
+    key.must("SetSubscriptionAttributes", filterTag__0="a", **mine)
+    refused(key.cmq("SetSubscriptionAttributes", endpoint="theirs", **mine), "send:theirs")
+    for action, given in (("SetSubscriptionAttributes", {"endpoint": "mine"}), ("ClearSubscriptionFilterTags", {}),
+                          ("SetSubscriptionAttributes", {"protocol": "pull"}), ("Unsubscribe", {})):
+        refused(key.cmq(action, **given, **theirs), "send:theirs")
+        refused(key.cmq(action, **given, **hook), "manage:news")
+    assert key.sns("Unsubscribe", SubscriptionArn=ARN.format("sns", "news:theirs")).error == "403 AuthorizationError"
+    assert operator.must("GetSubscriptionAttributes", **theirs)["endpoint"] == "theirs"
+
+    assert "secret" not in key.must("GetSubscriptionAttributes", **hook)
+    manager = key_with("manage:news", "receive:news")
+    assert manager.must("GetSubscriptionAttributes", **hook)["secret"] == "hush"
+    refused(manager.cmq("SetSubscriptionAttributes", filterTag__0="a", **theirs), "send:theirs")
+    manager.must("Unsubscribe", **theirs)
+    manager.must("Unsubscribe", **hook)
+    key.must("Unsubscribe", **mine)
+
+
+def redrive_leaves_other_origins_alone():
+    create("failed")
+    for source in "left", "right":
+        operator.must("CreateQueue", queueName=source, deadLetterQueueName="failed", maxReceiveCount=1)
+        for _ in range(2):
+            operator.must("SendMessage", queueName=source, msgBody="m")
+            handle = operator.must("ReceiveMessage", queueName=source)["receiptHandle"]
+            operator.must("ChangeMessageVisibility", queueName=source, receiptHandle=handle, visibilityTimeout=0)
+    key = key_with("receive:failed", "send:left")
+    assert key.sqs("ListDeadLetterSourceQueues", QueueUrl="failed").content["queueUrls"][0].endswith("/left")
+    assert names(key.must("GetQueueAttributes", queueName="failed")["deadLetterSource"], "queueName") == ["left"]
+    blocked = key_with("manage:failed").cmq("DeleteQueue", queueName="failed")
+    assert blocked.error and "left" not in blocked.text, blocked
+
+    letters = key.must("PeekMessage", queueName="failed", numOfMsg=4)["msgInfoList"]
+    key.must("RedriveMessagesById", queueName="failed", msgId__0=letters[0]["msgId"],
+             sequence__0=letters[0]["sequence"], msgId__1=letters[3]["msgId"], sequence__1=letters[3]["sequence"])
+    assert [ready_in(queue) for queue in ("left", "right", "failed")] == [1, 0, 3]
+    assert key.sqs("StartMessageMoveTask", SourceArn=ARN.format("sqs", "failed")).error is None
+    while key.sqs("ListMessageMoveTasks",
+                  SourceArn=ARN.format("sqs", "failed")).content["Results"][0]["Status"] == "RUNNING":
+        time.sleep(0.02)
+    assert [ready_in(queue) for queue in ("left", "right", "failed")] == [2, 0, 2]
+
+    # SQS takes a dead-letter queue from its sources before it deletes it.
+    assert key_with("manage:left", "inspect:failed").sqs("DeleteQueue", QueueUrl="failed").error
+    assert len(operator.must("GetQueueAttributes", queueName="failed")["deadLetterSource"]) == 2
+
+
+def lists_show_what_may_be_inspected():
+    create("b-1 a-1 b-2 a-2 a-3", "b-t a-t")
+    for topic, queue in ("a-t", "b-1"), ("b-t", "a-1"):
+        operator.must("Subscribe", topicName=topic, subscriptionName="s", protocol="queue", endpoint=queue)
+        operator.must("CreateSchedule", scheduleName="for-" + queue, queueName=queue, msgBody="m", intervalSeconds=3600)
+    key, other = key_with("inspect:A-*"), key_with("send:b-2")
+    for _ in range(2):  # the broker keeps the last list
+        page = key.must("ListQueue", offset=1, limit=1)
+        assert (page["totalCount"], names(page["queueList"], "queueName")) == (3, ["a-2"]), page
+        assert names(other.must("ListQueue")["queueList"], "queueName") == ["b-2"]
+    assert key.must("ListQueue", searchWord="b-")["totalCount"] == 0
+    assert names(key.must("ListTopic")["topicList"], "topicName") == ["a-t"]
+    assert names(key.must("ListSubscriptionByTopic", allTopics="true")["subscriptionList"],
+                 "subscriptionName") == ["a-t.s"]
+    assert names(key.must("ListSchedule")["scheduleList"], "scheduleName") == ["for-a-1"]
+    assert key.v3("tdmq", "DescribeCmqQueues", QueueNameList=["a-1", "b-1"]).content["TotalCount"] == 1
+    assert key.v3("cmq", "DescribeTopicDetail").content["TotalCount"] == 1
+    assert [url.rsplit("/")[-1] for url in key.sqs("ListQueues").content["QueueUrls"]] == ["a-1", "a-2", "a-3"]
+    for action in "ListTopics", "ListSubscriptions":
+        listed = key.sns(action).content
+        assert ":a-t" in listed and ":b-t" not in listed, listed
+
+    sent = operator.must("PublishMessage", topicName="a-t", msgBody="m")["msgId"]
+
+    def traced(who):
+        return set(names(who.must("QueryMessageTrace", msgId=sent)["traceList"], "queueName"))
+    while "b-1" not in traced(operator):
+        time.sleep(0.02)
+    assert "a-t" in traced(key) and "b-1" not in traced(key) and not traced(other)
+
+    assert other.cmq("DeleteSchedule", scheduleName="for-a-1")[:2] == other.cmq("DeleteSchedule", scheduleName="no")[:2]
+    refused(key.cmq("DeleteSchedule", scheduleName="for-a-1"), "send")
+    refused(key_with("inspect:a-1", "send:b-1").cmq("DeleteSchedule", scheduleName="for-a-1"), "send:a-1")
+    key_with("send:a-1").must("DeleteSchedule", scheduleName="for-a-1")
+    key_with("manage:b-1").must("DeleteSchedule", scheduleName="for-b-1")
+
+
+def temporary_keys_make_nothing_that_lasts():
+    create("t-1 t-2", "t-t")
+    parent = key_from(operator, role="admin")
+    temporary, console = key_from(parent, ttlSeconds=600), key_from(parent, ttlSeconds=600, console="true")
+    subscription = {"topicName": "t-t", "subscriptionName": "s"}
+    for action, given in (
+            ("Subscribe", {"protocol": "queue", "endpoint": "t-1", **subscription}),
+            ("SetSubscriptionAttributes", {"endpoint": "t-2", **subscription}),
+            ("Subscribe", {"protocol": "pull", "topicName": "t-t", "subscriptionName": "kept"}),
+            ("SetQueueAttributes", {"queueName": "t-1", "deadLetterQueueName": "t-2", "maxReceiveCount": 2}),
+            ("CreateSchedule", {"scheduleName": "t", "queueName": "t-1", "msgBody": "m", "intervalSeconds": 3600}),
+            ("MoveMessages", {"queueName": "t-1", "targetQueueName": "t-2"}),
+            ("CreateKey", {"allow__0": "send:t-1"})):
+        refused(temporary.cmq(action, **given), "makes no links or schedules")
+        console.must(action, **given)
+    temporary.must("Subscribe", protocol="pull", lifetimeSeconds=300, topicName="t-t", subscriptionName="brief")
+    temporary.must("CreateQueue", queueName="t-3")
+    operator.must("SetKey", keyId=parent.id, allow__0="send:t-1")
+    temporary.must("SendMessage", queueName="t-1", msgBody="m")
+    refused(temporary.cmq("SendMessage", queueName="t-2", msgBody="m"), "send:t-2")
+    assert names(temporary.must("ListQueue")["queueList"], "queueName") == ["t-1"]
+
+
+def only_senders_are_asked_about_transactions():
+    create("tx")
+    former, present = key_with("send:tx"), key_with("send:tx")
+    assert former.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 600)).error is None
+    assert present.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 3000)).error is None
+    operator.must("SetKey", keyId=former.id, allow__0="inspect:tx")
+    operator.must("MoveClock", milliseconds=700_000)
+    assert present.read_packet()[2] == [1042]
+    assert former.tcp(1021, 200, (1, "tx"), (2, "m")).error == FORBIDDEN
+    assert not former.questions
+
+
+if leads():
+    operator.must("TransferLead")
+for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, lists_show_what_may_be_inspected,
+             temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions):
+    print(case.__name__, flush=True)
+    case()
+print("ok    all")

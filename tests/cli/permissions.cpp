@@ -1,0 +1,132 @@
+// Keys with grants and roles, through the commands and through every API.
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "tests/support/await.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
+#include "tests/support/needs.h"
+#include "tests/support/process.h"
+
+using namespace cmq::support;
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+/// The commands, with a new key that has these grants.
+class WithGrants {
+public:
+    explicit WithGrants(const Words& grants) : options_(broker().options()) {
+        Words words{"key", "create", "-o", "template={secret_id} {secret_key}"};
+        for (const auto& grant : grants) words.insert(words.end(), {"--allow", grant});
+        const auto made = good(words).out;
+        const auto blank = made.find(' ');
+        id = made.substr(0, blank);
+        options_.environment["CMQ_SECRET_ID"] = id;
+        options_.environment["CMQ_SECRET_KEY"] =
+            made.substr(blank + 1, made.find('\n') - blank - 1);
+        options_.environment.erase("CMQ_SECRET_KEY_FILE");
+    }
+
+    Outcome cmq(Words words) const {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, options_);
+    }
+    Process start(Words words, const std::filesystem::path& error_file) const {
+        words.insert(words.begin(), cmq_binary());
+        auto options = options_;
+        options.error_file = error_file;
+        return {words, options};
+    }
+
+    std::string id;
+
+private:
+    ProcessOptions options_;
+};
+
+bool mentions(const std::string& text, const std::string& part) {
+    return text.find(part) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("every action of every API is allowed to exactly the keys that have its rights") {
+        const Broker own;
+        const auto& environment = own.environment();
+        const auto secret = read_file(environment.at("CMQ_SECRET_KEY_FILE"));
+        const auto outcome =
+            run({python(), "tests/api/rights.py", own.http().substr(own.http().find("//") + 2),
+                 environment.at("CMQ_SECRET_ID"), secret.substr(0, secret.find('\n')), "0"});
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(mentions(outcome.out, "ok    all"));
+    }
+
+    SCENARIO("links, lists and temporary keys follow the rights, also through a follower") {
+        const TemporaryDirectory home;
+        const auto outcome =
+            run({cmq_binary(), "with", "--nodes", "3", "--", python(), "tests/api/rights_links.py"},
+                {.environment = {{"HOME", home.path()}}});
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(mentions(outcome.out, "ok    all"));
+    }
+
+    SCENARIO("a producer and a consumer need only their own verb") {
+        for (const auto* queue : {"jobs", "secrets"}) good({"queue", "create", queue});
+        const WithGrants producer({"send:jobs"}), consumer({"receive:jobs"});
+        good(producer.cmq({"send", "jobs", "one", "two", "three"}));
+        CHECK(good(consumer.cmq({"queue", "peek", "jobs", "-o", "template={body}"})).out ==
+              "one\ntwo\nthree\n");
+        CHECK(good(consumer.cmq({"receive", "jobs"})).out == "one\n");
+        CHECK(good(consumer.cmq({"receive", "jobs", "--exec", "cat"})).out == "two");
+        good(consumer.cmq({"expect", "jobs", "--count", "1"}));
+        CHECK(good(producer.cmq({"queue", "list", "-o", "plain"})).out == "jobs\n");
+        const auto top = good(producer.cmq({"top", "--count", "1", "--interval", "100ms"})).out;
+        CHECK(mentions(top, "jobs"));
+        CHECK_FALSE(mentions(top, "secrets"));
+        CHECK(mentions(producer.cmq({"doctor"}).out, "this key is not an operator's"));
+    }
+
+    SCENARIO("a key that may only send cannot read, redirect, or get a join token") {
+        for (const auto* queue : {"orders", "loot"}) good({"queue", "create", queue});
+        good({"topic", "create", "sales"});
+        const WithGrants key({"send:orders", "send:loot", "send:sales"});
+        for (const auto& words : std::vector<Words>{
+                 {"receive", "orders"},
+                 {"tail", "orders"},
+                 {"queue", "drain", "orders", "loot"},
+                 {"queue", "set", "orders", "--dead-letter", "loot", "--max-receives", "1"},
+                 {"subscribe", "sales", "copy", "--to", "queue:loot"},
+                 {"key", "create", "--allow", "send:orders"},
+                 {"cluster", "token"},
+                 {"backup", "copy"}}) {
+            const auto outcome = key.cmq(words);
+            CHECK_MESSAGE(outcome.status == 6, words.front() << ": " << outcome.err);
+        }
+        CHECK(key.cmq({"send", "absent", "m"}).err ==
+              "cmq: could not send to \"absent\": this key lacks the right send:absent (10461)\n");
+        CHECK(mentions(broker().log(), "key=" + key.id + " action=CreateJoinToken"));
+    }
+
+    SCENARIO("events and a live subscription work with a limited key") {
+        good({"topic", "create", "feed"});
+        const WithGrants key({"receive:feed*"});
+        const TemporaryDirectory logs;
+        auto events = key.start({"events", "--interval", "100ms", "--count", "1", "-o", "plain"},
+                                logs.path() / "events");
+        auto expect =
+            key.start({"expect", "--topic", "feed", "--timeout", "10m"}, logs.path() / "expect");
+        await("a subscriber", [] {
+            return broker().cmq({"publish", "feed", "hello"}).status == 0;
+        });
+        good(expect.finish());
+        await("events", [&] { return mentions(read_file(logs.path() / "events"), "watching"); });
+        for (const auto* queue : {"hidden", "feed-queue"}) good({"queue", "create", queue});
+        CHECK(mentions(good(events.finish()).out, "feed-queue"));
+    }
+}
