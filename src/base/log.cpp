@@ -82,11 +82,15 @@ bool pass_repeats(std::string_view event, std::initializer_list<Field> fields) {
     return repeats.pass(std::string(event), kind, now);
 }
 
-void write(Level level, std::string_view event, std::initializer_list<Field> fields) {
-    if (level > most || (most != Level::all && !pass_repeats(event, fields))) return;
+void write_event(Level level, std::string_view event, std::initializer_list<Field> fields) {
     std::string line(event);
     for (const auto& field : fields) append_field(line, field);
     write_line(level, line);
+}
+
+void write(Level level, std::string_view event, std::initializer_list<Field> fields) {
+    if (level > most || (most != Level::all && !pass_repeats(event, fields))) return;
+    write_event(level, event, fields);
 }
 
 }  // namespace
@@ -101,6 +105,10 @@ void warn(std::string_view event, std::initializer_list<Field> fields) {
 }
 void info(std::string_view event, std::initializer_list<Field> fields) {
     write(Level::info, event, fields);
+}
+
+void record(std::string_view event, std::initializer_list<Field> fields) {
+    if (Level::info <= most) write_event(Level::info, event, fields);
 }
 
 bool Repeats::pass(const std::string& event, const std::string& kind, Steady now) {

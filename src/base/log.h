@@ -41,6 +41,8 @@ void set_level(Level level);  // default: info; call before threads start
 void error(std::string_view event, std::initializer_list<Field> fields = {});
 void warn(std::string_view event, std::initializer_list<Field> fields = {});
 void info(std::string_view event, std::initializer_list<Field> fields = {});
+/// Like `info`, but no line is ever left out: for records that others collect.
+void record(std::string_view event, std::initializer_list<Field> fields);
 
 /// Counts equal lines, and says which of them are written. One thread at a time.
 class Repeats {

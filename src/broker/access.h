@@ -47,5 +47,9 @@ std::optional<Role> parse_role(std::string_view text);
 /// Parses "send:invoices" or "receive:billing-*". Nothing: the verb or the pattern is not valid.
 std::optional<Grant> parse_grant(std::string_view text);
 std::string to_text(const Grant& grant);
+/// Completes "... is not" in errors.
+inline constexpr std::string_view grant_syntax =
+    "VERB:NAME, where VERB is inspect, send, receive or manage, and NAME is a queue or topic and "
+    "may end in *";
 
 }  // namespace cmq::broker

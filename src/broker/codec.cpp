@@ -55,6 +55,8 @@ enum Tag : std::uint8_t {
     tag_rotate_key = 41,
     tag_delete_key = 42,
     tag_declare_keys = 43,
+    tag_set_audit_retention = 60,
+    tag_record_call = 61,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -243,6 +245,8 @@ struct Put {
     void operator()(const RotateKey& command) const { fields(tag_rotate_key, command); }
     void operator()(const DeleteKey& command) const { fields(tag_delete_key, command); }
     void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
+    void operator()(const SetAuditRetention& set) const { fields(tag_set_audit_retention, set); }
+    void operator()(const RecordCall& command) const { fields(tag_record_call, command); }
     void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
     void operator()(const CreateQueue& create) const {
         put(tag(tag_create_queue).text(create.queue), create.attributes, version);
@@ -693,6 +697,10 @@ Result<Action> get_tenant_action(Decoder& in, unsigned tag) {
             return get_fields<DeleteKey>(in);
         case tag_declare_keys:
             return get_fields<DeclareKeys>(in);
+        case tag_set_audit_retention:
+            return get_fields<SetAuditRetention>(in);
+        case tag_record_call:
+            return get_fields<RecordCall>(in);
     }
     return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
 }

@@ -663,7 +663,7 @@ using Action =
           Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
           EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected,
           CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey, RotateKey, DeleteKey,
-          DeclareKeys>;
+          DeclareKeys, SetAuditRetention, RecordCall>;
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);
@@ -768,7 +768,7 @@ struct Describe {
 using Question =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-                 FindMessages, ListNamespaces, ListKeys>;
+                 FindMessages, ListNamespaces, ListKeys, ListAudit>;
 
 struct Query {
     Namespace space;

@@ -390,7 +390,7 @@ using Reply =
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
-                 KeyChanged, KeysDeclared>;
+                 KeyChanged, KeysDeclared, AuditPage>;
 using Outcome = tl::expected<Reply, Refusal>;
 
 /// A body as it lies in a log entry; keeps that entry's bytes alive.

@@ -49,6 +49,7 @@ enum class Table : std::uint8_t {
     name_space = 13,
     key = 14,
     tenant = 15,  // deleted keys, files of keys, and the keys that made links
+    audit = 16,
 };
 
 struct Key {
@@ -126,6 +127,9 @@ public:
     /// What the last entry did to messages of queues and topics that keep a track (broker/track.h).
     std::vector<TrackEvent> take_track();
     bool keeps_track() const;  // whether any queue or topic does
+
+    /// The records that the last entry added to the audit log.
+    std::vector<AuditRecord> take_audit();
 
     /// Has `take_changes` report the messages from sequence `from` on that leave `queue`; nothing:
     /// none. This is no part of the replicated state (broker/watch.h).

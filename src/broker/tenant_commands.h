@@ -1,5 +1,8 @@
-// broker/tenant_commands.h: the commands and queries about namespaces and keys. All are ours, and
-// new in `tenant_format`. They are rare, so they own their texts.
+// broker/tenant_commands.h: the commands and queries about namespaces, keys and the audit log. All
+// are ours, and new in `tenant_format`. They are rare, so they own their texts.
+//
+// A client's command is never repeated after a failover: it could undo a later change, and would be
+// recorded twice.
 //
 // A namespace is given by its name or its number, as text; empty: that of the caller.
 #pragma once
@@ -9,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/limits.h"
 #include "broker/tenants.h"
 #include "broker/traits.h"
 
@@ -29,7 +33,7 @@ struct SetNamespace {
     Quotas quotas{};  // see `unlimited`
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
@@ -66,7 +70,7 @@ struct SetKey {
     std::optional<Stamp> expires{};  // 0: never
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::control,
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
@@ -127,6 +131,71 @@ struct ListKeys {
     std::optional<std::string> id{};     // only this key; empty: the caller's own
     std::uint64_t offset = 0;
     std::uint64_t limit = tenant_page_max;
+};
+
+// The audit log.
+
+inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // s
+inline constexpr Range audit_records{100, 100'000, 10'000};           // kept for each namespace
+inline constexpr Range audit_page{1, 1'000, 100};
+inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer texts of a record are cut
+
+/// Holds the records about nodes, namespaces and the audit log itself. Only operators see them.
+inline constexpr Namespace whole_cluster{0};
+
+/// A control command that took effect. It never contains a secret or a message body.
+struct AuditRecord {
+    std::uint64_t number = 0;  // counts the records of all namespaces, from 1
+    Stamp at{};
+    Namespace space{};             // that the command changed
+    std::string namespace_name{};  // at that time
+    std::string key{}, client{};   // id and address of the caller; empty: a node did it
+    std::string action{};          // as the API calls it
+    std::string target{}, detail{};
+    friend bool operator==(const AuditRecord&, const AuditRecord&) = default;
+};
+
+struct AuditLimits {
+    std::int64_t retention = audit_retention.usual;
+    std::int64_t records_max = audit_records.usual;
+    friend bool operator==(const AuditLimits&, const AuditLimits&) = default;
+};
+
+struct AuditPage {
+    std::vector<AuditRecord> records{};   // the newest first
+    std::optional<std::uint64_t> next{};  // for ListAudit::before; nothing: that was all
+    AuditLimits limits{};
+};
+
+/// What is not given stays. Records beyond the new limits are deleted at once. The answer is an
+/// AuditPage without records.
+struct SetAuditRetention {
+    std::optional<std::int64_t> retention{}, records_max{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
+
+/// Records a call about the cluster that is not a command, such as making a join token. The node
+/// that the client asked proposes it in the client's name; no API has it.
+struct RecordCall {
+    std::string action{}, target{}, detail{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::free, Effect::other,
+                      {}, no_payload, Role::cluster_operator);
+    }
+};
+
+/// A page may be short, or empty, although a later one is not.
+struct ListAudit {
+    std::optional<std::string> space{};  // only its records; nothing: all that the caller may see
+    std::string key{}, action{}, target{};  // empty: any
+    Stamp from{};                           // wall time
+    std::optional<std::uint64_t> before{};  // only records with lower numbers
+    std::uint64_t limit = audit_page.usual;
 };
 
 }  // namespace cmq::broker

@@ -68,6 +68,18 @@ auto members(MaybeConst<KeyChanged> auto& v) {
 }
 auto members(MaybeConst<KeysDeclared> auto& v) { return std::tie(v.index, v.ignored); }
 
+auto members(MaybeConst<SetAuditRetention> auto& v) { return std::tie(v.retention, v.records_max); }
+auto members(MaybeConst<RecordCall> auto& v) { return std::tie(v.action, v.target, v.detail); }
+auto members(MaybeConst<ListAudit> auto& v) {
+    return std::tie(v.space, v.key, v.action, v.target, v.from, v.before, v.limit);
+}
+auto members(MaybeConst<AuditRecord> auto& v) {
+    return std::tie(v.number, v.at, v.space, v.namespace_name, v.key, v.client, v.action, v.target,
+                    v.detail);
+}
+auto members(MaybeConst<AuditLimits> auto& v) { return std::tie(v.retention, v.records_max); }
+auto members(MaybeConst<AuditPage> auto& v) { return std::tie(v.records, v.next, v.limits); }
+
 /// Encodes numbers, texts, containers, and structs that have `members`.
 struct FieldWriter {
     Encoder& out;

@@ -1,6 +1,7 @@
 // broker/tenants.h: namespaces, their quotas and their keys, as the state shows them.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -28,6 +29,21 @@ struct Quotas {
 };
 /// In a change of quotas, this value removes a limit, and nothing leaves it as it is.
 inline constexpr std::int64_t unlimited = -1;
+
+struct QuotaRow {
+    std::optional<std::int64_t> Quotas::*limit;
+    std::string_view name;          // of the HTTP API
+    std::string_view option, help;  // of the command line
+};
+inline constexpr std::array quota_rows{
+    QuotaRow{&Quotas::queues, "maxQueues", "--max-queues", "maximum number of queues"},
+    QuotaRow{&Quotas::topics, "maxTopics", "--max-topics", "maximum number of topics"},
+    QuotaRow{&Quotas::keys, "maxKeys", "--max-keys", "maximum number of permanent keys"},
+    QuotaRow{&Quotas::stored_bytes, "maxBytes", "--max-bytes", "maximum size of stored messages"},
+    QuotaRow{&Quotas::messages_per_second, "messagesPerSecond", "--messages-per-second",
+             "maximum rate of sent and published messages"},
+    QuotaRow{&Quotas::control_per_second, "controlPerSecond", "--control-per-second",
+             "maximum rate of control requests"}};
 
 struct Usage {
     std::uint64_t queues = 0, topics = 0, keys = 0;

@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "broker/codec.h"
 #include "engine/core/entry.h"
 #include "engine/core/positions.h"
@@ -11,6 +12,18 @@
 
 namespace cmq::engine {
 namespace {
+
+/// Every replica logs a record, and may do so again after a restart; its number identifies it.
+void log_audit(const broker::AuditRecord& record) {
+    log::record("audit", {{"number", record.number},
+                          {"time", to_rfc3339(record.at)},
+                          {"namespace", record.namespace_name},
+                          {"key", record.key},
+                          {"client", record.client},
+                          {"action", record.action},
+                          {"target", record.target},
+                          {"detail", record.detail}});
+}
 
 /// How long a leader that stops waits for others to have what it proposed.
 constexpr std::chrono::seconds stop_patience{2};
@@ -285,6 +298,7 @@ void Group::apply(const raft::Entry& entry) {
     context_.time.applied();
     administration_.entry_applied();
     give_track(entry.index);
+    for (const auto& record : state.take_audit()) log_audit(record);
     watches_.applied();
     receives_.wake();
 }

@@ -75,6 +75,26 @@ broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
     return answer;
 }
 
+/// Returns the audit record of a call that changes the cluster without a command; else null.
+std::unique_ptr<broker::RecordCall> audit_record_of(const What& what) {
+    const auto* call = std::get_if<protocol::ClusterCall>(&what);
+    if (!call) return nullptr;
+    const auto record = [](const char* action, broker::NodeId node, std::string detail = {}) {
+        const auto target = node == broker::NodeId{} ? "" : std::to_string(node.value);
+        return std::make_unique<broker::RecordCall>(
+            broker::RecordCall{action, target, std::move(detail)});
+    };
+    if (const auto* token = std::get_if<broker::CreateJoinToken>(call))
+        return record("CreateJoinToken", {},
+                      "ttlSeconds=" + std::to_string(token->lifetime.count()));
+    if (const auto* removal = std::get_if<broker::RemoveNode>(call))
+        return record("RemoveNode", removal->node, removal->force ? "force=true" : "");
+    if (const auto* transfer = std::get_if<broker::TransferLead>(call))
+        return record("TransferLead", transfer->node);
+    const auto* drain = std::get_if<broker::DrainNode>(call);
+    return drain ? record("DrainNode", drain->node) : nullptr;
+}
+
 /// What is for the leader, as the router takes it.
 decltype(cluster::Call::what) routed(What& what) {
     if (auto* command = std::get_if<broker::Command>(&what)) return std::move(*command);
@@ -135,6 +155,7 @@ bool Exchange::may_poll() {
 
 /// The text is made on the connection's loop, not on this thread.
 void Exchange::answered(const broker::Answer& answer) {
+    if (answer.outcome && request && request->record) return service.record(self(), answer);
     if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_permitted) {
         const auto& detail = answer.outcome.error().field;
         if (request) {
@@ -212,6 +233,8 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     if (const auto demand = own_demand(what))
         if (const auto refusal = router.objection_to(exchange->request->client, *demand))
             return done({tl::unexpected(*refusal), {}});
+    if (auto entry = audit_record_of(what); entry && router.format() >= broker::tenant_format)
+        exchange->request->record = std::move(entry);
     const auto* wish = std::get_if<protocol::InjectFault>(&what);
     if (wish) faults.take(*wish);
     if (wish || std::holds_alternative<protocol::RouteQuery>(what))
@@ -256,6 +279,26 @@ void Service::note_forbidden(std::string_view remote, std::string_view key, std:
                {"key", key},
                {"action", action},
                {"detail", detail.empty() ? "this key lacks the role operator" : detail}});
+}
+
+/// The client gets its answer once the record is written or has failed. Only after a removal it
+/// does not wait: the removed node may be this one, which then stops.
+void Service::record(const Shared& exchange, const broker::Answer& answer) {
+    const auto entry = *std::exchange(exchange->request->record, nullptr);
+    const auto client = exchange->request->client;
+    const auto remote = std::make_shared<const std::string>(exchange->request->remote);
+    const auto waiting = entry.action == "RemoveNode" ? nullptr : exchange;
+    const auto done = [entry, client, remote, waiting, answer](const broker::Answer& written) {
+        if (!written.outcome)
+            log::warn("audit_unconfirmed", {{"key", client->id},
+                                            {"client", *remote},
+                                            {"action", entry.action},
+                                            {"target", entry.target}});
+        if (waiting) waiting->answered(answer);
+    };
+    cluster::Call call{broker::Command{client->space, entry}, {}, *remote, client->id, client};
+    router.ask(std::make_shared<cluster::OwnErrand>(clock.steady(), std::move(call), done));
+    if (!waiting) exchange->answered(answer);
 }
 
 void Service::log_refusal(const Exchange& exchange, const protocol::WireError& error) const {

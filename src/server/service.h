@@ -50,6 +50,7 @@ struct Incoming : net::Request {
     bool is_send = false;               // over TCP; or a publish, or the end of a transaction
     /// Serve the receives that came after this send, once it is answered.
     std::vector<std::function<void()>> followers{};
+    std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds
 };
 
 /// One request, until its answer is written. An API derives from it.
@@ -118,6 +119,8 @@ public:
     /// Counts and logs a call that was refused because its key lacks a right.
     void note_forbidden(std::string_view remote, std::string_view key, std::string_view action,
                         std::string_view detail);
+    /// Has the audit log record the exchange's call, and passes `answer` on to the exchange.
+    void record(const Shared& exchange, const broker::Answer& answer);
     /// What to do once an answer with messages is written, or could not be: then they go back.
     std::function<void(bool written)> giving_back(engine::GiveBack leases, std::string_view action);
     std::uint64_t next_request_id() { return ++request_ids_; }

@@ -118,7 +118,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
             context.now + seconds(std::max(hides_for, needs_time ? visibility_timeout.least : 0));
         if (held->until != until) extend(core.store, queue, *held, until);
         received.deliveries.push_back(delivery(core.store, queue, *held));
-        if (!core.caller.empty())  // for pushed messages Settle says it all
+        if (!core.tracing.caller.empty())  // for pushed messages Settle says it all
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
     }
     if (queue.attributes.fifo && !received.deliveries.empty()) core.wake(queue);

@@ -167,7 +167,7 @@ Queue* source_of(Core& core, const Queue& queue, const Origin& origin) {
 void Core::set_attributes(Queue& queue, const Attributes& attributes) {
     store.flush.touch(queue);
     dead_letter_sources.remove(queue);
-    tracked += int{attributes.trace} - int{queue.attributes.trace};
+    tracing.tracked += int{attributes.trace} - int{queue.attributes.trace};
     const bool had_age = std::exchange(queue.attributes, attributes).max_age > 0;
     dead_letter_sources.add(queue);
     const bool has_age = attributes.max_age > 0;

@@ -88,9 +88,9 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command) {
         return Done{};
     }
     const Context of_owner{view.space, context.now, context.index, context.slot};
-    const auto asked = std::exchange(core.caller, "schedule " + view.name);
+    const auto asked = std::exchange(core.tracing.caller, "schedule " + view.name);
     const auto sent = on(core, of_owner, Send{view.queue, 0, {}, command.bodies});
-    core.caller = asked;
+    core.tracing.caller = asked;
     view.failure = sent ? "" : failure_of_run(core, sent.error());
     ++(sent ? view.runs : view.missed);
     view.last = command.due;

@@ -81,19 +81,11 @@ OrRefusal<> check_namespace_name(const Core& core, std::string_view name, Namesp
 }
 
 OrRefusal<Quotas> changed_quotas(Quotas quotas, const Quotas& changes) {
-    using Limit = std::optional<std::int64_t> Quotas::*;
-    constexpr std::array<std::pair<Limit, const char*>, 6> limits{
-        {{&Quotas::queues, "maxQueues"},
-         {&Quotas::topics, "maxTopics"},
-         {&Quotas::keys, "maxKeys"},
-         {&Quotas::stored_bytes, "maxBytes"},
-         {&Quotas::messages_per_second, "messagesPerSecond"},
-         {&Quotas::control_per_second, "controlPerSecond"}}};
-    for (const auto& [limit, field] : limits) {
-        const auto& change = changes.*limit;
+    for (const auto& row : quota_rows) {
+        const auto& change = changes.*row.limit;
         if (!change) continue;
-        if (*change < unlimited) return refuse(Reason::out_of_range, field);
-        quotas.*limit = *change == unlimited ? std::nullopt : change;
+        if (*change < unlimited) return refuse(Reason::out_of_range, std::string(row.name));
+        quotas.*row.limit = *change == unlimited ? std::nullopt : change;
     }
     return quotas;
 }

@@ -181,9 +181,9 @@ void Core::fire_due(Queue& queue, Stamp now) {
         left = sweep(store, queue, now, left);
         wake(queue);
     }
-    const auto asked = std::exchange(caller, {});
+    const auto asked = std::exchange(tracing.caller, {});
     fire_waking(queue, now, left);
-    caller = asked;
+    tracing.caller = asked;
     if (auto* dedup = queue.dedup.sends.get()) {
         while (left > 0 && dedup->expire_one(store.flush, now)) --left;
     }
@@ -207,7 +207,7 @@ void Core::link(Queue& queue) {
     if (!queue.ended) {
         names.emplace(QueueName{queue.space, queue.name}, &queue);
         dead_letter_sources.add(queue);
-        tracked += queue.attributes.trace;
+        tracing.tracked += queue.attributes.trace;
         auto& siblings = queues_of[queue.space];
         ++siblings.count;
         siblings.listing.reset();
@@ -241,8 +241,8 @@ void Core::end(Queue& queue, Stamp now) {
 }
 
 void Core::note(const Queue& queue, MessageId id, Happening what, std::string detail) {
-    events.push_back({what, space_of(queue.space, Kind::queue), queue.name, id,
-                      store.time.wall(clock), caller, std::move(detail)});
+    tracing.events.push_back({what, space_of(queue.space, Kind::queue), queue.name, id,
+                              store.time.wall(clock), tracing.caller, std::move(detail)});
 }
 
 void Core::wake(Queue& queue) {

@@ -20,6 +20,7 @@
 #include "broker/queue/lease.h"
 #include "broker/queue/queue.h"
 #include "broker/state.h"
+#include "broker/tenants/audit_log.h"
 #include "broker/tenants/registry.h"
 #include "broker/track.h"
 
@@ -70,6 +71,13 @@ struct Context {
     std::string_view key{};  // the caller's; empty: the command does not name one
 };
 
+/// For the track of messages (broker/track.h).
+struct Tracing {
+    std::int64_t tracked = 0;  // queues and topics that keep a track
+    std::string caller{};      // of the command that is being applied
+    std::vector<TrackEvent> events{};
+};
+
 /// Pause between attempts to move messages that wait for room in another queue.
 inline constexpr std::chrono::seconds move_pause{10};
 
@@ -85,7 +93,8 @@ struct Core {
           topics(store.flush),
           streams(store.flush),
           schedules(store.flush),
-          tenants(store.flush) {}
+          tenants(store.flush),
+          audit_log(store.flush) {}
 
     Queue* find(Namespace space, std::string_view name);
     Queue* find(QueueId id);
@@ -156,6 +165,7 @@ struct Core {
     Streams streams;
     Schedules schedules;
     Tenants tenants;
+    AuditLog audit_log;
 
     FormatVersion format = oldest_format;  // in force
     Stamp clock;
@@ -173,9 +183,7 @@ struct Core {
     std::vector<QueueId> woken;
 
     std::uint64_t dead_letters = 0;  // since this state was loaded
-    std::int64_t tracked = 0;        // queues and topics that keep a track
-    std::string caller;              // of the command that is being applied
-    std::vector<TrackEvent> events;
+    Tracing tracing;
 
 private:
     static std::string text_of(std::string_view text) { return std::string(text); }

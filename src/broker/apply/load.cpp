@@ -132,6 +132,7 @@ Status Core::load() {
     CMQ_TRY(streams.load(rows));
     CMQ_TRY(schedules.load(rows));
     CMQ_TRY(tenants.load(rows));
+    CMQ_TRY(audit_log.load(rows));
     for (auto& [id, queue] : queues) {
         link(queue);
         if (const auto* subscription = topics.subscription(queue.id())) attend_later(*subscription);

@@ -3,6 +3,7 @@
 #include <bit>
 #include <chrono>
 
+#include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
@@ -551,6 +552,8 @@ Outcome answer(Core& core, const Query& query, Stamp now) {
         [&]<class Asked>(const Asked& question) {
             if constexpr (std::is_same_v<Asked, ListNamespaces>) {
                 return list_namespaces(core, query.key, now, question);
+            } else if constexpr (std::is_same_v<Asked, ListAudit>) {
+                return list_audit(core, query.key, now, question);
             } else if constexpr (std::is_same_v<Asked, ListKeys>) {
                 return list_keys(core, query.key, now, question);
             } else {

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/result.h"
+#include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
@@ -137,17 +138,22 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     auto& core = parts_->core;
     // The budget is for all commands of an entry. Before version 2 each command had its own.
     if (index > core.applied || core.format < budget_format) core.due_budget = core.due_at_once();
-    if (index > core.applied) core.events.clear();  // nobody took them
-    core.caller = command.caller;
+    if (index > core.applied) {  // nobody took them
+        core.tracing.events.clear();
+        core.audit_log.take_announced();
+    }
+    core.tracing.caller = command.caller;
     core.clock = std::max(core.clock, stamp);
     core.applied = std::max(core.applied, index);
     const Context context{command.space, core.clock, index, slot, key_in(command.caller)};
     // Refused ones count too: their bodies lie in the entry all the same.
     slot += static_cast<std::uint32_t>(bodies_of(command.action).size());
+    const CommandAudit audited(core, command);
     auto outcome =
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
     if (outcome) record_link(core, context, command.action);
+    if (outcome) audited.record(context, *outcome);
     core.tenants.finish(index);
     if (outcome) add_salts(core, *outcome);
     return in_wall_time(std::move(outcome), core.store.time);
@@ -227,9 +233,12 @@ std::vector<QueueId> State::take_woken() {
     return std::exchange(core.woken, {});
 }
 
-std::vector<TrackEvent> State::take_track() { return std::exchange(parts_->core.events, {}); }
+std::vector<TrackEvent> State::take_track() {
+    return std::exchange(parts_->core.tracing.events, {});
+}
+std::vector<AuditRecord> State::take_audit() { return parts_->core.audit_log.take_announced(); }
 bool State::keeps_track() const {
-    return parts_->core.tracked > 0 && parts_->core.format >= topic_format;
+    return parts_->core.tracing.tracked > 0 && parts_->core.format >= topic_format;
 }
 
 void State::watch(QueueId queue, std::optional<std::uint64_t> from) {

@@ -29,6 +29,12 @@ Routing::Twice twice(const Call& call) {
     return command ? broker::traits_of(command->action).repetition : harmless;
 }
 
+bool is_about_tenants(const broker::Question& question) {
+    return std::holds_alternative<broker::ListNamespaces>(question) ||
+           std::holds_alternative<broker::ListKeys>(question) ||
+           std::holds_alternative<broker::ListAudit>(question);
+}
+
 /// What only a leader proposes: no other node may ask for it.
 bool is_internal(const Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
@@ -205,7 +211,8 @@ bool Router::names_caller(const Call& call) const {
     if (engine_.keeps_track()) return true;
     const auto& action = std::get<broker::Command>(call.what).action;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
-                            std::holds_alternative<broker::DeleteSelected>(action);
+                            std::holds_alternative<broker::DeleteSelected>(action) ||
+                            std::holds_alternative<broker::RecordCall>(action);
     if (!is_control || !call.client) return false;
     return engine_.format() >= broker::tenant_format ||
            broker::version_of(action) >= broker::tenant_format ||
@@ -288,6 +295,8 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
         return end(errand, refused(broker::Reason::format_too_old));
     if (query && std::holds_alternative<broker::FindMessages>(query->question) &&
         in_force < broker::jobs_format)
+        return end(errand, refused(broker::Reason::format_too_old));
+    if (query && is_about_tenants(query->question) && in_force < broker::tenant_format)
         return end(errand, refused(broker::Reason::format_too_old));
     if (leader_may_be_old()) return relay(errand, leader, now);
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);

@@ -1,0 +1,180 @@
+#include "broker/apply/apply_audit.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "broker/tenants/audit_summary.h"
+
+namespace cmq::broker {
+namespace {
+
+constexpr std::int64_t audit_expiries_max = 256;  // records that one command removes
+constexpr std::size_t audit_scan_max = 20'000;    // records that one page looks at
+
+std::string cut_for_audit(std::string text) {
+    if (text.size() <= audit_text_bytes_max) return text;
+    auto end = audit_text_bytes_max;
+    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;
+    text.resize(end);
+    return text + "...";
+}
+
+/// Records from this time or before have expired.
+Stamp audit_horizon(const Core& core, Stamp now) {
+    return core.store.time.born_by(now, std::chrono::seconds{core.audit_log.limits().retention});
+}
+
+AuditRecord with_wall_time(const Core& core, AuditRecord record) {
+    record.at = core.store.time.wall(record.at);
+    return record;
+}
+
+void add_audit_record(Core& core, const Context& context, std::string_view client,
+                      AuditSummary summary) {
+    const auto* space = core.tenants.find(summary.space);
+    const auto& record = core.audit_log.add({.at = context.now,
+                                             .space = summary.space,
+                                             .namespace_name = space ? space->name : "",
+                                             .key = std::string(context.key),
+                                             .client = std::string(client),
+                                             .action = cut_for_audit(std::move(summary.action)),
+                                             .target = cut_for_audit(std::move(summary.target)),
+                                             .detail = cut_for_audit(std::move(summary.detail))});
+    core.audit_log.announce(with_wall_time(core, record));
+    core.audit_log.expire(audit_horizon(core, context.now), audit_expiries_max);
+}
+
+/// A node that missed the answer to its AddNode asks again, and gets the same id.
+bool has_audit_record(const AuditLog& log, const AuditSummary& summary) {
+    for (const auto* record = log.previous(summary.space, UINT64_MAX); record;
+         record = log.previous(summary.space, record->number))
+        if (record->action == summary.action && record->target == summary.target) return true;
+    return false;
+}
+
+tl::expected<Authority, Refusal> audit_authority(const Core& core, std::string_view key, Stamp now,
+                                                 Role needed) {
+    if (core.format < tenant_format) return refuse(Reason::format_too_old);
+    auto who = core.tenants.authority_of(key, core.store.time.wall(now));
+    if (!who) return refuse(Reason::key_refused);
+    if (who->rights.role < needed)
+        return refuse(Reason::not_permitted, "it needs an " + std::string(name_of(needed)));
+    return *std::move(who);
+}
+
+/// Returns the namespace whose records are shown; nothing: all. A deleted one has only its number.
+tl::expected<std::optional<Namespace>, Refusal> audited_namespace(
+    const Core& core, const Authority& who, const std::optional<std::string>& text) {
+    if (!text && who.is_operator()) return std::nullopt;
+    if (!text || text->empty()) return std::optional(who.space);
+    auto space = core.tenants.find_namespace(*text);
+    const Namespace numbered{parse_digits(*text).value_or(0)};
+    if (!space && core.tenants.is_deleted(numbered)) space = numbered;
+    if (space != who.space && !who.is_operator())
+        return refuse(Reason::not_permitted, "another namespace needs an operator");
+    if (!space) return refuse(Reason::namespace_missing, "namespace");
+    return space;
+}
+
+bool matches_audit(const AuditRecord& record, const ListAudit& question) {
+    return (question.key.empty() || record.key == question.key) &&
+           (question.action.empty() || equal_ignoring_case(record.action, question.action)) &&
+           (question.target.empty() || equal_ignoring_case(record.target, question.target));
+}
+
+/// Whether a file changed the key. The same secret may have been sealed anew.
+bool was_redeclared(const KeyRow& before, const KeyRow& after) {
+    auto key = before.key;
+    key.sealed_secret = after.key.sealed_secret;
+    key.sealed_token = after.key.sealed_token;
+    return key != after.key || before.fingerprint != after.fingerprint;
+}
+
+}  // namespace
+
+Outcome on(Core& core, const Context& context, const SetAuditRetention& command) {
+    CMQ_TRY(audit_authority(core, context.key, context.now, Role::cluster_operator));
+    auto limits = core.audit_log.limits();
+    limits.retention = command.retention.value_or(limits.retention);
+    limits.records_max = command.records_max.value_or(limits.records_max);
+    if (!audit_retention.holds(limits.retention))
+        return refuse(Reason::out_of_range, "retentionSeconds");
+    if (!audit_records.holds(limits.records_max)) return refuse(Reason::out_of_range, "maxRecords");
+    core.audit_log.expire(audit_horizon(core, context.now), INT64_MAX);  // none may come back
+    core.audit_log.set_limits(limits);
+    core.audit_log.expire(audit_horizon(core, context.now), INT64_MAX);
+    return AuditPage{{}, {}, limits};
+}
+
+/// The call has been carried out, so it is recorded whatever has become of its key.
+Outcome on(Core& core, const Context&, const RecordCall&) {
+    if (core.format < tenant_format) return refuse(Reason::format_too_old);
+    return Done{};
+}
+
+Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question) {
+    const auto who = CMQ_TRY(audit_authority(core, key, now, Role::admin));
+    const auto space = CMQ_TRY(audited_namespace(core, who, question.space));
+    const auto& log = core.audit_log;
+    const auto horizon = audit_horizon(core, now);
+    const auto limit = std::clamp<std::uint64_t>(question.limit, 1, audit_page.most);
+    AuditPage page{{}, {}, log.limits()};
+    auto before = question.before.value_or(UINT64_MAX);
+    for (std::size_t seen = 0;; ++seen) {
+        const auto* record = log.previous(space, before);
+        if (!record || record->at <= horizon || core.store.time.wall(record->at) < question.from)
+            return page;
+        if (page.records.size() == limit || seen == audit_scan_max) break;
+        if (matches_audit(*record, question)) page.records.push_back(with_wall_time(core, *record));
+        before = record->number;
+    }
+    page.next = before;
+    return page;
+}
+
+CommandAudit::CommandAudit(Core& core, const Command& command) : core_(core), command_(command) {
+    if (const auto* deletion = std::get_if<DeleteNamespace>(&command.action)) {
+        deleted_.number = core.tenants.find_namespace(deletion->space).value_or(command.space);
+        if (const auto* row = core.tenants.find(deleted_.number)) deleted_.name = row->name;
+    }
+    if (!std::holds_alternative<DeclareKeys>(command.action)) return;
+    for (const auto* row : core.tenants.keys()) keys_.push_back(*row);
+}
+
+void CommandAudit::record(const Context& context, const Reply& reply) const {
+    if (core_.format < tenant_format) return;
+    const auto& action = command_.action;
+    if (std::holds_alternative<Tick>(action))
+        return core_.audit_log.expire(audit_horizon(core_, context.now), audit_expiries_max);
+    if (const auto* declared = std::get_if<DeclareKeys>(&action))
+        return record_file(context, declared->node);
+    const bool adds_node = std::holds_alternative<AddNode>(action);
+    if (command_.caller.empty() && !adds_node && !std::holds_alternative<DropNode>(action)) return;
+    auto summary = std::holds_alternative<DeleteNamespace>(action)
+                       ? summary_of(command_, NamespaceList{1, {deleted_}})
+                       : summary_of(command_, reply);
+    if (!summary || (adds_node && has_audit_record(core_.audit_log, *summary))) return;
+    const auto client = command_.caller.substr(0, command_.caller.find(' '));
+    add_audit_record(core_, context, client, *std::move(summary));
+}
+
+void CommandAudit::record_file(const Context& context, NodeId node) const {
+    const auto source = "keysFileOfNode=" + std::to_string(node.value);
+    const auto add = [&](const char* action, const KeyDefinition& key, const std::string& detail) {
+        add_audit_record(core_, context, {}, {key.space, action, key.id, detail + source});
+    };
+    for (const auto& before : keys_) {
+        const auto* after = core_.tenants.find_key(before.key.id);
+        if (!after && before.key.parent.empty()) add("DeleteKey", before.key, "");
+        if (!after || !was_redeclared(before, *after)) continue;
+        const auto* secret = before.fingerprint == after->fingerprint ? " " : " secret=(hidden) ";
+        add("SetKey", after->key, terms_of(after->key) + secret);
+    }
+    const auto id_of = [](const KeyRow& row) -> const std::string& { return row.key.id; };
+    for (const auto* row : core_.tenants.keys())
+        if (!std::ranges::binary_search(keys_, row->key.id, {}, id_of))
+            add("CreateKey", row->key, terms_of(row->key) + ' ');
+}
+
+}  // namespace cmq::broker

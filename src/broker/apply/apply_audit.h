@@ -1,0 +1,36 @@
+// broker/apply/apply_audit.h: writes and reads the audit log (broker/tenants/audit_log.h).
+//
+// A record is made where its command is applied, so it exists exactly if the command took effect,
+// on every replica.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "broker/apply/core.h"
+
+namespace cmq::broker {
+
+Outcome on(Core& core, const Context& context, const SetAuditRetention& command);
+Outcome on(Core& core, const Context& context, const RecordCall& command);
+
+/// `key` is the caller's.
+Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question);
+
+/// Make it before a command is applied, and call `record` if that succeeded.
+class CommandAudit {
+public:
+    CommandAudit(Core& core, const Command& command);
+    void record(const Context& context, const Reply& reply) const;
+
+private:
+    void record_file(const Context& context, NodeId node) const;
+
+    Core& core_;
+    const Command& command_;
+    // What two replies do not tell.
+    std::vector<KeyRow> keys_;  // before a DeclareKeys
+    NamespaceView deleted_;     // by a DeleteNamespace
+};
+
+}  // namespace cmq::broker
