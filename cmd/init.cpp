@@ -139,6 +139,9 @@ struct Init final : Command {
                     << "; so that the commands find it:\n"
                     << context_command(directory, {endpoint(), setup.ca_file, setup.secret_id,
                                                    setup.secret_key_file})
+                    << "\ncmq: that key controls the whole broker; once it runs, give each "
+                       "application a key of its own:\n"
+                       "cmq key create my-app --allow send:orders --allow receive:orders"
                     << "\ncmq: start it:" << std::endl;
         context.out << "cmq serve --config " << printable(shell_word(file.string())) << '\n';
         return {};

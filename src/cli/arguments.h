@@ -156,7 +156,7 @@ template <class Value>
 struct Placeholder<std::vector<Value>> : Placeholder<Value> {};
 
 /// The values that a shell completes.
-enum class Offer { nothing, file, directory, queue, context };
+enum class Offer { nothing, file, directory, queue, context, name_space, key };
 
 /// The endpoints that a command can use. Only HTTP serves /readyz and /metrics.
 enum class Schemes { all, http };

@@ -72,6 +72,10 @@ std::string bash_candidates(const Argument& argument) {
             return "_cmq_names queue list";
         case Offer::context:
             return "_cmq_names context list";
+        case Offer::name_space:
+            return "_cmq_names namespace list";
+        case Offer::key:
+            return "_cmq_names key list";
         case Offer::nothing:
             return "COMPREPLY=()";
     }
@@ -154,7 +158,7 @@ Page bash_page(const Commands& commands) {
         "    case \"$first\" in\n" +
         bash_groups(commands) +
         "    esac\n"
-        "    if [[ -n \"$verbs\" ]] && ((COMP_CWORD == 2)); then\n"
+        "    if [[ -n \"$verbs\" && \"$word\" != -* ]] && ((COMP_CWORD == 2)); then\n"
         "        " +
         bash_words("\"$verbs\"") +
         "\n"
@@ -188,6 +192,10 @@ std::string zsh_action(const Argument& argument) {
             return "_cmq_queues";
         case Offer::context:
             return "_cmq_contexts";
+        case Offer::name_space:
+            return "_cmq_namespaces";
+        case Offer::key:
+            return "_cmq_keys";
         case Offer::nothing:
             return " ";
     }
@@ -242,6 +250,8 @@ Page zsh_page(const Commands& commands) {
         "    compadd -a names\n}\n"
         "_cmq_queues() { _cmq_names queue list }\n"
         "_cmq_contexts() { _cmq_names context list }\n"
+        "_cmq_namespaces() { _cmq_names namespace list }\n"
+        "_cmq_keys() { _cmq_names key list }\n"
         "_cmq() {\n"
         "    local -a commands verbs\n"
         "    local command_path=\"${words[2]}\"\n"
@@ -255,7 +265,7 @@ Page zsh_page(const Commands& commands) {
         "    case \"$command_path\" in\n" +
         zsh_groups(commands) +
         "    esac\n"
-        "    if ((${#verbs} && CURRENT == 3)); then\n"
+        "    if ((${#verbs} && CURRENT == 3)) && [[ \"${words[3]}\" != -* ]]; then\n"
         "        compadd -a verbs\n"
         "        return\n"
         "    fi\n"
@@ -282,6 +292,10 @@ std::string fish_action(const Argument& argument) {
             return " -xa '(__cmq_names queue list)'";
         case Offer::context:
             return " -xa '(__cmq_names context list)'";
+        case Offer::name_space:
+            return " -xa '(__cmq_names namespace list)'";
+        case Offer::key:
+            return " -xa '(__cmq_names key list)'";
         case Offer::nothing:
             return " -x";
     }

@@ -361,6 +361,104 @@ bool is_error(std::string_view answer, std::string_view module) {
     return envelope && envelope->code != 0 && envelope->message.starts_with(module);
 }
 
+Result<std::optional<Stamp>> optional_stamp(const Json& object, std::string_view name) {
+    if (!has(object, name)) return std::nullopt;
+    return stamp_of(CMQ_TRY(number(object, name)));
+}
+
+Result<broker::NamespaceView> namespace_view_of(const Json& fields) {
+    broker::NamespaceView view;
+    view.name = CMQ_TRY(text(fields, "namespaceName"));
+    view.number.value = CMQ_TRY(count(fields, "namespaceId"));
+    view.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
+    view.usage.queues = CMQ_TRY(count(fields, "queueNum"));
+    view.usage.topics = CMQ_TRY(count(fields, "topicNum"));
+    view.usage.keys = CMQ_TRY(count(fields, "keyNum"));
+    view.usage.stored_bytes = CMQ_TRY(count(fields, "storedBytes"));
+    for (const auto& row : broker::quota_rows)
+        if (has(fields, row.name)) view.quotas.*row.limit = CMQ_TRY(number(fields, row.name));
+    return view;
+}
+
+Result<broker::NamespaceView> changed_namespace_in(const Json& fields) {
+    auto views = CMQ_TRY(all_of(fields, "namespaceList", namespace_view_of));
+    if (views.size() != 1) return odd("namespaceList does not hold one namespace");
+    return std::move(views.front());
+}
+
+Result<broker::Rights> rights_of_key(const Json& fields) {
+    broker::Rights rights;
+    const auto role = CMQ_TRY(text(fields, "role"));
+    if (!role.empty()) {
+        const auto known = broker::parse_role(role);
+        if (!known) return odd("role is not known");
+        rights.role = *known;
+    }
+    const auto grants = CMQ_TRY(texts(fields, "allow"));
+    for (const auto& each : grants) {
+        auto grant = broker::parse_grant(each);
+        if (!grant) return odd("allow holds what is not a grant");
+        rights.grants.push_back(*std::move(grant));
+    }
+    return rights;
+}
+
+Result<broker::KeyView> key_view_of(const Json& fields) {
+    broker::KeyView view;
+    auto& key = view.key;
+    key.id = CMQ_TRY(free_text(fields, "keyId"));
+    key.space.value = CMQ_TRY(count(fields, "namespaceId"));
+    key.description = CMQ_TRY(free_text(fields, "description"));
+    key.rights = CMQ_TRY(rights_of_key(fields));
+    key.enabled = CMQ_TRY(truth(fields, "enabled"));
+    key.expires = CMQ_TRY(optional_stamp(fields, "expireTimeMs"));
+    key.parent = CMQ_TRY(free_text(fields, "parentKeyId"));
+    key.for_console = CMQ_TRY(truth(fields, "console"));
+    view.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
+    view.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
+    view.is_from_file = CMQ_TRY(truth(fields, "fromFile"));
+    view.last_used = CMQ_TRY(optional_stamp(fields, "lastUseTimeMs"));
+    return view;
+}
+
+Result<broker::LinkView> link_view_of(const Json& fields) {
+    broker::LinkView link;
+    link.kind = CMQ_TRY(text(fields, "kind"));
+    link.from = CMQ_TRY(free_text(fields, "from"));
+    link.to = CMQ_TRY(free_text(fields, "to"));
+    return link;
+}
+
+Result<broker::KeyChanged> changed_key_in(const Json& fields) {
+    const auto* key = member(fields, "key");
+    if (!key) return odd("key is missing");
+    broker::KeyChanged changed;
+    changed.view = CMQ_TRY(key_view_of(*key));
+    if (has(fields, "secretKey")) changed.secret = CMQ_TRY(text(fields, "secretKey"));
+    changed.links = CMQ_TRY(all_of(fields, "linkList", link_view_of));
+    const auto nodes = CMQ_TRY(texts(fields, "lackingNodeList"));
+    for (const auto& node : nodes) {
+        const auto id = parse_digits(node);
+        if (!id) return odd("lackingNodeList holds what is not an id");
+        changed.lacking.push_back(*id);
+    }
+    return changed;
+}
+
+Result<broker::AuditRecord> audit_record_of(const Json& fields) {
+    broker::AuditRecord record;
+    record.number = CMQ_TRY(count(fields, "number"));
+    record.at = stamp_of(CMQ_TRY(number(fields, "timeMs")));
+    record.space.value = CMQ_TRY(count(fields, "namespaceId"));
+    record.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
+    record.key = CMQ_TRY(free_text(fields, "keyId"));
+    record.client = CMQ_TRY(free_text(fields, "client"));
+    record.action = CMQ_TRY(free_text(fields, "actionName"));
+    record.target = CMQ_TRY(free_text(fields, "target"));
+    record.detail = CMQ_TRY(free_text(fields, "detail"));
+    return record;
+}
+
 }  // namespace
 
 bool says_no_leader(std::string_view answer) { return is_error(answer, no_leader); }
@@ -595,6 +693,41 @@ Result<Removal> decode_removal(std::string_view answer) {
     if (envelope.code == 0) return Removal::done;
     if (envelope.message.starts_with(one_zone)) return Removal::would_leave_one_zone;
     return tl::unexpected(envelope.error());
+}
+
+Result<broker::NamespaceList> decode_namespaces(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of(answer));
+    broker::NamespaceList list;
+    list.total = CMQ_TRY(count(fields, "totalCount"));
+    list.namespaces = CMQ_TRY(all_of(fields, "namespaceList", namespace_view_of));
+    return list;
+}
+
+Result<broker::NamespaceView> decode_namespace_changed(std::string_view answer) {
+    return of_change(changed_namespace_in(CMQ_TRY(fields_of_change(answer))));
+}
+
+Result<broker::KeyList> decode_keys(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of(answer));
+    broker::KeyList list;
+    list.total = CMQ_TRY(count(fields, "totalCount"));
+    list.keys = CMQ_TRY(all_of(fields, "keyList", key_view_of));
+    list.warnings = CMQ_TRY(texts(fields, "warningList"));
+    return list;
+}
+
+Result<broker::KeyChanged> decode_key_changed(std::string_view answer) {
+    return of_change(changed_key_in(CMQ_TRY(fields_of_change(answer))));
+}
+
+Result<broker::AuditPage> decode_audit_page(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of(answer));
+    broker::AuditPage page;
+    page.records = CMQ_TRY(all_of(fields, "recordList", audit_record_of));
+    if (has(fields, "next")) page.next = CMQ_TRY(count(fields, "next"));
+    page.limits.retention = CMQ_TRY(number(fields, "retentionSeconds"));
+    page.limits.records_max = CMQ_TRY(number(fields, "maxRecords"));
+    return page;
 }
 
 }  // namespace cmq::client

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "broker/tenant_commands.h"
 #include "client/messages.h"
 
 namespace cmq::client {
@@ -49,6 +50,11 @@ Result<RewindPeeked> decode_rewind_peeked(std::string_view answer);
 Result<ClusterDetails> decode_cluster(std::string_view answer);
 Result<std::string> decode_join_token(std::string_view answer);
 Result<Removal> decode_removal(std::string_view answer);
+Result<broker::NamespaceList> decode_namespaces(std::string_view answer);
+Result<broker::NamespaceView> decode_namespace_changed(std::string_view answer);
+Result<broker::KeyList> decode_keys(std::string_view answer);
+Result<broker::KeyChanged> decode_key_changed(std::string_view answer);
+Result<broker::AuditPage> decode_audit_page(std::string_view answer);
 
 /// `code` is the outer number (4440), `message` the text with its module number in front
 /// ("(10100)queue is not existed, or deleted"). Ours keeps the module number at its end: "queue

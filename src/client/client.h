@@ -2,6 +2,7 @@
 //
 //     Client (queues and messages) --+
 //     Topics (and subscriptions) ----+--> session.h --> an endpoint that answers
+//     Tenants (namespaces, keys) ----+                                 |
 //     Admin (cluster, development) --+<-- answer.h (values, errors) <--+
 //
 // One thread and one request at a time; only `cancel` may be called from another thread. Errors end
@@ -24,6 +25,7 @@
 #include "client/messages.h"
 #include "client/options.h"
 #include "client/pipeline.h"
+#include "client/tenants.h"
 #include "client/topics.h"
 
 namespace cmq::client {
@@ -170,6 +172,7 @@ public:
 
     /// Must not outlive this client.
     Topics topics() { return Topics(*session_); }
+    Tenants tenants() { return Tenants(*session_); }
     Admin admin() { return Admin(*session_); }
 
 private:

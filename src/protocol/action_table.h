@@ -53,6 +53,9 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
     cancel_message, move_messages, confirm_transaction, list_transactions, query_message_trace,
     create_schedule, delete_schedule, list_schedule, move_clock, inject_fault, watch_messages,
     find_messages, delete_by_id, redrive_by_id, unwatch_messages;
+Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
+    create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
+    set_audit_retention;
 }  // namespace decoders
 
 namespace encoders {
@@ -61,6 +64,7 @@ Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message
     topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
     subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
     join_token, moved, deleted_count, track, schedules, watched;
+Encoder namespace_list, key_list, key_changed, audit_page;
 }  // namespace encoders
 
 namespace actions {
@@ -120,6 +124,20 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"RemoveNode", in::remove_node, out::nothing},
     {"TransferLead", in::transfer_lead, out::nothing},
     {"DrainNode", in::drain_node, out::nothing},
+    {"CreateNamespace", in::create_namespace, out::namespace_list},
+    {"SetNamespace", in::set_namespace, out::namespace_list},
+    {"DeleteNamespace", in::delete_namespace, out::nothing},
+    {"GetNamespace", in::get_namespace, out::namespace_list},
+    {"ListNamespaces", in::list_namespaces, out::namespace_list},
+    {"CreateKey", in::create_key, out::key_changed},
+    {"ImportKey", in::import_key, out::key_changed},
+    {"SetKey", in::set_key, out::key_changed},
+    {"RotateKey", in::rotate_key, out::key_changed},
+    {"DeleteKey", in::delete_key, out::key_changed},
+    {"GetKey", in::get_key, out::key_list},
+    {"ListKeys", in::list_keys, out::key_list},
+    {"ListAudit", in::list_audit, out::audit_page},
+    {"SetAuditRetention", in::set_audit_retention, out::audit_page},
     {"MoveClock", in::move_clock, out::nothing},
     {"InjectFault", in::inject_fault, out::nothing},
 });

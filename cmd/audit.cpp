@@ -1,0 +1,143 @@
+// `cmq audit` shows who changed what, and `cmq audit retention` how long that is kept.
+#include <algorithm>
+
+#include "cli/print.h"
+#include "cmd/commands.h"
+
+namespace cmq::cmd {
+namespace {
+
+const std::vector<Column> audit_columns{{"number", "NUMBER", 0, true}, {"time", "TIME"},
+                                        {"namespace", "NAMESPACE"},    {"key", "KEY"},
+                                        {"client", "CLIENT", 0, true}, {"action", "ACTION"},
+                                        {"target", "TARGET"},          {"detail", "DETAIL"}};
+
+constexpr broker::Range audit_lines{1, 1'000'000, 100};
+
+struct ShowAudit final : Command {
+    ShowAudit() : Command("audit", "Show who changed queues, keys and the cluster") {}
+    std::optional<std::string> space, key, action, target;
+    std::optional<std::chrono::seconds> since;
+    std::int64_t count = audit_lines.usual;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Each control command that took effect has one record. Messages and refused calls "
+            "have none. An admin sees the records of its namespace, and an operator all. The "
+            "oldest is shown first.");
+        arguments.option("--namespace", space, "only records of this namespace")
+            .placeholder("NAMESPACE")
+            .offers(Offer::name_space);
+        arguments.option("--key", key, "only what this key did")
+            .placeholder("ID")
+            .offers(Offer::key);
+        arguments.option("--action", action, "only this API action, such as DeleteQueue")
+            .placeholder("NAME");
+        arguments
+            .option("--target", target, "only changes of this queue, topic, key or other object")
+            .placeholder("NAME");
+        arguments.option("--since", since, "how far back to look");
+        arguments.option("--count", count, "show at most this many of the latest records",
+                         count_within(audit_lines));
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(audit_columns));
+        arguments.connects();
+        arguments.example("cmq audit --target orders", "show who changed the queue orders");
+        arguments.example("cmq audit --since 24h --count 100000 -o ndjson",
+                          "export the records of the last day");
+    }
+
+    Status run(Context& context) override {
+        for (const auto* filter : {&space, &key, &action, &target})
+            if (*filter == "") return fail(Code::invalid, "an option has an empty value");
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto wanted = static_cast<std::size_t>(count);
+        auto records = CMQ_TRY(latest(client, wanted + 1));
+        if (records.size() > wanted) {
+            context.err << "cmq: earlier records are left out; see --count\n";
+            records.resize(wanted);
+        }
+        std::ranges::reverse(records);
+        Table table{"records", audit_columns, {}, audit_columns.size()};
+        for (const auto& record : records)
+            table.rows.push_back({record.number, record.at, or_none(record.namespace_name),
+                                  or_none(record.key), or_none(record.client), record.action,
+                                  or_none(record.target), or_none(record.detail)});
+        print(context.out, table, form);
+        return {};
+    }
+
+private:
+    /// Returns up to `most` records, the newest first.
+    Result<std::vector<broker::AuditRecord>> latest(client::Client& client,
+                                                    std::size_t most) const {
+        constexpr auto page_max = static_cast<std::size_t>(broker::audit_page.most);
+        broker::ListAudit query{space, key.value_or(""), action.value_or(""), target.value_or("")};
+        if (since) query.from = client.broker_time() - *since;
+        std::vector<broker::AuditRecord> records;
+        do {
+            query.limit = std::min(most - records.size(), page_max);
+            const auto page = CMQ_TRY(client.tenants().audit(query));
+            records.insert(records.end(), page.records.begin(), page.records.end());
+            query.before = page.next;
+        } while (query.before && records.size() < most);
+        return records;
+    }
+};
+
+Record audit_limits_record(const broker::AuditLimits& limits) {
+    return {{{{"retention", "retention"}, std::chrono::seconds{limits.retention}},
+             {{"max_records", "maximum records"}, limits.records_max}}};
+}
+
+struct AuditRetention final : Command {
+    AuditRetention() : Command("audit retention", "Show or set how long audit records are kept") {}
+    std::optional<std::chrono::seconds> retention;
+    std::optional<std::int64_t> records_max;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "The limits hold for the whole cluster, and only an operator may change them. Records "
+            "beyond new limits are deleted at once. By default they are kept for 90 days, up to "
+            "10000 for each namespace.");
+        arguments.optional(
+            "duration", retention,
+            "how long a record is kept, " + seconds_within(broker::audit_retention).text);
+        arguments.option("--max-records", records_max, "records kept for each namespace",
+                         count_within(broker::audit_records));
+        arguments.output({Format::table, Format::plain, Format::json},
+                         keys_of(audit_limits_record({})));
+        arguments.connects();
+        arguments.example("cmq audit retention 365d", "keep the records for a year");
+    }
+
+    Status run(Context& context) override {
+        if (retention && !broker::audit_retention.holds(retention->count()))
+            return fail(Code::invalid, "DURATION: " + config::format_duration(*retention) +
+                                           " is not within " +
+                                           seconds_within(broker::audit_retention).text);
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto limits = CMQ_TRY(apply(client.tenants()));
+        print(context.out, audit_limits_record(limits), form);
+        return {};
+    }
+
+private:
+    Result<broker::AuditLimits> apply(client::Tenants tenants) const {
+        broker::SetAuditRetention command{{}, records_max};
+        if (retention) command.retention = retention->count();
+        if (retention || records_max) return tenants.set_audit_retention(command);
+        broker::ListAudit query;
+        query.limit = 1;
+        return CMQ_TRY(tenants.audit(query)).limits;
+    }
+};
+
+}  // namespace
+
+MadeCommand make_audit() { return std::make_unique<ShowAudit>(); }
+MadeCommand make_audit_retention() { return std::make_unique<AuditRetention>(); }
+
+}  // namespace cmq::cmd

@@ -1,0 +1,704 @@
+// `cmq namespace ...` and `cmq key ...` manage the tenants of a broker, and what they may do.
+#include <filesystem>
+
+#include "base/text.h"
+#include "base/text_input.h"
+#include "cli/input.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "cmd/commands.h"
+#include "config/files.h"
+
+namespace cmq::cmd {
+namespace {
+
+/// Returns `result`, with what was attempted in front of an error.
+template <class T>
+Result<T> attempted(const std::string& attempt, Result<T> result) {
+    if (result) return result;
+    return fail(result.error().code, "could not " + attempt + ": " + result.error().message);
+}
+
+std::vector<std::string> node_ids_of(const std::vector<std::uint64_t>& nodes) {
+    std::vector<std::string> ids;
+    ids.reserve(nodes.size());
+    for (const auto node : nodes) ids.push_back(std::to_string(node));
+    return ids;
+}
+
+void warn_of_lacking(Context& context, const std::vector<std::uint64_t>& nodes) {
+    if (nodes.empty()) return;
+    context.err << "cmq: warning: these nodes have not confirmed the change, and get it when they "
+                   "catch up: "
+                << joined(node_ids_of(nodes), ", ") << "; see: cmq cluster status\n";
+}
+
+std::vector<Column> columns_of_list(const Record& record) {
+    std::vector<Column> columns;
+    columns.reserve(record.fields.size());
+    for (const auto& field : record.fields) {
+        columns.push_back(field.first);
+        columns.back().title = upper(field.first.title);
+    }
+    return columns;
+}
+
+std::vector<Value> row_of_list(const Record& record) {
+    std::vector<Value> row;
+    row.reserve(record.fields.size());
+    for (const auto& field : record.fields) row.push_back(field.second);
+    return row;
+}
+
+Argument& namespace_option(Arguments& arguments, std::optional<std::string>& space,
+                           std::string help) {
+    return arguments.option("--namespace", space, std::move(help))
+        .placeholder("NAMESPACE")
+        .offers(Offer::name_space);
+}
+
+// Namespaces.
+
+Record namespace_record(const broker::NamespaceView& view) {
+    const auto limit = [](std::optional<std::int64_t> most) {
+        return most ? Value{*most} : Value{};
+    };
+    const auto& quotas = view.quotas;
+    return {{{{"namespace", "namespace"}, view.name},
+             {{"number", "number"}, view.number.value},
+             {{"queues", "queues"}, view.usage.queues},
+             {{"max_queues", "max queues", 0, true}, limit(quotas.queues)},
+             {{"topics", "topics"}, view.usage.topics},
+             {{"max_topics", "max topics", 0, true}, limit(quotas.topics)},
+             {{"keys", "keys"}, view.usage.keys},
+             {{"max_keys", "max keys", 0, true}, limit(quotas.keys)},
+             {{"bytes", "bytes"}, view.usage.stored_bytes},
+             {{"max_bytes", "max bytes"}, limit(quotas.stored_bytes)},
+             {{"messages_per_second", "messages/s"}, limit(quotas.messages_per_second)},
+             {{"control_per_second", "control/s", 0, true}, limit(quotas.control_per_second)},
+             {{"created", "created", 0, true}, view.created}}};
+}
+
+Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
+    if (text == "unlimited") return broker::unlimited;
+    const auto number = is_size ? config::parse_size(text) : config::parse_whole(text);
+    if (!number) return fail(Code::invalid, number.error().message + "; no limit is: unlimited");
+    if (*number > INT64_MAX) return fail(Code::invalid, text + " is too large");
+    return static_cast<std::int64_t>(*number);
+}
+
+void describe_quotas(Arguments& arguments, broker::Quotas& quotas) {
+    for (const auto& row : broker::quota_rows) {
+        const bool is_size = row.limit == &broker::Quotas::stored_bytes;
+        auto& limit = quotas.*row.limit;
+        auto& option = arguments.option(std::string(row.option), limit,
+                                        std::string(row.help) + ", or unlimited");
+        option.placeholder(is_size ? "SIZE" : "N");
+        option.assign = [&limit, is_size](const std::string& text) -> Status {
+            limit = CMQ_TRY(parse_quota(text, is_size));
+            return {};
+        };
+    }
+}
+
+Argument& namespace_argument(Arguments& arguments, std::string& space) {
+    return arguments.required("namespace", space, "name or number of the namespace")
+        .offers(Offer::name_space);
+}
+
+struct NamespaceCreate final : Command {
+    NamespaceCreate() : Command("namespace create", "Create a namespace for a team or customer") {}
+    broker::CreateNamespace command;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "A namespace has its own queues, topics, schedules and keys. Its quotas are unlimited "
+            "unless you set them. This command needs an operator's key.");
+        arguments.required("name", command.name,
+                           "a letter, then up to 63 letters, digits, '-' or '_'");
+        describe_quotas(arguments, command.quotas);
+        arguments.output({Format::plain, Format::json}, keys_of(namespace_record({})));
+        arguments.connects();
+        arguments.example("cmq namespace create shop --max-bytes 10GiB --messages-per-second 500",
+                          "create a namespace; then: cmq key create --namespace shop --role admin");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto view = CMQ_TRY(attempted("create the namespace " + in_quotes(command.name),
+                                            client.tenants().create_namespace(command)));
+        print(context.out, "created " + view.name, namespace_record(view), form);
+        return {};
+    }
+};
+
+struct NamespaceSet final : Command {
+    NamespaceSet() : Command("namespace set", "Change a namespace's quotas or name") {}
+    broker::SetNamespace command;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "A quota below the present usage deletes nothing: it only refuses more. This command "
+            "needs an operator's key.");
+        namespace_argument(arguments, command.space);
+        arguments.option("--name", command.name, "new name; the number and the keys stay")
+            .placeholder("NAME");
+        describe_quotas(arguments, command.quotas);
+        arguments.output({Format::plain, Format::json}, keys_of(namespace_record({})));
+        arguments.connects();
+        arguments.example("cmq namespace set shop --max-queues 50 --max-bytes unlimited",
+                          "limit the number of queues, and remove the limit on bytes");
+    }
+
+    Status run(Context& context) override {
+        if (!command.name && command.quotas == broker::Quotas{})
+            return fail(Code::invalid, "nothing to change. See: cmq namespace set --help");
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto view = CMQ_TRY(attempted("change the namespace " + in_quotes(command.space),
+                                            client.tenants().set_namespace(command)));
+        print(context.out, "changed " + view.name, namespace_record(view), form);
+        return {};
+    }
+};
+
+struct NamespaceDelete final : Command {
+    NamespaceDelete() : Command("namespace delete", "Delete an empty namespace") {}
+    std::string space;
+
+    static Record record(const std::string& name) { return {{{{"namespace", "namespace"}, name}}}; }
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Delete its queues, topics, schedules and keys first. Its number is never used again, "
+            "and its audit records stay. This command needs an operator's key.");
+        namespace_argument(arguments, space);
+        arguments.output({Format::plain, Format::json}, keys_of(record({})));
+        arguments.connects();
+        arguments.example("cmq namespace delete shop", "delete the namespace if it is empty");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(attempted("delete the namespace " + in_quotes(space),
+                          client.tenants().delete_namespace(space)));
+        print(context.out, "deleted " + space, record(space), form);
+        return {};
+    }
+};
+
+struct NamespaceShow final : Command {
+    NamespaceShow() : Command("namespace show", "Show a namespace's usage and quotas") {}
+    std::optional<std::string> space;
+
+    void describe(Arguments& arguments) override {
+        arguments.about("A quota that is shown as -, or as null in JSON, is unlimited.");
+        arguments.optional("namespace", space, "name or number; by default that of your key")
+            .offers(Offer::name_space);
+        arguments.output({Format::table, Format::plain, Format::json},
+                         keys_of(namespace_record({})));
+        arguments.connects();
+        arguments.example("cmq namespace show shop", "show how much of its quotas shop uses");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto attempt = "show the namespace" + (space ? ' ' + in_quotes(*space) : "");
+        const auto view = CMQ_TRY(attempted(attempt, client.tenants().name_space(space)));
+        print(context.out, namespace_record(view), form);
+        return {};
+    }
+};
+
+struct ListAllNamespaces final : Command {
+    ListAllNamespaces() : Command("namespace list", "List namespaces with their usage") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.about("An operator sees all namespaces, and any other key its own.");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(namespace_record({})));
+        arguments.connects();
+        arguments.example("cmq namespace list -o wide", "show every namespace with all its quotas");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto all = CMQ_TRY(attempted("list namespaces", client.tenants().namespaces()));
+        Table table{"namespaces", columns_of_list(namespace_record({})), {}};
+        for (const auto& view : all) table.rows.push_back(row_of_list(namespace_record(view)));
+        print(context.out, table, form);
+        return {};
+    }
+};
+
+// Keys.
+
+/// `now` is the broker's time, in whole seconds.
+std::string state_of_key(const broker::KeyDefinition& key, Stamp now) {
+    if (!key.enabled) return "disabled";
+    return key.expires && *key.expires < now + std::chrono::seconds{1} ? "expired" : "enabled";
+}
+
+Record key_record(const broker::KeyView& view, Stamp now) {
+    const auto& key = view.key;
+    std::vector<std::string> grants;
+    grants.reserve(key.rights.grants.size());
+    for (const auto& grant : key.rights.grants) grants.push_back(broker::to_text(grant));
+    return {{{{"secret_id", "id"}, key.id},
+             {{"namespace", "namespace"}, view.namespace_name},
+             {{"description", "description"}, or_none(key.description)},
+             {{"state", "state"}, state_of_key(key, now)},
+             {{"role", "role"}, or_none(std::string(broker::name_of(key.rights.role)))},
+             {{"allow", "allow"}, grants},
+             {{"expires", "expires", 0, true}, or_none(key.expires)},
+             {{"last_used", "last used"}, or_none(view.last_used)},
+             {{"created", "created", 0, true}, view.created},
+             {{"parent", "parent", 0, true}, or_none(key.parent)},
+             {{"console", "console", 0, true}, key.for_console},
+             {{"from_file", "from file", 0, true}, view.is_from_file}}};
+}
+
+std::vector<std::string> links_of_key(const broker::KeyChanged& changed) {
+    std::vector<std::string> links;
+    links.reserve(changed.links.size());
+    for (const auto& link : changed.links)
+        links.push_back(link.kind + ' ' + link.from + (link.to.empty() ? "" : " to " + link.to));
+    return links;
+}
+
+Record changed_key_record(const broker::KeyChanged& changed, Stamp now) {
+    auto record = key_record(changed.view, now);
+    record.fields.emplace_back(Column{"secret_key", "secret key"}, or_none(changed.secret));
+    record.fields.emplace_back(Column{"links", "links"}, links_of_key(changed));
+    record.fields.emplace_back(Column{"lacking", "lacking"}, node_ids_of(changed.lacking));
+    return record;
+}
+
+/// Prints the outcome of a key command. `sentence` is the plain form.
+void print_changed_key(Context& context, const Form& form, const client::Client& client,
+                       const std::string& sentence, const broker::KeyChanged& changed) {
+    print(context.out, sentence, changed_key_record(changed, client.broker_time()), form);
+    if (!changed.links.empty())
+        context.err << "cmq: warning: these were set up with the key, and go on working:\n";
+    for (const auto& link : links_of_key(changed)) context.err << "  " << printable(link) << '\n';
+    warn_of_lacking(context, changed.lacking);
+}
+
+void describe_key_change(Arguments& arguments) {
+    arguments.output({Format::plain, Format::json}, keys_of(changed_key_record({}, {})));
+    arguments.connects();
+}
+
+Argument& key_argument(Arguments& arguments, std::string& id) {
+    return arguments.required("id", id, "secret id of the key; see cmq key list")
+        .offers(Offer::key);
+}
+
+/// The options that say what a key may do, and until when.
+struct KeyTerms {
+    std::optional<std::string> role, expires;
+    std::vector<std::string> grants;
+
+    void describe(Arguments& arguments) {
+        arguments
+            .option("--allow", grants,
+                    "grant a verb (inspect, send, receive or manage) on the queues and topics with "
+                    "this name, which may end in *; repeatable")
+            .placeholder("VERB:NAME");
+        arguments
+            .option("--role", role,
+                    "instead of grants: an admin may do everything in its namespace, and an "
+                    "operator in the cluster")
+            .one_of({"admin", "operator"});
+        arguments
+            .option("--expires", expires,
+                    "when the key stops working: an RFC 3339 time, a duration from now, or never")
+            .placeholder("WHEN");
+    }
+
+    /// Nothing: neither option was given.
+    Result<std::optional<broker::Rights>> rights() const {
+        if (!role && grants.empty()) return std::nullopt;
+        if (role && !grants.empty())
+            return fail(Code::invalid, "give either --role or --allow, not both");
+        broker::Rights given{broker::parse_role(role.value_or("")).value_or(broker::Role::none)};
+        for (const auto& text : grants) {
+            auto grant = broker::parse_grant(text);
+            if (!grant)
+                return fail(Code::invalid, "--allow: " + in_quotes(text) + " is not " +
+                                               std::string(broker::grant_syntax));
+            given.grants.push_back(*std::move(grant));
+        }
+        return given;
+    }
+
+    /// Returns Stamp{} for "never", and nothing if the option was not given.
+    Result<std::optional<Stamp>> expiry(Stamp now) const {
+        if (!expires) return std::nullopt;
+        if (*expires == "never") return Stamp{};
+        const auto duration = config::parse_seconds(*expires);
+        const auto time = duration ? Result<Stamp>(now + *duration) : parse_rfc3339(*expires);
+        if (!time)
+            return fail(Code::invalid, "--expires: " + in_quotes(*expires) +
+                                           " is not a time such as 2030-01-31T12:00:00Z, a "
+                                           "duration such as 90d, or never");
+        if (*time <= now)
+            return fail(Code::invalid, "--expires: " + *expires +
+                                           " is not in the future; to stop a key now: cmq key "
+                                           "disable");
+        return *time;
+    }
+
+    Status add_to(client::NewKey& key, Stamp now) const {
+        auto given = CMQ_TRY(rights());
+        if (!given && !key.lifetime)
+            return fail(Code::invalid,
+                        "say what the key may do: --allow VERB:NAME, such as --allow send:orders, "
+                        "or --role admin");
+        if (given) key.rights = *std::move(given);
+        key.expires = CMQ_TRY(expiry(now));
+        return {};
+    }
+};
+
+/// Hands a new secret to the user: on standard output, or in a file.
+class SecretDelivery {
+public:
+    void describe(Arguments& arguments) {
+        arguments
+            .option("--save-secret", file_,
+                    "write the secret key to this new file (mode 0600) instead of printing it")
+            .offers(Offer::file);
+    }
+
+    /// Runs `make`, which creates the key. The file is created first, so that no secret is lost to
+    /// a path that cannot be written.
+    template <class Make>
+    Status run(Context& context, const client::Client& client, Make make) const {
+        const auto form = CMQ_TRY(context.form());
+        CMQ_TRY(reserve());
+        Result<broker::KeyChanged> changed = make();
+        if (!changed) {
+            std::error_code ignored;  // an empty file does no harm
+            if (!file_.empty()) std::filesystem::remove(file_, ignored);
+            return tl::unexpected(changed.error());
+        }
+        const auto variable = CMQ_TRY(deliver(*changed));
+        const auto id = "CMQ_SECRET_ID=" + shell_word(changed->view.key.id);
+        print_changed_key(context, form, client, id + '\n' + variable, *changed);
+        if (file_.empty() && context.reader_of_out() == Reader::terminal)
+            context.err << "cmq: save the secret key now; it cannot be shown again\n";
+        return {};
+    }
+
+private:
+    Status reserve() const {
+        if (file_.empty()) return {};
+        std::error_code ignored;  // writing reports what is wrong with the path
+        if (std::filesystem::exists(std::filesystem::symlink_status(file_, ignored)))
+            return fail(Code::exists, "--save-secret: " + file_.string() +
+                                          " exists already; nothing was changed");
+        return config::write_private(file_, "");
+    }
+
+    /// Returns the assignment by which commands find the secret.
+    Result<std::string> deliver(broker::KeyChanged& changed) const {
+        if (file_.empty()) return "CMQ_SECRET_KEY=" + shell_word(changed.secret);
+        const auto attempt = "save the secret of the new key " + changed.view.key.id;
+        CMQ_TRY(attempted<void>(attempt, config::write_private(file_, changed.secret + '\n')));
+        changed.secret.clear();
+        return "CMQ_SECRET_KEY_FILE=" + shell_word(file_.string());
+    }
+
+    std::filesystem::path file_;
+};
+
+constexpr auto namespace_of_new_key = "namespace of the key; by default that of your own key";
+
+struct KeyCreate final : Command {
+    KeyCreate() : Command("key create", "Create a key, and show its secret once") {}
+    client::NewKey key;
+    KeyTerms terms;
+    SecretDelivery delivery;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Prints the id and the secret as variables for the other commands. The key works on "
+            "every reachable node when the command returns. It needs an admin's or operator's key, "
+            "and cannot give more rights than that has.");
+        arguments.about(
+            "With --ttl, any permanent key can create a temporary one, by default with all its "
+            "rights. That key loses what its parent loses, and ends with it. It cannot manage keys "
+            "or create subscriptions, dead-letter links or schedules.");
+        arguments.optional("description", key.description, "what the key is for");
+        namespace_option(arguments, key.space, namespace_of_new_key);
+        terms.describe(arguments);
+        arguments.option("--ttl", key.lifetime, "create a temporary key that lasts this long",
+                         seconds_within(broker::temporary_key_lifetime));
+        arguments
+            .flag("--console", key.for_console,
+                  "for a person's session: let the temporary key also manage keys and create links")
+            .goes_with("--ttl");
+        delivery.describe(arguments);
+        describe_key_change(arguments);
+        arguments.example(
+            "cmq key create billing --allow send:invoices --allow 'receive:billing-*'",
+            "create a key for an application");
+        arguments.example("cmq key create --ttl 1h --allow 'inspect:*'",
+                          "create a read-only key for an hour");
+    }
+
+    Status run(Context& context) override {
+        if (key.lifetime && terms.expires)
+            return fail(Code::invalid, "give either --ttl or --expires, not both");
+        auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(terms.add_to(key, client.broker_time()));
+        return delivery.run(context, client, [&] {
+            return attempted("create the key", client.tenants().create_key(key));
+        });
+    }
+};
+
+struct KeyImport final : Command {
+    KeyImport() : Command("key import", "Add a key whose id and secret exist already") {}
+    std::string id, source;
+    client::NewKey key;
+    KeyTerms terms;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Lets clients keep the key that they use elsewhere. The secret is sent to the broker, "
+            "so use an endpoint with TLS.");
+        arguments.required("id", id, "secret id of the key");
+        arguments.option("--from", source, "file with the secret key; - reads standard input")
+            .placeholder("PATH")
+            .offers(Offer::file)
+            .is_required = true;
+        arguments.option("--description", key.description, "what the key is for");
+        namespace_option(arguments, key.space, namespace_of_new_key);
+        terms.describe(arguments);
+        describe_key_change(arguments);
+        arguments.example("cmq key import AKIDbilling --from billing.key --allow send:invoices",
+                          "let an application's present key send to invoices");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(terms.add_to(key, client.broker_time()));
+        const auto secret = CMQ_TRY(secret_from(context));
+        const auto changed = CMQ_TRY(attempted("import the key " + in_quotes(id),
+                                               client.tenants().import_key(key, id, secret)));
+        print_changed_key(context, form, client, "imported " + id, changed);
+        return {};
+    }
+
+private:
+    Result<std::string> secret_from(const Context& context) const {
+        if (source != "-") return config::read_secret(source);
+        const auto text = CMQ_TRY(read_all(context.in, config::file_bytes_max));
+        return std::string(bare_value(text));
+    }
+};
+
+struct KeyRotate final : Command {
+    KeyRotate() : Command("key rotate", "Replace a key with a new one that has the same rights") {}
+    std::string id;
+    std::chrono::seconds grace{broker::rotation_grace.usual};
+    SecretDelivery delivery;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Prints the new key as cmq key create does. Both keys work during the grace period; "
+            "cmq key list shows when the old one was last used.");
+        key_argument(arguments, id);
+        arguments.option("--grace", grace, "how long the old key still works",
+                         seconds_within(broker::rotation_grace));
+        delivery.describe(arguments);
+        describe_key_change(arguments);
+        arguments.example("cmq key rotate AKIDbilling --grace 1h --save-secret billing.key",
+                          "create a new key, and let the old one expire in an hour");
+    }
+
+    Status run(Context& context) override {
+        auto client = CMQ_TRY(context.connect());
+        return delivery.run(context, client, [&] {
+            return attempted("rotate the key " + in_quotes(id),
+                             client.tenants().rotate_key(id, grace));
+        });
+    }
+};
+
+struct KeySet final : Command {
+    KeySet() : Command("key set", "Change a key's rights, expiry or description") {}
+    broker::SetKey command;
+    KeyTerms terms;
+
+    void describe(Arguments& arguments) override {
+        arguments.about("--allow and --role replace all the rights that the key had.");
+        key_argument(arguments, command.id);
+        arguments.option("--description", command.description, "what the key is for");
+        terms.describe(arguments);
+        describe_key_change(arguments);
+        arguments.example("cmq key set AKIDbilling --allow send:invoices --expires 90d",
+                          "narrow the key to one queue, and let it expire in 90 days");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        command.rights = CMQ_TRY(terms.rights());
+        command.expires = CMQ_TRY(terms.expiry(client.broker_time()));
+        if (!command.description && !command.rights && !command.expires)
+            return fail(Code::invalid, "nothing to change. See: cmq key set --help");
+        const auto changed = CMQ_TRY(attempted("change the key " + in_quotes(command.id),
+                                               client.tenants().set_key(command)));
+        print_changed_key(context, form, client, "changed " + command.id, changed);
+        return {};
+    }
+};
+
+/// `verb` is enable or disable.
+Status switch_key(Context& context, const std::string& id, const std::string& verb) {
+    const auto form = CMQ_TRY(context.form());
+    auto client = CMQ_TRY(context.connect());
+    broker::SetKey command{id};
+    command.enabled = verb == "enable";
+    const auto changed =
+        CMQ_TRY(attempted(verb + " the key " + in_quotes(id), client.tenants().set_key(command)));
+    print_changed_key(context, form, client, verb + "d " + id, changed);
+    return {};
+}
+
+struct KeyDisable final : Command {
+    KeyDisable() : Command("key disable", "Refuse all requests with a key") {}
+    std::string id;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "When the command returns, every reachable node refuses the key and its temporary "
+            "keys, and ends their long polls and TCP connections. Subscriptions, dead-letter links "
+            "and schedules that the key created go on working; the command lists them.");
+        key_argument(arguments, id);
+        describe_key_change(arguments);
+        arguments.example("cmq key disable AKIDbilling",
+                          "revoke the key; cmq key enable undoes it");
+    }
+
+    Status run(Context& context) override { return switch_key(context, id, "disable"); }
+};
+
+struct KeyEnable final : Command {
+    KeyEnable() : Command("key enable", "Accept a disabled key again") {}
+    std::string id;
+
+    void describe(Arguments& arguments) override {
+        key_argument(arguments, id);
+        describe_key_change(arguments);
+        arguments.example("cmq key enable AKIDbilling", "undo cmq key disable");
+    }
+
+    Status run(Context& context) override { return switch_key(context, id, "enable"); }
+};
+
+struct KeyDelete final : Command {
+    KeyDelete() : Command("key delete", "Delete a key and its temporary keys") {}
+    std::string id;
+    bool is_sure = false;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Subscriptions, dead-letter links and schedules that the key created go on working; "
+            "the command lists them. A keys file cannot bring the key back.");
+        key_argument(arguments, id);
+        arguments.flag("--yes", is_sure,
+                       "do not ask for confirmation; required without a terminal");
+        describe_key_change(arguments);
+        arguments.example("cmq key delete AKIDbilling --yes",
+                          "delete the key without asking for confirmation");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        if (!is_sure) CMQ_TRY(context.confirm("Delete key " + in_quotes(id) + '?'));
+        const auto changed =
+            CMQ_TRY(attempted("delete the key " + in_quotes(id), client.tenants().delete_key(id)));
+        print_changed_key(context, form, client, "deleted " + id, changed);
+        return {};
+    }
+};
+
+struct KeyShow final : Command {
+    KeyShow() : Command("key show", "Show a key's rights and state") {}
+    std::optional<std::string> id;
+
+    void describe(Arguments& arguments) override {
+        arguments.about("Every key may show itself. The secret is never shown.");
+        arguments.optional("id", id, "secret id of the key; by default your own")
+            .offers(Offer::key);
+        arguments.output({Format::table, Format::plain, Format::json}, keys_of(key_record({}, {})));
+        arguments.connects();
+        arguments.example("cmq key show", "show what your own key may do");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto attempt = "show the key" + (id ? ' ' + in_quotes(*id) : "");
+        const auto view = CMQ_TRY(attempted(attempt, client.tenants().key(id)));
+        print(context.out, key_record(view, client.broker_time()), form);
+        return {};
+    }
+};
+
+struct ListAllKeys final : Command {
+    ListAllKeys() : Command("key list", "List keys with their rights and last use") {}
+    std::optional<std::string> space;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "An operator sees the keys of all namespaces, and an admin those of its own. Nodes "
+            "keep the time of last use in memory, so a restart forgets it.");
+        namespace_option(arguments, space, "only keys of this namespace");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(key_record({}, {})));
+        arguments.connects();
+        arguments.example("cmq key list --namespace shop -o wide",
+                          "show the keys of shop, with their expiry");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto all = CMQ_TRY(attempted("list keys", client.tenants().keys(space)));
+        Table table{"keys", columns_of_list(key_record({}, {})), {}};
+        for (const auto& view : all.keys)
+            table.rows.push_back(row_of_list(key_record(view, client.broker_time())));
+        print(context.out, table, form);
+        return {};
+    }
+};
+
+}  // namespace
+
+MadeCommand make_namespace_create() { return std::make_unique<NamespaceCreate>(); }
+MadeCommand make_namespace_list() { return std::make_unique<ListAllNamespaces>(); }
+MadeCommand make_namespace_show() { return std::make_unique<NamespaceShow>(); }
+MadeCommand make_namespace_set() { return std::make_unique<NamespaceSet>(); }
+MadeCommand make_namespace_delete() { return std::make_unique<NamespaceDelete>(); }
+MadeCommand make_key_create() { return std::make_unique<KeyCreate>(); }
+MadeCommand make_key_list() { return std::make_unique<ListAllKeys>(); }
+MadeCommand make_key_show() { return std::make_unique<KeyShow>(); }
+MadeCommand make_key_set() { return std::make_unique<KeySet>(); }
+MadeCommand make_key_rotate() { return std::make_unique<KeyRotate>(); }
+MadeCommand make_key_disable() { return std::make_unique<KeyDisable>(); }
+MadeCommand make_key_enable() { return std::make_unique<KeyEnable>(); }
+MadeCommand make_key_delete() { return std::make_unique<KeyDelete>(); }
+MadeCommand make_key_import() { return std::make_unique<KeyImport>(); }
+
+}  // namespace cmq::cmd
