@@ -140,6 +140,7 @@ void Group::advance() {
     commands_.tell_time();
     context_.time.say_if_off();
     for (auto& event : commands_.take_ready()) {
+        if (context_.options.planted == Planted::held_unchecked) event.permit = nullptr;
         if (commands_.is_open()) {
             serve(std::move(event));
         } else {  // the refusal names the leader, to which the router then forwards the request

@@ -40,10 +40,13 @@ void Cluster::Counts::add(const Counts& other) {
     bodies_repaired += other.bodies_repaired;
     gave_up += other.gave_up;
     sent_after_purges += other.sent_after_purges;
+    keys_served += other.keys_served;
+    keys_stopped += other.keys_stopped;
     over_quota += other.over_quota;
 }
 
-Cluster::Cluster(std::uint64_t seed, Options options) : chance_(seed), options_(options) {
+Cluster::Cluster(std::uint64_t seed, Options options)
+    : chance_(seed), options_(options), key_holder_(seed + 2, *this) {
     support::Disk::seed_sqlite(static_cast<int>(seed & 0x7fffffff));
     draw_rates();
     customers_ = std::make_unique<Customers>(
@@ -325,6 +328,8 @@ void Cluster::act() {
     next_act_ = clock_.ticks + microseconds{1 + draw(1'000 * rates_.client_ms)};
     customers_->give_up();
     customers_->act();
+    key_holder_.act();
+    if (const auto& found = key_holder_.problem()) wrong(*found);
 }
 
 /// Whatever happens until `end`.
@@ -392,6 +397,8 @@ Cluster::Counts Cluster::counts() const {
     counts.received = clients.received;
     counts.deleted = clients.deleted;
     counts.sent_after_purges = clients.sent_after_purges;
+    counts.keys_served = key_holder_.counts().served;
+    counts.keys_stopped = key_holder_.counts().stopped;
     counts.over_quota = clients.over_quota;
     return counts;
 }

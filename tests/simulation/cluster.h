@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "tests/simulation/customers.h"
+#include "tests/simulation/key_holder.h"
 #include "tests/simulation/tracks.h"
 
 namespace cmq::simulation {
@@ -55,6 +56,7 @@ public:
                       received = 0, deleted = 0, leaders = 0, flushes = 0, messages = 0,
                       snapshots = 0, bodies_fetched = 0, bodies_repaired = 0, gave_up = 0,
                       sent_after_purges = 0, over_quota = 0;
+        std::uint64_t keys_served = 0, keys_stopped = 0;  // see KeyHolder
         void add(const Counts& other);
     };
     Counts counts() const;
@@ -91,7 +93,7 @@ public:
     std::size_t node_number(raft::NodeId id) const;
     Steady now() const { return clock_.ticks; }
     void ask(std::size_t number, engine::Request request, engine::Continuation done,
-             raft::NodeId tried = {});
+             raft::NodeId tried = {}, const engine::Permit* permit = nullptr);
     /// `arrives` runs a moment later, unless the link is cut or `to` is down.
     void carry(std::size_t from, std::size_t to, std::function<void()> arrives);
     std::unique_ptr<support::Disk> copy_of_disk(std::size_t number);
@@ -292,6 +294,7 @@ private:
     std::chrono::milliseconds turned_{0};  // what the clocks of clients and most nodes are off
     Steady turned_until_;                  // until a leader has told that they are right again
     std::unique_ptr<Customers> customers_;
+    KeyHolder key_holder_;
     Tracks tracks_;
     Steady next_act_, next_second_;
     bool faulty_ = false;

@@ -147,6 +147,7 @@ std::optional<std::string> Cluster::finish() {
     check_counts();
     check_hashes();
     check_disks();
+    if (!problem_) problem_ = key_holder_.problem();
     if (!problem_) problem_ = tracks_.problem();
     if (!problem_) problem_ = tracks_.verdict(customers_->ended());
     return problem_ ? problem_ : customers_->verdict(true);

@@ -62,6 +62,10 @@ constexpr Row table[] = {
      200,
      4,
      true},
+    {"a revoked key is accepted after a failover",
+     {.engine = engine::Planted::held_unchecked},
+     60,
+     1},
 };
 
 /// What is wrong with the first seed that shows it.

@@ -50,17 +50,18 @@ Totals live_through(std::uint64_t seed) {
 void tell(const Totals& all) {
     const auto& counts = all.counts;
     const auto seconds = counts.milliseconds / 1000;
-    MESSAGE(all.seeds << " seeds, " << seconds / 3600 << " hours, " << counts.commits
-                      << " commits (" << counts.commits / std::max<std::uint64_t>(seconds, 1)
-                      << " a second), " << counts.operations << " operations answered, "
-                      << counts.lost_answers << " not, " << counts.sent << " sent, "
-                      << counts.received << " received, " << counts.deleted << " deleted, "
-                      << counts.leaders << " leaders, " << counts.flushes << " flushes, "
-                      << counts.snapshots << " snapshots, " << counts.bodies_fetched
-                      << " bodies fetched, " << counts.bodies_repaired << " repaired, "
-                      << counts.gave_up << " nodes gave up, " << counts.messages << " messages, "
-                      << counts.sent_after_purges << " sent after all purges, " << counts.over_quota
-                      << " refused by a quota, " << all.violations << " violations");
+    MESSAGE(
+        all.seeds << " seeds, " << seconds / 3600 << " hours, " << counts.commits << " commits ("
+                  << counts.commits / std::max<std::uint64_t>(seconds, 1) << " a second), "
+                  << counts.operations << " operations answered, " << counts.lost_answers
+                  << " not, " << counts.sent << " sent, " << counts.received << " received, "
+                  << counts.deleted << " deleted, " << counts.leaders << " leaders, "
+                  << counts.flushes << " flushes, " << counts.snapshots << " snapshots, "
+                  << counts.bodies_fetched << " bodies fetched, " << counts.bodies_repaired
+                  << " repaired, " << counts.gave_up << " nodes gave up, " << counts.messages
+                  << " messages, " << counts.sent_after_purges << " sent after all purges, "
+                  << counts.over_quota << " refused by a quota, " << counts.keys_stopped
+                  << " revoked keys stopped at a new leader, " << all.violations << " violations");
     MESSAGE(all.coverage.table());
 }
 
@@ -93,6 +94,8 @@ TEST_SUITE("simulation") {
         CHECK(all.counts.commits >= least_commits * all.counts.milliseconds / 1000);
         CHECK(all.counts.bodies_fetched >= least_covered);
         CHECK(all.counts.bodies_repaired >= least_covered);
+        CHECK(all.counts.keys_served >= least_struck);
+        CHECK(all.counts.keys_stopped >= least_covered);
         CHECK(all.counts.gave_up >= least_struck);
     }
 

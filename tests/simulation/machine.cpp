@@ -74,6 +74,7 @@ engine::Host::Ports Machine::ports() {
     ports.ask = settings_.ask;
     ports.fatal = fail_with;
     ports.directory = settings_.directory;
+    ports.tenants = [this](broker::TenantsView view) { tenants_ = std::move(view); };
     if (settings_.track)
         ports.track = [this](const engine::WriteTrack& job) { settings_.track(job.lines); };
     return ports;
@@ -96,9 +97,9 @@ engine::Ticket Machine::put(const broker::Action& action, engine::Continuation d
 }
 
 engine::Ticket Machine::ask(engine::Request request, engine::Continuation done, raft::NodeId tried,
-                            raft::Group group) {
+                            raft::Group group, const engine::Permit* permit) {
     const engine::Ticket ticket{++tickets_};
-    handle(group, engine::Submit{ticket, std::move(request), std::move(done), tried});
+    handle(group, engine::Submit{ticket, std::move(request), std::move(done), tried, permit});
     return ticket;
 }
 

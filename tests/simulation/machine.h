@@ -49,7 +49,8 @@ public:
                        std::optional<std::chrono::seconds> wait = {},
                        raft::Group group = engine::first_group);
     engine::Ticket ask(engine::Request request, engine::Continuation done, raft::NodeId tried = {},
-                       raft::Group group = engine::first_group);
+                       raft::Group group = engine::first_group,
+                       const engine::Permit* permit = nullptr);
     void receive(raft::Message message, Stamp wall, const engine::JournalNote& note,
                  raft::Group group = engine::first_group);
     void asked(engine::Asked question, raft::Group group = engine::first_group);
@@ -71,6 +72,8 @@ public:
         return host_->state(group);
     }
     std::optional<std::uint64_t> state_hash();  // none: it could not be read, and has failed
+    raft::NodeId self() const { return settings_.self; }
+    const broker::TenantsView& tenants() const { return tenants_; }  // as the engine last told them
     bool votes_alone() const { return host_ && host_->votes_alone(); }
     engine::GroupFigures figures(raft::Group group = engine::first_group) const {
         return host_ ? host_->figures(group) : engine::GroupFigures{};
@@ -100,6 +103,7 @@ private:
     VirtualClock& clock_;
     Settings settings_;
     std::mt19937_64 chance_;
+    broker::TenantsView tenants_;
     std::unique_ptr<engine::Host> host_;
     struct Write {
         engine::WriteJob job;

@@ -198,7 +198,6 @@ OrRefusal<std::optional<Stamp>> new_expiry(const KeyRow& row, Stamp expires, Sta
 
 NamespaceView with_usage(Core& core, NamespaceView view) {
     view.usage = usage_of(core, view.number);
-    view.usage.keys = core.tenants.count_keys(view.number);
     return view;
 }
 

@@ -32,6 +32,7 @@ enum class Planted : std::uint8_t {
     polls_begin_anew,    // a receive waits its whole time again at each leader
     newest_at_once,      // a leader writes the newest version it knows, without asking the others
     notes_ignored,       // a node whose log lost durable writes goes on (D3b)
+    held_unchecked,      // a new leader serves held requests without checking their keys again
 };
 
 struct GroupOptions {

@@ -79,18 +79,19 @@ STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
 STORED(OfBacklog, "catalog/backlog.h", "bytes_", &Backlog::sections_);
 STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition::used);
 STORED(OfSchedule, "catalog/schedules.h", "", &Schedule::view);
+STORED(OfTenantRow, "tenants/row_table.h", "", &RowTable<KeyRow>::Item::value);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
        &Timeline::is_still_);
 // The state's own row also has `format`, `group` and `store.time`; its test sets those.
 STORED(OfCore, "apply/core.h",
        "format group store newest rows directory topics streams schedules due_budget queues names "
-       "queues_of dead_letter_sources due woken dead_letters tracked caller events",
+       "tenants queues_of dead_letter_sources due woken dead_letters tracked caller events",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
 using AllLists =
     std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfMembers, OfHeld, OfGroup, OfDedup,
                OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken, OfTopic, OfSubscription,
-               OfBacklog, OfStream, OfSchedule, OfTimeline, OfCore>;
+               OfBacklog, OfStream, OfSchedule, OfTenantRow, OfTimeline, OfCore>;
 
 }  // namespace
 }  // namespace cmq::broker::test
@@ -147,6 +148,19 @@ void check_row(auto constrain, auto&... arguments) {
         constrain(saved);
         REQUIRE_MESSAGE(loaded.decode(saved.encoded()), printed_stored<Tag>(saved));
         REQUIRE(printed_stored<Tag>(loaded) == printed_stored<Tag>(saved));
+    }
+}
+
+template <class Value>
+void check_tenant_row() {
+    for (std::uint64_t seed = 0; seed < seeds / 20; ++seed) {
+        CAPTURE(seed);
+        Flush flush;
+        RowTable<Value> saved(flush, Table::tenant, 1), loaded(flush, Table::tenant, 1);
+        RandomFields(seed).fill(saved.edit(2));
+        const auto& item = saved.all().at(2);
+        REQUIRE(loaded.load({item.table, item.key, item.encoded()}));
+        REQUIRE(printed(loaded.edit(2)) == printed(saved.edit(2)));
     }
 }
 
@@ -297,6 +311,13 @@ TEST_SUITE("unit/broker") {
             },
             some_key);
         check_row<OfToken>(unconstrained, some_key);
+    }
+
+    TEST_CASE("every field of namespaces and keys survives a restart") {
+        check_tenant_row<NamespaceRow>();
+        check_tenant_row<KeyRow>();
+        check_tenant_row<DeletedKey>();
+        check_tenant_row<KeyFile>();
     }
 
     TEST_CASE("every count of live messages survives a restart") {

@@ -101,6 +101,9 @@ TEST_SUITE("unit/broker") {
         CHECK(since(10) == places_of<SkipNumbers>());
         CHECK(since(11) == places_of<RepairQueryLimits>());
         CHECK(since(12) == places_of<DeleteSelected, RedriveSelected>());
+        CHECK(since(14) ==
+              places_of<CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey,
+                        RotateKey, DeleteKey, DeclareKeys, SetAuditRetention, RecordCall>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -136,7 +139,8 @@ TEST_SUITE("unit/broker") {
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
-        CHECK(having(&Traits::repetition, Repetition::harmless) == places_of<Receive>());
+        CHECK(having(&Traits::repetition, Repetition::harmless) ==
+              places_of<Receive, DeclareKeys>());
         CHECK(having(&Traits::repetition, Repetition::no_effect) ==
               places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions>());
         CHECK(Send{"q", 0, "id", {}}.traits().repetition == Repetition::no_effect);
@@ -155,7 +159,7 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::cost, Cost::receive) == places_of<Receive>());
         CHECK(having(&Traits::cost, Cost::free) ==
               places_of<DeleteMessages, DeleteSelected, ChangeVisibility, Unreceive,
-                        EndTransactions>());
+                        EndTransactions, DeclareKeys, RecordCall>());
         CHECK(Send{"q", 0, "id", {}}.traits().target == "q");
         CHECK(Receive{"q"}.traits().target == "q");
         CHECK(Publish{"t", "id", {}, {}}.traits().target == "t");
