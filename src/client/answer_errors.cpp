@@ -34,7 +34,7 @@ constexpr std::array modules{
            "not a queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo"},
     Module{10030, Code::unauthenticated,
            "the signature or its time was not accepted; check the secret key and the clock"},
-    Module{10080, Code::unauthenticated, "the secret id is disabled"},
+    Module{10080, Code::unauthenticated, "the secret id is disabled, or has expired"},
     Module{10091, Code::disk_full, ""},
     Module{10092, Code::unavailable,
            "the broker has no leader or is stopping; try again, or see what to do: cmq doctor"},

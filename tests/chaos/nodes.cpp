@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include <fstream>
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 #include <thread>
@@ -73,12 +74,10 @@ void Nodes::start(Number node) {
     options.environment["HOME"] = directory_.path() / "work";
     options.environment.try_emplace("CMQ_VERBOSE", "true");
     options.inherited = ready.descriptor();
-    const auto log = directory_.path() / (name_of(node) + ".log");
-    options.error_file = log;
+    options.error_file = directory_.path() / (name_of(node) + ".log");
     nodes_[node].process =
         std::make_unique<support::Process>(words(node, ready.descriptor()), options);
-    if (!ready.wait())
-        throw std::runtime_error(name_of(node) + " did not come up: " + support::read_file(log));
+    if (!ready.wait()) throw std::runtime_error(name_of(node) + " did not come up: " + log(node));
     read_port_file(node);
 }
 
@@ -88,16 +87,12 @@ void Nodes::read_port_file(Number node) {
         nlohmann::json::parse(support::read_file(directory_.path() / (name_of(node) + ".json")));
     // Certificates of --dev are for loopback only.
     const bool secure = its.place.address == "127.0.0.1";
-    const auto url = [&](const char* scheme) {
-        return std::string(scheme) + "://" + its.place.address + ':' +
-               std::to_string(ports.at(scheme).get<int>());
-    };
-    its.endpoint = url(secure ? "https" : "http");
-    its.plain = url("http");
+    its.endpoint = url(node, secure ? "https" : "http");
+    its.plain = url(node, "http");
     its.peer = its.place.address + ':' + std::to_string(ports.at("peer").get<int>());
     its.id = ports.at("node_id").get<std::string>();
     if (node > 0) return;
-    join_address_ = url("https");
+    join_address_ = url(node, "https");
     options_.ca_file = ports.at("ca_file").get<std::string>();
     options_.signer.secret_id = ports.at("secret_id").get<std::string>();
     key_file_ = ports.at("secret_key_file").get<std::string>();
@@ -147,10 +142,30 @@ bool Nodes::is_gone(Number node) const {
            ended.si_pid != 0;
 }
 
+std::string Nodes::log(Number node) const {
+    return support::read_file(directory_.path() / (name_of(node) + ".log"));
+}
+
 std::string Nodes::last_words(Number node) const {
-    auto log = support::read_file(directory_.path() / (name_of(node) + ".log"));
-    while (log.ends_with('\n')) log.pop_back();
-    return log.substr(log.rfind('\n') + 1);
+    auto all = log(node);
+    while (all.ends_with('\n')) all.pop_back();
+    return all.substr(all.rfind('\n') + 1);
+}
+
+void Nodes::write_keys(Number node, const std::vector<std::string>& entries) const {
+    const auto path = data(node) / "identity" / "keys.yaml";
+    std::ofstream file(path);
+    std::filesystem::permissions(path, std::filesystem::perms{0600});
+    file << "keys:\n- {id: " << options_.signer.secret_id << ", secret_key: \""
+         << options_.signer.secret_key << "\"}\n";
+    for (const auto& entry : entries) file << "- " << entry << '\n';
+}
+
+std::string Nodes::url(Number node, const std::string& scheme) const {
+    const auto ports =
+        nlohmann::json::parse(support::read_file(directory_.path() / (name_of(node) + ".json")));
+    return scheme + "://" + nodes_[node].place.address + ':' +
+           std::to_string(ports.at(scheme).get<int>());
 }
 
 client::Options Nodes::broker(const std::vector<Number>& of) const {

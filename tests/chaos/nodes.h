@@ -41,12 +41,16 @@ public:
     void kill(Number node);       // throws when it had ended by itself
     void stop(Number node);       // SIGTERM, and waits; throws unless it ends well
     void await_end(Number node);  // throws unless it ends well
-    void hang_up(Number node);    // SIGHUP: it looks at its certificates again
+    void hang_up(Number node);    // SIGHUP: it reads its certificates and keys again
     void pause(Number node);
     void resume(Number node);
     void replace(Number node);  // killed already: its data is lost, it joins anew in its place
     bool is_gone(Number node) const;            // it ended by itself
     std::string last_words(Number node) const;  // of its log
+    std::string log(Number node) const;
+    /// Replaces its file of keys by the operator's key and these entries, which are maps in YAML.
+    void write_keys(Number node, const std::vector<std::string>& entries) const;
+    std::string url(Number node, const std::string& scheme) const;  // of one of its listeners
 
     /// As a client knows the cluster: every node, or these.
     client::Options broker() const;

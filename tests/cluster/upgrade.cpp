@@ -49,10 +49,9 @@ chaos::Place place_of(std::string program) {
 
 chaos::Place place_of_old() { return place_of(cmq_previous_binary()); }
 
-void replace_program(chaos::Nodes& nodes, chaos::Number node,
-                     const std::string& program = cmq_binary()) {
+void replace_program(chaos::Nodes& nodes, chaos::Number node, std::string program = cmq_binary()) {
     nodes.stop(node);
-    nodes.place(node).program = program;
+    nodes.place(node).program = std::move(program);
     nodes.start(node);
     nodes.await_in_sync();
 }
@@ -96,6 +95,42 @@ void check_single_message_early(const chaos::Nodes& nodes, const std::string& qu
     CHECK(client->receive(queue, {}));
 }
 
+const client::Signer tenant{"AKIDtenant", "of all files"};
+
+/// Gives the nodes files that agree about `tenant`, and differ about two more keys.
+void declare_old_keys(chaos::Nodes& nodes) {
+    for (chaos::Number node = 0; node < nodes.count(); ++node) {
+        const std::string enabled = node == 2 ? "false" : "true";
+        nodes.write_keys(
+            node, {"{id: AKIDtenant, secret_key: of all files, namespace: 2}",
+                   "{id: AKIDoff, secret_key: same, namespace: 2, enabled: " + enabled + '}',
+                   "{id: AKIDdiffers, secret_key: s" + std::to_string(node) + ", namespace: 3}"});
+        replace_program(nodes, node, nodes.place(node).program);
+    }
+}
+
+client::Options as_tenant(client::Options broker, client::Signer key = tenant) {
+    broker.signer = std::move(key);
+    return broker;
+}
+
+/// A key that any file disables is disabled, and otherwise the oldest member's file holds.
+void check_imported_keys(const chaos::Nodes& nodes) {
+    const auto knows = [&nodes](chaos::Number node, client::Signer key) {
+        auto client = client::Client::open(as_tenant(nodes.broker({node}), std::move(key)));
+        return client && client->list_queues("", 0, 1);
+    };
+    for (chaos::Number node = 0; node < nodes.count(); ++node)
+        await("the files are imported", [&] {
+            return knows(node, tenant) && knows(node, {"AKIDdiffers", "s0"}) &&
+                   !knows(node, {"AKIDdiffers", "s1"}) && !knows(node, {"AKIDoff", "same"});
+        });
+    await("doctor names the key", [&] {
+        const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
+        return findings.out.find("AKIDdiffers") != std::string::npos;
+    });
+}
+
 void check_refused(const Outcome& outcome) {
     CHECK(outcome.status == 7);
     CHECK_MESSAGE(outcome.err.find(too_old) != std::string::npos, outcome.err);
@@ -116,15 +151,18 @@ TEST_SUITE("cluster") {
             options.environment = nodes.environment();
             return run(words, options);
         };
-        chaos::Load load(nodes.broker(), chance);
+        declare_old_keys(nodes);
+        chaos::Load load(as_tenant(nodes.broker()), chance);
         for (chaos::Number node = 0; node < nodes.count(); ++node) {
             CHECK(in_force(nodes) == older);
             const auto early = run_new({"topic", "create", "news"});
             CHECK_MESSAGE(early.err.find("once all nodes run") != std::string::npos, early.err);
+            CHECK(run_new({"key", "disable", tenant.secret_id}).status != 0);
             check_single_message_early(nodes, "early-" + std::to_string(node));
             replace_program(nodes, node);
         }
         await("the newest format is in force", [&] { return in_force(nodes) == newest; });
+        check_imported_keys(nodes);
         await("all nodes are said to know it", [&] { return all_know_the_newest(nodes); });
         CHECK(run_new({"topic", "create", "news"}).status == 0);
         CHECK(run_new({"subscribe", "news", "all"}).status == 0);
@@ -160,7 +198,8 @@ TEST_SUITE("cluster") {
             return status && status->nodes.front().newest_format == before;
         });
         chaos::Chance chance("release");
-        chaos::Load load(nodes.broker(), chance);
+        declare_old_keys(nodes);
+        chaos::Load load(as_tenant(nodes.broker()), chance);
 
         // Two nodes are upgraded, write the log as leaders, and go back.
         for (chaos::Number node = 0; node < 2; ++node) {
@@ -175,6 +214,7 @@ TEST_SUITE("cluster") {
             replace_program(nodes, node);
         }
         await("the newest format is in force", [&] { return in_force(nodes) == newest; });
+        check_imported_keys(nodes);
         for (chaos::Number node = 0; node < nodes.count(); ++node) {
             lead_for_a_while(nodes, node);
             replace_program(nodes, node);  // loads a checkpoint of the newest format

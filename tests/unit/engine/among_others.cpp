@@ -107,6 +107,45 @@ raft::Entry entry_behind(const raft::Entry& last, std::uint64_t term,
 }  // namespace
 
 TEST_SUITE("unit/engine") {
+    SCENARIO("a request that loses its permit while it waits is not served") {
+        struct Revocable final : Permit {
+            std::optional<broker::Reason> objection() const override { return reason; }
+            std::optional<broker::Reason> reason;
+        } permit;
+        Leader leader;
+        const auto put = [&](const broker::Action& action) {
+            const Ticket ticket{++leader.tickets};
+            const auto done = [&leader, ticket](broker::Answer answer) {
+                leader.answers.emplace(ticket, std::move(answer));
+            };
+            leader.group.handle(Submit{ticket, request_of({{1}, action}, 20s), done, {}, &permit});
+            leader.group.advance();
+            return ticket;
+        };
+        const auto created = put(broker::CreateQueue{"orders", {}});
+        leader.live(1s);
+        REQUIRE(leader.answer(created).outcome);
+        const auto poll = put(broker::Receive{"orders", 1});
+        leader.group.handle(Recheck{});
+        REQUIRE(leader.group.figures().parked == 1);
+
+        SUBCASE("parked") {
+            permit.reason = broker::Reason::key_refused;
+            leader.group.handle(Recheck{});
+        }
+        SUBCASE("held during an election") {
+            leader.hear(three, leader.group.figures().term + 1, raft::VoteReply{});
+            REQUIRE_FALSE(leader.group.figures().leads);
+            const auto send = put(one("a"));
+            leader.settle();
+            REQUIRE_FALSE(leader.answered(send));
+            permit.reason = broker::Reason::key_refused;
+            leader.lead();
+            CHECK(leader.refused(send) == broker::Reason::key_refused);
+        }
+        CHECK(leader.refused(poll) == broker::Reason::key_refused);
+    }
+
     SCENARIO("what the next leader put in the place of a request does not answer it") {
         Leader leader;
         leader.put(broker::CreateQueue{"orders", {}});
