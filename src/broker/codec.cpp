@@ -231,9 +231,9 @@ std::string block_of(const Properties& properties) {
     return block;
 }
 
-struct Put {
+/// The commands that have `members` (broker/tenant_fields.h).
+struct PutFields {
     Encoder& out;
-    FormatVersion version;  // of the command
 
     Encoder& tag(Tag value) const { return out.u8(value); }
     void fields(Tag value, const auto& command) const { FieldWriter{tag(value)}.put(command); }
@@ -247,6 +247,12 @@ struct Put {
     void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
     void operator()(const SetAuditRetention& set) const { fields(tag_set_audit_retention, set); }
     void operator()(const RecordCall& command) const { fields(tag_record_call, command); }
+};
+
+struct Put : PutFields {
+    FormatVersion version;  // of the command
+
+    using PutFields::operator();
     void operator()(const FoundCluster& found) const { tag(tag_found).text(found.secret); }
     void operator()(const CreateQueue& create) const {
         put(tag(tag_create_queue).text(create.queue), create.attributes, version);
@@ -845,7 +851,7 @@ void encode(const Command& command, std::string& out) {
     }
     const auto version = version_of(command.action);
     encoder.u8(byte_of(version)).varint(command.space.value);
-    std::visit(Put{encoder, version}, command.action);
+    std::visit(Put{{encoder}, version}, command.action);
 }
 
 FormatVersion version_of(const Action& action) { return traits_of(action).format; }

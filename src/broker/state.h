@@ -143,14 +143,15 @@ public:
 
     std::string_view secret() const;  // of the cluster; empty before the first command
 
-    /// The directory of nodes, by id; and a number that rises whenever it may have changed.
-    std::vector<NodeEntry> nodes() const;
-    std::uint64_t node_changes() const;
-    std::uint64_t next_node_number() const;  // 0 before the directory is founded
-
-    /// Namespaces and keys; and the last entry that changed them, which is cheap to ask for.
+    std::vector<NodeEntry> nodes() const;  // the directory of nodes, by id
     TenantsView tenants() const;
-    LogIndex tenants_as_of() const;
+    /// Tells cheaply whether those two have changed.
+    struct Revisions {
+        std::uint64_t nodes = 0;             // rises whenever the directory may have changed
+        std::uint64_t next_node_number = 0;  // 0 before the directory is founded
+        LogIndex tenants{};                  // TenantsView::as_of
+    };
+    Revisions revisions() const;
 
     /// When a Tick would next have something to do; nothing: never, as things stand.
     std::optional<Stamp> next_due() const;

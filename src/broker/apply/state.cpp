@@ -276,15 +276,13 @@ std::string_view State::secret() const { return parts_->core.secret; }
 
 std::vector<NodeEntry> State::nodes() const { return parts_->core.directory.nodes(); }
 
-std::uint64_t State::next_node_number() const {
-    const auto& directory = parts_->core.directory;
-    return directory.is_founded() ? number_of(directory.next_number()) : 0;
-}
-
-std::uint64_t State::node_changes() const { return parts_->core.directory.changes(); }
-
 TenantsView State::tenants() const { return parts_->core.tenants.view(); }
-LogIndex State::tenants_as_of() const { return parts_->core.tenants.as_of(); }
+
+State::Revisions State::revisions() const {
+    const auto& directory = parts_->core.directory;
+    return {directory.changes(), directory.is_founded() ? number_of(directory.next_number()) : 0,
+            parts_->core.tenants.as_of()};
+}
 
 std::optional<Stamp> State::next_due() const {
     const auto& due = parts_->core.due;

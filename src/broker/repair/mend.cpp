@@ -82,6 +82,22 @@ bool is_over(const Found& found, const Block& block) {
     return (block.gone & existing) == existing && !can_grow;
 }
 
+/// Drops the damaged rows of the audit log, or all if the rest contradict each other.
+void keep_readable_audit(RowMap& rows, Mended& mended) {
+    std::size_t lost = 0;
+    for (const auto& row : rows.scan(Table::audit)) {
+        if (AuditLog::can_load(row)) continue;
+        rows.put(Row{row.table, row.key, {}});
+        ++lost;
+    }
+    if (Flush scratch; !AuditLog(scratch).load(rows)) {
+        rows.drop(Table::audit);
+        mended.forgotten.push_back("the audit log");
+    } else if (lost > 0) {
+        mended.forgotten.push_back("rows of the audit log: " + std::to_string(lost));
+    }
+}
+
 class Mender {
 public:
     Mender(std::uint64_t group, RowMap& rows, const Evidence& evidence, const Options& options)
@@ -618,7 +634,7 @@ private:
             if (!found.queue.ended) in_use.insert(space_of(found.queue.space, Kind::queue));
         for (auto& loss : salvage_tenants(rows_, core_, std::move(in_use)))
             mended_.forgotten.push_back(std::move(loss));
-        keep_readable_audit();
+        keep_readable_audit(rows_, mended_);
         if (!Streams(scratch).load(rows_)) {
             rows_.drop(Table::stream);
             mended_.forgotten.push_back(
@@ -631,22 +647,6 @@ private:
         if (Directory(scratch).load(rows_.scan(Table::node))) return;
         rows_.drop(Table::node);
         mended_.forgotten.push_back("the directory of nodes");
-    }
-
-    /// Drops the damaged rows of the audit log, or all if the rest contradict each other.
-    void keep_readable_audit() {
-        std::size_t lost = 0;
-        for (const auto& row : rows_.scan(Table::audit)) {
-            if (AuditLog::can_load(row)) continue;
-            rows_.put(Row{row.table, row.key, {}});
-            ++lost;
-        }
-        if (Flush scratch; !AuditLog(scratch).load(rows_)) {
-            rows_.drop(Table::audit);
-            mended_.forgotten.push_back("the audit log");
-        } else if (lost > 0) {
-            mended_.forgotten.push_back("rows of the audit log: " + std::to_string(lost));
-        }
     }
 
     /// A message without its links. The log has the groups and priorities of those in lost blocks.

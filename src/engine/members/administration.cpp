@@ -278,7 +278,7 @@ void Administration::tell_directory() {
 }
 
 void Administration::tell_tenants() {
-    const auto as_of = group_.state.tenants_as_of();
+    const auto as_of = group_.state.revisions().tenants;
     if (group_.ports.tenants && std::exchange(tenants_told_, as_of) != as_of)
         group_.ports.tenants(group_.state.tenants());
 }

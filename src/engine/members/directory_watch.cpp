@@ -19,7 +19,7 @@ std::optional<broker::DirectoryView> DirectoryWatch::news(const broker::State& s
         ahead_.reset();
         given_.reset();
     }
-    const auto changes = state.node_changes();
+    const auto changes = state.revisions().nodes;
     if (std::exchange(given_, changes) == changes) return std::nullopt;
     return view(state);
 }
@@ -31,7 +31,7 @@ broker::DirectoryView DirectoryWatch::newest(const broker::State& state) const {
 
 broker::DirectoryView DirectoryWatch::view(const broker::State& state) {
     auto view = newest(state);
-    view.next_number = state.next_node_number();
+    view.next_number = state.revisions().next_node_number;
     const bool is_own = view.as_of == state.applied();
     for (auto& entry : view.nodes) {
         const auto said = said_.find(entry.node);
@@ -83,7 +83,7 @@ void DirectoryWatch::heard(const broker::State& state, const broker::DirectoryVi
 
 std::optional<broker::NodeEntry> DirectoryWatch::correction(const broker::State& state,
                                                             Steady now) {
-    const Seen seen{state.node_changes(), state.format()};
+    const Seen seen{state.revisions().nodes, state.format()};
     if (self_.peer_address.empty() || (looked_at_ == seen && now < look_again_))
         return std::nullopt;
     looked_at_ = seen;

@@ -135,9 +135,9 @@ TEST_SUITE("unit/broker") {
         REQUIRE(asked(add) == node_id(2, 1));
         nodes.flush();
         REQUIRE(nodes.reload());
-        const auto seen = nodes.state->node_changes();
+        const auto seen = nodes.state->revisions().nodes;
         CHECK(asked(add) == node_id(2, 1));
-        CHECK(nodes.state->node_changes() == seen);
+        CHECK(nodes.state->revisions().nodes == seen);
         CHECK(nodes.list().size() == 2);
 
         auto stranger = add;
@@ -208,15 +208,15 @@ TEST_SUITE("unit/broker") {
     SCENARIO("who asks for changes sees each, and nothing else") {
         Nodes nodes;
         REQUIRE(nodes.set(founder));
-        const auto seen = nodes.state->node_changes();
+        const auto seen = nodes.state->revisions().nodes;
         REQUIRE(nodes.set(founder));
         CHECK_FALSE(nodes.add("short"));
-        CHECK(nodes.state->node_changes() == seen);
+        CHECK(nodes.state->revisions().nodes == seen);
         const auto node = nodes.added(1);
-        CHECK(nodes.state->node_changes() > seen);
-        const auto then = nodes.state->node_changes();
+        CHECK(nodes.state->revisions().nodes > seen);
+        const auto then = nodes.state->revisions().nodes;
         REQUIRE(nodes.drop(node));
-        CHECK(nodes.state->node_changes() > then);
+        CHECK(nodes.state->revisions().nodes > then);
     }
 
     SCENARIO("a row of the directory that is not what was written is told") {

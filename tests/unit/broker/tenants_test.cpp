@@ -295,9 +295,9 @@ TEST_SUITE("unit/broker") {
         REQUIRE(site.create());
         CHECK(refused(site.as(owner, CreateNamespace{"a"})) == Reason::format_too_old);
         CHECK(refused(site.ask(owner, ListKeys{})) == Reason::format_too_old);
-        CHECK(site.state->tenants_as_of() == LogIndex{});
+        CHECK(site.state->revisions().tenants == LogIndex{});
         site.upgrade();
-        CHECK(site.state->tenants_as_of() == LogIndex{site.index});
+        CHECK(site.state->revisions().tenants == LogIndex{site.index});
         CHECK(only_namespace(site.ask(owner, ListNamespaces{"1"})).name == "default");
         CHECK(only_namespace(site.ask(owner, ListNamespaces{"2"})).usage.queues == 1);
         CHECK(only_namespace(site.as(owner, CreateNamespace{"a"})).number == Namespace{3});
@@ -360,9 +360,9 @@ TEST_SUITE("unit/broker") {
         const auto field_of = [&](void (*spoil)(CreateKey&)) {
             CreateKey command{{}, {.id = "k", .sealed_secret = "s", .rights = admin}};
             spoil(command);
-            const auto before = site.state->tenants_as_of();
+            const auto before = site.state->revisions().tenants;
             const auto outcome = site.as(owner, command);
-            CHECK(site.state->tenants_as_of() == before);
+            CHECK(site.state->revisions().tenants == before);
             return outcome ? "" : outcome.error().field.substr(0, outcome.error().field.find(':'));
         };
         CHECK(field_of([](CreateKey& c) { c.key.id = "a\n"; }) == "keyId");
@@ -464,9 +464,9 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("key files: only a difference counts, and a stale file undoes nothing") {
         Site site(2);
         for (const auto node : {first, second}) site.declare(node, {entry("a", "1")});
-        const auto before = site.state->tenants_as_of();
+        const auto before = site.state->revisions().tenants;
         site.declare(second, {entry("a", "1")});
-        CHECK(site.state->tenants_as_of() == before);
+        CHECK(site.state->revisions().tenants == before);
 
         CHECK(site.declare(first, {entry("a", "2")}).empty());
         CHECK(site.declare(second, {entry("a", "1"), entry("b", "b")}).empty());
@@ -551,7 +551,7 @@ TEST_SUITE("unit/broker") {
                 site.rows = {};
                 copy_into(rows, site.rows);
                 REQUIRE(site.reload());
-                CHECK(site.state->tenants_as_of() != LogIndex{});
+                CHECK(site.state->revisions().tenants != LogIndex{});
                 site.declare(first, {entry("a", "a")});
                 CHECK(site.ask("a", ListNamespaces{"2"}));
                 CHECK((site.has("app") || !site.has("t")));
