@@ -282,13 +282,16 @@ void Service::note_forbidden(std::string_view remote, std::string_view key, std:
 }
 
 /// The client gets its answer once the record is written or has failed. Only after a removal it
-/// does not wait: the removed node may be this one, which then stops.
+/// does not wait: the removed node may be this one, which then stops. A join token is
+/// withheld without a record: only the leader knows whether the key has been revoked.
 void Service::record(const Shared& exchange, const broker::Answer& answer) {
     const auto entry = *std::exchange(exchange->request->record, nullptr);
     const auto client = exchange->request->client;
     const auto remote = std::make_shared<const std::string>(exchange->request->remote);
     const auto waiting = entry.action == "RemoveNode" ? nullptr : exchange;
     const auto done = [entry, client, remote, waiting, answer](const broker::Answer& written) {
+        if (!written.outcome && std::holds_alternative<broker::JoinToken>(*answer.outcome))
+            return waiting->answered(written);
         if (!written.outcome)
             log::warn("audit_unconfirmed", {{"key", client->id},
                                             {"client", *remote},

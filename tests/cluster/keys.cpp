@@ -152,6 +152,7 @@ TEST_SUITE("cluster") {
         KeyedCluster cluster(3);
         auto& nodes = cluster.nodes;
         const auto admin = cluster.create_team();
+        const auto boss = cluster.create_key({"--role", "operator"});
         chaos::Chance chance("keys");
         chaos::Load load(nodes.broker(), chance);
 
@@ -188,6 +189,14 @@ TEST_SUITE("cluster") {
         const auto report = load.finish();
         CHECK_MESSAGE(report.verdict->good(), chaos::text_of(report));
         CHECK(report.verdict->acknowledged > 0);
+
+        // Alone, a node that has missed the end of an operator's key gives it no join token.
+        good(cluster.cmq({"key", "disable", boss.secret_id}));
+        for (const auto node : {nodes.other(away), nodes.other(away, 2)}) nodes.kill(node);
+        nodes.start(away);
+        const auto token = cluster.client_at(away, "https", boss).admin().create_join_token(10min);
+        REQUIRE_FALSE(token);
+        CHECK_MESSAGE(token.error().code == Code::unavailable, token.error().message);
     }
 
     SCENARIO("disabling a key ends its long polls and TCP connections, and those of no other") {
