@@ -105,16 +105,14 @@ Status Client::rewind_queue(std::string_view queue, Stamp to) {
     return decode_done(answer);
 }
 
-Result<RewindPeeked> Client::peek_rewind(std::string_view queue, Stamp to) {
+Result<RewindPeeked> Client::peek_rewind(std::string_view queue,
+                                         const std::variant<Stamp, std::string>& to) {
     auto parameters = of_queue(queue);
-    parameters.emplace_back("startConsumeTime", std::to_string(milliseconds_of(to)));
-    const auto answer = CMQ_TRY(session_->call("PeekRewind", parameters, Repeat::elsewhere));
-    return decode_rewind_peeked(answer);
-}
-
-Result<RewindPeeked> Client::peek_rewind(std::string_view queue, const std::string& message_id) {
-    auto parameters = of_queue(queue);
-    parameters.emplace_back("startMessageId", message_id);
+    if (const auto* time = std::get_if<Stamp>(&to)) {
+        parameters.emplace_back("startConsumeTime", std::to_string(milliseconds_of(*time)));
+    } else {
+        parameters.emplace_back("startMessageId", std::get<std::string>(to));
+    }
     const auto answer = CMQ_TRY(session_->call("PeekRewind", parameters, Repeat::elsewhere));
     return decode_rewind_peeked(answer);
 }

@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "base/result.h"
@@ -85,8 +86,8 @@ public:
     Status rewind_queue(std::string_view queue, Stamp to);
     /// What a rewind to this time, or to the time of a message, would bring back. Changes nothing.
     /// errors  invalid: not within the queue's rewind time; not_found: no such message is kept.
-    Result<RewindPeeked> peek_rewind(std::string_view queue, Stamp to);
-    Result<RewindPeeked> peek_rewind(std::string_view queue, const std::string& message_id);
+    Result<RewindPeeked> peek_rewind(std::string_view queue,
+                                     const std::variant<Stamp, std::string>& to);
     Result<QueueDetails> queue(std::string_view queue);
     enum class Counts { left_out, wanted };
     /// One page: at most 50 queues, or 1000 with counts. `search` is a part of the name; empty:
