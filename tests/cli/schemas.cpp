@@ -100,11 +100,12 @@ private:
     Json keep(const std::string& line, const std::string& out) {
         CAPTURE(line);
         const bool is_lines = line.ends_with(of_a_line);
-        const auto found = std::ranges::find_if(names, [&](const auto& name) {
+        // From the end, so that "audit retention" is found before "audit".
+        const auto found = std::find_if(names.rbegin(), names.rend(), [&](const auto& name) {
             return name.ends_with(of_a_line) == is_lines &&
                    line.starts_with(name.substr(0, name.find(" -o ")) + ' ');
         });
-        REQUIRE(found != names.end());
+        REQUIRE(found != names.rend());
         const auto& name = *found;
         ran.insert(name);
         REQUIRE_FALSE(out.empty());
@@ -216,6 +217,23 @@ void use_schedules(Session& cmq) {
     cmq("schedule remove often");
 }
 
+void use_tenants(Session& cmq) {
+    cmq("namespace create shop --max-queues 3");
+    cmq("namespace set shop --max-bytes 1GiB");
+    cmq("namespace show shop");
+    const auto id =
+        cmq("key create web --allow send:* --expires 1h")["secret_id"].get<std::string>();
+    cmq("key create --ttl 1h");
+    cmq("key import AKIDknown --from - --role admin", "its secret");
+    cmq("key set " + id + " --description site");
+    for (const auto* verb : {"key show ", "key rotate ", "key disable ", "key enable "})
+        cmq(verb + id);
+    for (const auto* line : {"namespace list", "key list", "audit"}) cmq.all_forms(line);
+    cmq("key delete " + id + " --yes");
+    cmq("namespace delete shop");
+    cmq("audit retention");
+}
+
 void measure(Session& cmq) {
     cmq("bench --count 20 --senders 1");
     cmq("bench --duration 100ms --senders 1 --receivers 1 --verify");
@@ -269,7 +287,7 @@ TEST_SUITE("cli") {
     SCENARIO("what commands print for programs is as its schema says") {
         Session cmq;
         for (const auto use : {look_around, use_queues, use_topics, use_transactions, use_schedules,
-                               watch_events, measure, keep_copies, join})
+                               use_tenants, watch_events, measure, keep_copies, join})
             use(cmq);
         CHECK(missing(cmq.names, cmq.ran) == "");
         const auto schema = Json::parse(read_file("man/output.schema.json"));
