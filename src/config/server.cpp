@@ -570,12 +570,6 @@ Result<ServerText> read_server_text(const fs::path& file) {
     note_scalars(CMQ_TRY(parse_yaml(text, file.string(), Scalars::any_bytes)), "", all);
     if (const auto& credentials = options.push.proxy_credentials; !credentials.empty())
         all["push.proxy_credentials_file"] += '\n' + credentials;
-    auto& keys = all["keys"];
-    for (const auto& key : CMQ_TRY(read_keys(file.parent_path() / keys)))
-        for (const auto& part : {key.id, key.secret_key, key.token, std::to_string(key.space.value),
-                                 std::to_string(key.enabled) + std::to_string(key.allow_sha1) +
-                                     std::to_string(key.allow_unsigned_at)})
-            keys += '\n' + part;
     return all;
 }
 

@@ -24,8 +24,8 @@ Result<node::Options> parse_server(std::string_view text, const std::filesystem:
 /// the secret is in no file of its own. errors  as read_server_file.
 Result<std::filesystem::path> first_secret_key_file_of_server(const std::filesystem::path& file);
 
-/// All settings of the file as text, by key; "keys" also has the contents of the file that it
-/// names. Two of them show what was changed. errors  as read_server_file.
+/// All settings of the file as text, by key. Two of them show what was changed.
+/// errors  as read_server_file.
 using ServerText = std::map<std::string, std::string>;
 Result<ServerText> read_server_text(const std::filesystem::path& file);
 /// Returns the names of the settings that differ, separated by blanks.

@@ -384,7 +384,8 @@ TEST_SUITE("cli") {
         std::ofstream(file) << changed;
         std::ofstream(home.place("broker/keys.yaml")) << "keys:\n  - {id: a, secret_key: b}\n";
         broker.signal(SIGHUP);
-        home.await_log("broker", "restart_needed settings=\"keys limits.messages_per_second\"");
+        home.await_log("broker", "keys_reloaded keys=1");
+        home.await_log("broker", "restart_needed settings=limits.messages_per_second");
         end(broker);
     }
 
