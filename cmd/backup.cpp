@@ -23,10 +23,12 @@
 #include "config/server.h"
 #include "engine/members/membership.h"
 #include "net/addresses.h"
+#include "node/backup_secrets.h"
 #include "node/joined.h"
 #include "node/node.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "node/secrets_file.h"
 #include "node/setup.h"
 
 namespace cmq::cmd {
@@ -66,8 +68,8 @@ std::string problem_in(const node::VerifyReport& report) {
         if (finding.severity == log::Severity::damage)
             return finding.file.string() + " at byte " + std::to_string(finding.position) + ": " +
                    finding.what;
-    for (const auto& problem :
-         {report.state_problem, report.identity_problem, report.certificates_problem})
+    for (const auto& problem : {report.state_problem, report.identity_problem,
+                                report.certificates_problem, report.secrets_problem})
         if (problem) return *problem;
     return report.membership_problem.value_or("");
 }
@@ -149,6 +151,7 @@ struct Backup final : Command {
     fs::path directory;
     std::string listen;
     std::optional<std::uint16_t> port;
+    bool without_secrets = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -162,8 +165,9 @@ struct Backup final : Command {
             "and leaves when it is done, so the nodes must be able to connect to this machine. If "
             "the command is killed, the cluster removes that node within two minutes.");
         arguments.about(
-            "A backup contains all keys, so only its owner can read it (mode 0700). See "
-            "cmq-recovery(7).");
+            "A backup contains the cluster secrets, and so all keys; only its owner can read it "
+            "(mode 0700). With --without-secrets, keys and the secrets of subscriptions are in it "
+            "only encrypted; messages are never encrypted. See cmq-recovery(7).");
         arguments.required("dir", directory, "directory for backups; created if it does not exist")
             .offers(Offer::directory);
         arguments
@@ -173,6 +177,9 @@ struct Backup final : Command {
             .placeholder("ADDRESS");
         arguments.option("--port", port,
                          "local port that the nodes connect to (default: any free port)");
+        arguments.flag(
+            "--without-secrets", without_secrets,
+            "leave out the CA's key and the root key; a restore then needs them from a file");
         arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
         arguments.connects();
         arguments.example("cmq backup backups",
@@ -227,6 +234,10 @@ struct Backup final : Command {
     Result<Stamp> copy(const Copying& with, const fs::path& place) const {
         const auto cluster = CMQ_TRY(with.client.admin().cluster());
         if (cluster.groups.empty()) return fail(Code::unavailable, "no node leads");
+        if (without_secrets && cluster.format_version < broker::tenant_format.value)
+            return fail(Code::exists,
+                        "--without-secrets needs a broker that encrypts its secrets; finish the "
+                        "upgrade of all nodes first");
         node::Options options;
         options.data = place;
         options.listen = listen.empty() ? address_for(cluster) : listen;
@@ -292,6 +303,21 @@ struct Backup final : Command {
         return {};
     }
 
+    Status keep_or_remove_secrets(Context& context, store::Files& files,
+                                  const fs::path& place) const {
+        if (!without_secrets) {
+            context.err << "cmq: the backup contains the cluster secrets, so whoever can read it "
+                           "controls the broker; --without-secrets leaves them out\n";
+            return {};
+        }
+        if (CMQ_TRY(node::read_secrets_in_use(files, place)).old_tokens_until >
+            SystemClock().wall())
+            context.err
+                << "cmq: warning: for a day after the upgrade, the backup has what it takes "
+                   "to make a join token\n";
+        return node::remove_secrets(files, place);
+    }
+
     /// Verifies the copy and gives it its name. Does nothing if the command was interrupted.
     Status keep(Context& context, const Copying& with, const fs::path& place, Stamp moment,
                 const Form& form) const {
@@ -312,6 +338,7 @@ struct Backup final : Command {
         if (!report.sound())
             return fail(Code::corrupt, "the copy is damaged: " + problem_in(report) +
                                            ". Try again, on another disk if it comes again");
+        CMQ_TRY(keep_or_remove_secrets(context, with.files, place));
         const auto backup = directory / to_rfc3339(moment);
         CMQ_TRY(with.files.rename(place, backup));
         CMQ_TRY(with.files.sync_directory(directory));
@@ -332,6 +359,8 @@ struct Restore final : Command {
     fs::path directory;
     std::string until;
     Joining joining;
+    fs::path secrets;
+    bool new_secrets = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -360,6 +389,15 @@ struct Restore final : Command {
                 "--to-time", until,
                 "use the latest backup taken at or before this time, such as 2026-11-23T10:00:00Z")
             .placeholder("TIME");
+        arguments
+            .option("--secrets", secrets,
+                    "for a backup without secrets: the file of cluster.secrets, or "
+                    "identity/secrets.pem of a node")
+            .offers(Offer::file);
+        arguments.flag(
+            "--new-secrets", new_secrets,
+            "for a backup without secrets, if they are lost: keep all messages, and give "
+            "up all keys and the secrets of subscriptions");
         joining.describe_place(arguments);
         arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
         arguments.example("cmq restore backups --data new",
@@ -379,6 +417,7 @@ struct Restore final : Command {
             latest = *moment;
         }
         const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
+        CMQ_TRY(check_secrets(*files, backup));
         CMQ_TRY(files->make_directory(joining.data));
         for (const auto& name : CMQ_TRY(files->list(joining.data)))
             if (name != unfinished && name != lost_and_found)
@@ -398,11 +437,30 @@ struct Restore final : Command {
             context.err
                 << "cmq: messages that are older than their queue keeps them go ten minutes "
                    "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
+        if (new_secrets)
+            context.err << "cmq: the broker has a new CA and one new operator key; make all other "
+                           "keys again, and set the secrets of subscriptions again\n";
         context.err << "cmq: so that the commands find it:\n"
                     << context_command(joining.data, access)
                     << "\ncmq: start it with: cmq serve --config "
                     << printable(shell_word(file.string())) << '\n';
         return {};
+    }
+
+    Status check_secrets(store::Files& files, const fs::path& backup) const {
+        const bool has_file = !secrets.empty();
+        if (!CMQ_TRY(node::lacks_secrets(files, backup))) {
+            if (!has_file && !new_secrets) return {};
+            return fail(Code::invalid,
+                        backup.string() +
+                            " has its secrets; --secrets and --new-secrets are for a "
+                            "backup made with --without-secrets");
+        }
+        if (has_file != new_secrets) return {};
+        return fail(Code::invalid,
+                    backup.string() +
+                        " was made without secrets: give either --secrets FILE, or --new-secrets, "
+                        "which keeps all messages but no keys");
     }
 
     Result<node::VerifyReport> restore(const Context& context, store::Files& files,
@@ -413,6 +471,8 @@ struct Restore final : Command {
         CMQ_TRY(check_configuration(files, there));
         Progress progress(context.err, context.progress(), "MiB copied");
         CMQ_TRY(copy(files, backup, place, progress));
+        if (new_secrets) CMQ_TRY(node::replace_secrets(files, place));
+        if (!secrets.empty()) CMQ_TRY(node::restore_secrets(files, place, secrets));
         progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
         auto report = CMQ_TRY(node::verify(files, place));
         if (!report.sound_alone())

@@ -14,6 +14,7 @@
 #include "config/files.h"
 #include "config/server.h"
 #include "net/certificates.h"
+#include "node/secrets_file.h"
 #include "node/setup.h"
 
 namespace cmq::cmd {
@@ -69,6 +70,10 @@ Result<node::Options> read_broker_at(store::Files& files, const fs::path& place)
 
 /// A node that joined has no cluster.ca_key; its copy is next to the CA's certificate.
 Result<net::Identity> read_authority_of(store::Files& files, const node::Options& broker) {
+    if (!broker.secrets_file.empty() && !broker.certificate.empty() && !broker.key.empty()) {
+        const auto held = CMQ_TRY(node::read_held_secrets(files, broker.data, broker.secrets_file));
+        return held.active().authority;
+    }
     if (broker.certificate.empty() || broker.key.empty() || broker.ca_file.empty())
         return fail(Code::invalid,
                     "the configuration needs tls.certificate, tls.key and tls.ca; cmq init sets "

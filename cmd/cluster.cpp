@@ -236,8 +236,11 @@ struct ClusterRemove final : Command {
             (void)CMQ_TRY(client.admin().remove_node(id, Zones::may_be_one));
         }
         context.out << "removed " << id << '\n';
-        context.err << "cmq: that node stops by itself; take its address out of the endpoints of "
-                       "all clients. The cluster no longer needs its data directory\n";
+        context.err
+            << "cmq: that node stops by itself; take its address out of the endpoints of "
+               "all clients. The cluster no longer needs its data directory\n"
+               "cmq: that directory still has the CA's key and has seen every client key; "
+               "unless you erase it, rotate both: cmq cluster rotate start, cmq key rotate\n";
         return {};
     }
 

@@ -93,6 +93,8 @@ MadeCommand make_cluster_remove();
 MadeCommand make_cluster_transfer();
 MadeCommand make_cluster_drain();
 MadeCommand make_cluster_replace();
+MadeCommand make_cluster_rotate();
+MadeCommand make_key_owner();
 MadeCommand make_backup();
 MadeCommand make_restore();
 MadeCommand make_verify();

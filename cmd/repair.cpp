@@ -70,10 +70,10 @@ struct Verify final : Command {
     }
 
     /// The problems outside the log.
-    static std::array<const std::optional<std::string>*, 4> problems_of(
+    static std::array<const std::optional<std::string>*, 5> problems_of(
         const node::VerifyReport& report) {
         return {&report.state_problem, &report.identity_problem, &report.certificates_problem,
-                &report.membership_problem};
+                &report.membership_problem, &report.secrets_problem};
     }
 
     static void print_findings(std::ostream& out, const node::VerifyReport& report, Color color) {
@@ -230,6 +230,10 @@ struct Repair final : Command {
                 << ")\n    clients that have a copy of the old ca.pem need the new one\n";
         if (!plan.membership_problem.empty())
             out << "make a new key for this node (" << plan.membership_problem << ")\n";
+        if (!plan.secrets_problem.empty())
+            out << "give up the root key, if it cannot be read (" << plan.secrets_problem
+                << ")\n    keys made by commands and the secrets of subscriptions must then be "
+                   "made again\n";
         out << engine.log.text();
         if (engine.state) out << "write the state anew (" << engine.state_problem << ")\n";
         if (engine.bodies_lack != raft::Index{})
@@ -276,6 +280,10 @@ struct Repair final : Command {
             json["steps"].push_back({{"file", (data / "identity").string()},
                                      {"reason", plan.membership_problem},
                                      {"given_up", nlohmann::ordered_json::array()}});
+        if (!plan.secrets_problem.empty())
+            json["steps"].push_back({{"file", (data / "identity").string()},
+                                     {"reason", plan.secrets_problem},
+                                     {"given_up", {"the root key, if it cannot be read"}}});
         if (plan.goes_on_alone)
             json["steps"].push_back({{"file", (data / "node.db").string()},
                                      {"reason", "it leaves its cluster"},

@@ -57,6 +57,8 @@ enum Tag : std::uint8_t {
     tag_declare_keys = 43,
     tag_set_audit_retention = 60,
     tag_record_call = 61,
+    tag_advance_rotation = 70,
+    tag_reseal = 71,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -244,6 +246,8 @@ struct PutFields {
     void operator()(const SetKey& command) const { fields(tag_set_key, command); }
     void operator()(const RotateKey& command) const { fields(tag_rotate_key, command); }
     void operator()(const DeleteKey& command) const { fields(tag_delete_key, command); }
+    void operator()(const AdvanceRotation& command) const { fields(tag_advance_rotation, command); }
+    void operator()(const Reseal& command) const { fields(tag_reseal, command); }
     void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
     void operator()(const SetAuditRetention& set) const { fields(tag_set_audit_retention, set); }
     void operator()(const RecordCall& command) const { fields(tag_record_call, command); }
@@ -701,6 +705,10 @@ Result<Action> get_tenant_action(Decoder& in, unsigned tag) {
             return get_fields<RotateKey>(in);
         case tag_delete_key:
             return get_fields<DeleteKey>(in);
+        case tag_advance_rotation:
+            return get_fields<AdvanceRotation>(in);
+        case tag_reseal:
+            return get_fields<Reseal>(in);
         case tag_declare_keys:
             return get_fields<DeclareKeys>(in);
         case tag_set_audit_retention:

@@ -18,6 +18,7 @@
 #include "broker/format_version.h"
 #include "broker/limits.h"
 #include "broker/node_id.h"
+#include "broker/rotation.h"
 #include "broker/tenant_commands.h"
 #include "broker/traits.h"
 
@@ -663,7 +664,7 @@ using Action =
           Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
           EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected,
           CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey, RotateKey, DeleteKey,
-          DeclareKeys, SetAuditRetention, RecordCall>;
+          DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal>;
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);

@@ -96,9 +96,10 @@ enum class Reason : std::uint8_t {
     key_missing,
     key_exists,
     too_many_keys,  // field: the limit
+    rotation,       // of the cluster secrets cannot go on; field: why
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::too_many_keys;
+inline constexpr auto last_reason = Reason::rotation;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;
@@ -390,7 +391,7 @@ using Reply =
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
-                 KeyChanged, KeysDeclared, AuditPage>;
+                 KeyChanged, KeysDeclared, AuditPage, Rotated>;
 using Outcome = tl::expected<Reply, Refusal>;
 
 /// A body as it lies in a log entry; keeps that entry's bytes alive.

@@ -14,6 +14,7 @@
 
 #include "base/ids.h"
 #include "broker/node_id.h"
+#include "broker/traits.h"
 
 namespace cmq::broker {
 
@@ -44,6 +45,41 @@ struct StoredSecret {
     std::uint64_t subscription = 0;  // or that of its subscription's queue
     std::uint64_t space = 0;         // of that subscription
     std::string value{};             // sealed, or from before `tenant_format`
+};
+
+/// What a node's own state says about secrets.
+struct SecretsView {
+    RotationState rotation{};
+    std::vector<NodeId> members{};
+    /// Secrets that are plain, or sealed under the root key that was asked for; at most reseal_max.
+    std::vector<StoredSecret> stale{};
+};
+inline constexpr std::size_t reseal_max = 50;  // with the longest headers, about half an entry
+
+// Nodes propose these two commands; no API has them.
+
+/// Puts `next` in force, unless another step came first. To switch and to be done, all members must
+/// be in `ready`; to be done, no secret may be left under the old root key.
+struct AdvanceRotation {
+    RotationState next{};
+    std::vector<NodeId> ready{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::free,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
+struct ResealedSecret {
+    StoredSecret secret{};
+    std::uint64_t replaces = 0;  // xxh3 of the old value; if that has changed, this one is skipped
+};
+struct Reseal {
+    std::vector<ResealedSecret> secrets{};
+
+    Traits traits() const {
+        return Traits(tenant_format, Repetition::no_effect, Issuer::client, Cost::free,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
 };
 
 /// Starts or finishes a rotation. The node that the client asks answers it.

@@ -50,6 +50,7 @@ enum class Table : std::uint8_t {
     key = 14,
     tenant = 15,  // deleted keys, files of keys, and the keys that made links
     audit = 16,
+    rotation = 17,
 };
 
 struct Key {
@@ -145,6 +146,8 @@ public:
 
     std::vector<NodeEntry> nodes() const;  // the directory of nodes, by id
     TenantsView tenants() const;
+    /// With `root_key` it also looks at every secret, for those that are plain or under that key.
+    SecretsView secrets(const std::optional<std::string>& root_key) const;
     /// Tells cheaply whether those two have changed.
     struct Revisions {
         std::uint64_t nodes = 0;             // rises whenever the directory may have changed
@@ -192,6 +195,7 @@ public:
         bool is_still = false;           // somebody stopped the clock (MoveClock)
         std::uint64_t dead_letters = 0;  // since this state was loaded
         std::uint64_t steps = 0;  // blocks and held messages that commands and queries examined
+        std::uint64_t rotation_step = 0;  // see RotationState
     };
     Counts counts() const;
 

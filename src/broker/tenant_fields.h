@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "broker/rotation.h"
 #include "broker/tenant_commands.h"
 
 namespace cmq::broker {
@@ -79,6 +80,17 @@ auto members(MaybeConst<AuditRecord> auto& v) {
 }
 auto members(MaybeConst<AuditLimits> auto& v) { return std::tie(v.retention, v.records_max); }
 auto members(MaybeConst<AuditPage> auto& v) { return std::tie(v.records, v.next, v.limits); }
+
+auto members(MaybeConst<RotationState> auto& v) { return std::tie(v.step, v.phase, v.from, v.to); }
+auto members(MaybeConst<AdvanceRotation> auto& v) { return std::tie(v.next, v.ready); }
+auto members(MaybeConst<StoredSecret> auto& v) {
+    return std::tie(v.kind, v.key, v.subscription, v.space, v.value);
+}
+auto members(MaybeConst<ResealedSecret> auto& v) { return std::tie(v.secret, v.replaces); }
+auto members(MaybeConst<Reseal> auto& v) { return std::tie(v.secrets); }
+auto members(MaybeConst<Rotated> auto& v) {
+    return std::tie(v.phase, v.root_key, v.authorities, v.nodes, v.lacking);
+}
 
 /// Encodes numbers, texts, containers, and structs that have `members`.
 struct FieldWriter {

@@ -16,6 +16,11 @@ Result<std::string> Admin::create_join_token(std::chrono::seconds lifetime) {
     return decode_join_token(answer);
 }
 
+Result<Rotation> Admin::rotate_secrets(Step step) {
+    const auto* action = step == Step::start ? "StartSecretsRotation" : "FinishSecretsRotation";
+    return decode_rotation(CMQ_TRY(session_.call(action, {}, Session::Repeat::once)));
+}
+
 Result<Removal> Admin::remove_node(const std::string& node, Zones zones) {
     const auto* force = zones == Zones::may_be_one ? "true" : "false";
     const auto answer = CMQ_TRY(session_.call("RemoveNode", {{"node", node}, {"force", force}}));

@@ -28,6 +28,9 @@ public:
     /// errors  not_found; exists: the node is not in sync, or has no vote.
     Status transfer_lead(const std::string& node);
     Status drain_node(const std::string& node);
+    enum class Step { start, finish };
+    /// errors  exists: says why the rotation cannot go on.
+    Result<Rotation> rotate_secrets(Step step);
 
     // Only for a broker in development. errors  invalid: this one is not.
     /// Moves the broker's clock forward by `by`. Afterwards the clock stands still (true), runs

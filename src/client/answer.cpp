@@ -688,6 +688,17 @@ Result<std::string> decode_join_token(std::string_view answer) {
     return of_change(text(CMQ_TRY(fields_of_change(answer)), "joinToken"));
 }
 
+Result<Rotation> decode_rotation(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of_change(answer));
+    Rotation rotation;
+    rotation.phase = CMQ_TRY(text(fields, "phase"));
+    rotation.root_key = CMQ_TRY(text(fields, "rootKeyId"));
+    rotation.authorities = CMQ_TRY(free_text(fields, "caCertificates"));
+    rotation.nodes = CMQ_TRY(texts(fields, "nodeList"));
+    rotation.lacking = CMQ_TRY(texts(fields, "lackingNodeList"));
+    return rotation;
+}
+
 Result<Removal> decode_removal(std::string_view answer) {
     const auto envelope = CMQ_TRY(of_change(open_envelope(answer)));
     if (envelope.code == 0) return Removal::done;

@@ -184,6 +184,14 @@ struct RewindPeeked {
     std::uint64_t count = 0;  // deleted messages that come back
 };
 
+/// How far a rotation of the cluster secrets has come.
+struct Rotation {
+    std::string phase{};                          // "started", "switched" or "done"
+    std::string root_key{};                       // id of the new one
+    std::string authorities{};                    // PEM: the CAs that clients must trust now
+    std::vector<std::string> nodes{}, lacking{};  // members that have followed, and the others
+};
+
 /// An error that a broker in development should make.
 struct Fault {
     std::string kind;         // refuse, delay, loseAnswer, repeat

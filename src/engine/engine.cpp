@@ -324,6 +324,10 @@ void Engine::look_back(broker::QueryTrack query, Continuation done) {
 void Engine::look_at_queues(std::size_t most, std::function<void(broker::State::Overview)> done) {
     parts_->bring({first_group, LookAtQueues{most, std::move(done)}});
 }
+void Engine::look_at_secrets(std::optional<std::string> root_key,
+                             std::function<void(std::optional<broker::SecretsView>)> done) {
+    parts_->bring({first_group, LookAtSecrets{std::move(root_key), std::move(done)}});
+}
 bool Engine::keeps_track() const { return parts_->keeps_track; }
 
 void Engine::met(broker::FormatVersion format) { parts_->bring({first_group, MetFormat{format}}); }

@@ -74,6 +74,10 @@ public:
     /// Passes at most `most` queues to `done`: those with the most messages, as this node knows
     /// them, and the namespaces. `done` is called once, on any thread.
     void look_at_queues(std::size_t most, std::function<void(broker::State::Overview)> done);
+    /// Passes State::secrets of this node to `done`, on any thread; nothing while it installs a
+    /// snapshot.
+    void look_at_secrets(std::optional<std::string> root_key,
+                         std::function<void(std::optional<broker::SecretsView>)> done);
     /// Whether a queue or topic keeps a track of its messages. Commands then name their caller.
     bool keeps_track() const;
 

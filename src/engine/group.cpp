@@ -101,6 +101,7 @@ void Group::handle(Event event) {
         [this](const LookAtQueues& one) {
             one.done(context_.state.overview(one.most, context_.time.now()));
         },
+        [this](const LookAtSecrets& one) { one.done(context_.state.secrets(one.root_key)); },
         [this](const GiveBack& one) { receives_.give_back(one); },
         [this](FromPeer& one) { receive(std::move(one)); },
         [this](const MetFormat& one) {
@@ -482,6 +483,7 @@ void turn_away(const Event& event, raft::NodeId leader) {
     if (const auto* submit = std::get_if<Submit>(&event); submit && submit->done)
         submit->done(elsewhere);
     if (const auto* look = std::get_if<LookBack>(&event)) look->done(elsewhere);
+    if (const auto* look = std::get_if<LookAtSecrets>(&event)) look->done(std::nullopt);
     if (const auto* look = std::get_if<LookAtQueues>(&event)) look->done({});
     if (const auto* asked = std::get_if<Asked>(&event)) asked->reply(busy);
     if (const auto* came = std::get_if<SnapshotCame>(&event)) came->reply(busy);

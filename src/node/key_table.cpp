@@ -43,6 +43,19 @@ void narrow_to(const auth::Known* parent, auth::KeyFacts& key) {
         key.expires = parent->expires;
 }
 
+/// Whoever can read the root key can act as operator, so that nobody is locked out.
+void add_owner_key(const std::string& secret, const auth::Credentials& previous,
+                   auth::Credentials& table) {
+    if (secret.empty()) return;
+    broker::KeyDefinition owner;
+    owner.id = broker::owner_key_id;
+    owner.space = broker::default_namespace;
+    owner.rights.role = broker::Role::cluster_operator;
+    auto facts = own_facts(owner);
+    facts.secret = shared_secret(previous.find(owner.id), secret, {});
+    put_key(std::move(facts), previous, table);
+}
+
 /// The state has the last word about every id that it knows, also as that of a deleted key.
 void add_file_keys(const KeyTableBuilder::Sources& sources, const auth::Credentials& previous,
                    auth::Credentials& table) {
@@ -80,6 +93,7 @@ KeyTableBuilder::Built KeyTableBuilder::build(const Sources& sources,
             put_key(std::move(facts), previous, built.table);
         }
     std::erase_if(opened_, [&built](const auto& entry) { return !built.table.find(entry.first); });
+    add_owner_key(sources.owner_secret, previous, built.table);
     if (!sources.is_imported) add_file_keys(sources, previous, built.table);
     return built;
 }

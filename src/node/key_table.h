@@ -26,6 +26,7 @@ public:
         bool is_imported;  // the state has taken in `file`, which then adds no keys
         const auth::RootKeys& root_keys;
         Stamp now;
+        std::string owner_secret{};  // of broker::owner_key_id; empty: there is no such key
     };
     struct Built {
         auth::Credentials table{};

@@ -69,8 +69,9 @@ void Keys::rebuild() {
     const auto& imported = tenants_.imported;
     const bool is_imported = std::ranges::find(imported, options_.self.value) != imported.end();
     const auto roots = root_keys();
-    auto built =
-        builder_.build({tenants_, file_, is_imported, *roots, clock_.wall()}, *keyring_.table());
+    const auto owner = options_.owner_secret ? options_.owner_secret() : std::string();
+    auto built = builder_.build({tenants_, file_, is_imported, *roots, clock_.wall(), owner},
+                                *keyring_.table());
     keyring_.replace(std::move(built.table));
     if (built.unreadable.size() > unreadable_.size())
         log::error(

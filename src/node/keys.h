@@ -40,6 +40,7 @@ public:
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
         /// Called after the table has changed, on a thread of its own.
         std::function<void()> on_change{};
+        std::function<std::string()> owner_secret{};  // see KeyTableBuilder::Sources
     };
     Keys(Options options, const Clock& clock);
 

@@ -6,6 +6,7 @@
 #include <future>
 #include <semaphore>
 
+#include "auth/stored_secrets.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/legacy/old_follower.h"
@@ -145,12 +146,14 @@ void Node::Parts::on_removed(raft::NodeId by) {
 }
 
 void Node::Parts::open_keys() {
-    keys = std::make_unique<Keys>(Keys::Options{.self = identity.node,
-                                                .file = options.keys,
-                                                .declares = !options.only_copies,
-                                                .root_keys = [this] { return secrets.root_keys(); },
-                                                .on_change = [this] { end_revoked(); }},
-                                  clock);
+    keys = std::make_unique<Keys>(
+        Keys::Options{.self = identity.node,
+                      .file = options.keys,
+                      .declares = !options.only_copies,
+                      .root_keys = [this] { return secrets.root_keys(); },
+                      .on_change = [this] { end_revoked(); },
+                      .owner_secret = [this] { return secrets.owner_secret(); }},
+        clock);
 }
 
 /// Ends the long polls and the TCP connections of keys that cannot be used any more.
@@ -201,7 +204,10 @@ Status Node::Parts::start_engine() {
     engine_options.on_tenants = std::bind_front(&Keys::know, keys.get());
     options.push.private_networks |= options.dev;
     pushing = CMQ_TRY(Pushing::open(options.push, clock));
-    engine_options.on_push = [this](engine::PushNews news) { pushing->hear(std::move(news)); };
+    engine_options.on_push = [this](engine::PushNews news) {
+        for (auto& target : news.targets) auth::open_secrets(*secrets.root_keys(), target);
+        pushing->hear(std::move(news));
+    };
     engine = CMQ_TRY(
         with_remedy(engine::Engine::open(std::move(engine_options), *files, clock), options.data));
     if (options.only_copies) engine->leave({});  // as if it were to stop soon
@@ -219,6 +225,9 @@ Status Node::Parts::start_listeners() {
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
     keys->start(*router, *engine);
+    rotation = std::make_unique<Rotation>(Rotation::Ports{
+        identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
+        clock, [this] { return use_secrets(); }});
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
@@ -263,14 +272,15 @@ Status Node::Parts::start_listeners() {
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
     phase = Phase::serving;
+    rotation->start();
     return {};
 }
 
 /// Whether it can store messages; an error says why not.
 Status Node::Parts::ready() const {
     auto can = engine->ready();
+    if (can && neighbours) CMQ_TRY(neighbours->seeds().ready());
     if (can) return keys->ready();
-    if (can && neighbours) return neighbours->seeds().ready();
     if (!neighbours || can.error().code != Code::unavailable) return can;
     if (const auto nodes = neighbours->unreached(); !nodes.empty())
         can.error().message += "; not connected to " + nodes;
@@ -287,7 +297,8 @@ cluster::Router::Options Node::Parts::router_options() {
                     request, reply,
                     {std::bind_front(&server::HttpApi::on_relayed, api.get()),
                      std::bind_front(&server::JoinApi::on_request, join_api.get())});
-            }};
+            },
+            [this] { return secrets.root_keys(); }};
 }
 
 /// Clients must not use up the file descriptors that the store needs.
@@ -335,7 +346,7 @@ void Node::Parts::tell_where_we_are() {
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
         if (tcp_routes.hear(request) || check_backs->hear(request))
             return void(reply.send(std::string()));
-        if (key_calls().hear(request, reply)) return;
+        if (key_calls().hear(request, reply) || rotation->hear(request, reply)) return;
         router->on_call(std::move(request), reply);
     });
     tcp_routes.announce(*loops, *neighbours);
@@ -429,8 +440,16 @@ Status Node::Parts::renew_node_certificate() {
     return neighbours->links().renew(fresh);
 }
 
+/// After the cluster secrets have changed.
+Status Node::Parts::use_secrets() {
+    keys->refresh();
+    CMQ_TRY(renew_node_certificate());
+    return tls ? tls->reload() : Status{};
+}
+
 /// Reloads both certificates: if one is bad, the other is still replaced.
 Status Node::Parts::reload() {
+    rotation->reread();
     const auto listener = tls ? tls->reload() : Status{};
     const auto node = renew_node_certificate();
     for (const auto& [name, ends] : certificate_ends())
@@ -462,6 +481,7 @@ void Node::Parts::stop() {
     if (phase == Phase::stopped) return;
     const bool serves = phase.exchange(Phase::stopped) == Phase::serving;
     recurring.reset();
+    if (rotation) rotation->stop();
     if (serves && pushing) pushing->retire(retire_time);
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)

@@ -27,6 +27,7 @@
 #include "node/node_certificate.h"
 #include "node/pushing.h"
 #include "node/recurring.h"
+#include "node/rotation.h"
 #include "node/secrets.h"
 #include "node/tcp_routes.h"
 #include "server/amazon_api.h"
@@ -50,6 +51,7 @@ struct Node::Parts {
     Status start_engine();
     void on_removed(raft::NodeId by);
     Status renew_node_certificate();
+    Status use_secrets();
     Status reload();
     Status renew();
     void tell_where_we_are();
@@ -88,6 +90,7 @@ struct Node::Parts {
     std::unique_ptr<engine::Engine> engine;
     std::unique_ptr<Recurring> recurring;
     std::unique_ptr<cluster::Router> router;
+    std::unique_ptr<Rotation> rotation;
     std::unique_ptr<server::ApiFigures> api_figures;
     std::unique_ptr<server::Service> service;
     std::unique_ptr<server::HttpApi> api;

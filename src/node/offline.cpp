@@ -218,6 +218,21 @@ Status check_membership(store::Files& files, const fs::path& data, const Papers&
     return check_own_certificate(papers);
 }
 
+Status check_root_key(store::Files& files, const fs::path& data) {
+    if (!has_secrets_elsewhere(files, data)) (void)CMQ_TRY(read_held_secrets(files, data, {}));
+    return {};
+}
+
+/// If only the note is damaged, the root key stays.
+Status give_up_root_key(store::Files& files, const fs::path& data) {
+    for (const auto& file : {secrets_in_use_file(data), stored_secrets_file(data)}) {
+        if (check_root_key(files, data) || !CMQ_TRY(files.exists(file))) continue;
+        CMQ_TRY(log::copy_aside(files, {data / "log"}, file));
+        CMQ_TRY(remove_durably(files, file));
+    }
+    return {};
+}
+
 /// Returns what a check of files in identity/ has found.
 Result<std::optional<std::string>> problem_of(const Status& checked, const fs::path& data) {
     if (checked) return std::nullopt;
@@ -245,6 +260,7 @@ Result<VerifyReport> examine(store::Files& files, const fs::path& data) {
     const auto papers = CMQ_TRY(read_papers(files, data));
     report.certificates_problem = CMQ_TRY(problem_of(check_authority(papers), data));
     report.membership_problem = CMQ_TRY(problem_of(check_membership(files, data, papers), data));
+    report.secrets_problem = CMQ_TRY(problem_of(check_root_key(files, data), data));
     return report;
 }
 
@@ -413,6 +429,11 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
     if (report.membership_problem && !goes_on_alone)
         CMQ_TRY(
             check_is_alone(files, data, identity, *report.membership_problem, "Replace this node"));
+    if (report.secrets_problem && !goes_on_alone)
+        CMQ_TRY(check_is_alone(files, data, identity, *report.secrets_problem,
+                               "Copy secrets.pem and secrets_in_use there from another node, or "
+                               "replace this one"));
+    plan.secrets_problem = report.secrets_problem.value_or("");
     plan.certificates_problem = report.certificates_problem.value_or("");
     plan.membership_problem = report.membership_problem.value_or("");
     if (report.log.sound() && !report.state_problem && !goes_on_alone) return plan;
@@ -431,6 +452,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
     if (plan.goes_on_alone) CMQ_TRY(create_durably(files, leaving_file(data)));
     const auto identity =
         plan.identity ? plan.identity : CMQ_TRY(cluster::look_at_identity(files, data));
+    if (!plan.secrets_problem.empty()) CMQ_TRY(give_up_root_key(files, data));
     if (!plan.certificates_problem.empty()) CMQ_TRY(renew_authority(files, data, identity));
     if (plan.identity) {
         CMQ_TRY(copy_aside(files, data, data / "node.db"));

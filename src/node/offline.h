@@ -23,11 +23,13 @@ struct VerifyReport {
     std::optional<std::string> certificates_problem;  // of the CA
     /// Of this node's key and certificate, or of what it was told when it joined.
     std::optional<std::string> membership_problem;
+    std::optional<std::string> secrets_problem{};  // of the root key
 
     bool sound() const { return sound_alone() && !membership_problem; }
     /// Whether it is sound once `begin_own_cluster` has been called.
     bool sound_alone() const {
-        return log.sound() && !state_problem && !identity_problem && !certificates_problem;
+        return log.sound() && !state_problem && !identity_problem && !certificates_problem &&
+               !secrets_problem;
     }
 };
 
@@ -44,12 +46,13 @@ struct RepairPlan {
     std::string membership_problem;    // not empty: the node gets a new key
     engine::RepairPlan engine;
     bool goes_on_alone = false;
-    bool was_leaving = false;    // an earlier attempt to go on alone was interrupted
-    log::Position last_entry{};  // as far as the log can be read; index 0: none
+    bool was_leaving = false;       // an earlier attempt to go on alone was interrupted
+    std::string secrets_problem{};  // not empty: the next start makes a new root key
+    log::Position last_entry{};     // as far as the log can be read; index 0: none
 
     bool empty() const {
         return !identity && certificates_problem.empty() && membership_problem.empty() &&
-               engine.empty();
+               secrets_problem.empty() && engine.empty();
     }
 };
 

@@ -123,6 +123,11 @@ std::vector<std::string> Secrets::token_secrets(broker::FormatVersion format,
     return secrets;
 }
 
+std::string Secrets::owner_secret() const {
+    const auto generations = in_force();
+    return generations.empty() ? std::string() : owner_secret_of(generations.front());
+}
+
 HeldSecrets Secrets::for_new_member() const {
     const std::lock_guard lock(mutex_);
     auto copy = *held_;
@@ -185,10 +190,13 @@ Result<bool> Secrets::follow(const broker::RotationState& rotation) {
 }
 
 Status Secrets::note_format(broker::FormatVersion format) {
-    if (format < broker::tenant_format || held()->in_use.old_tokens_until != Stamp::max())
+    const auto present = held();
+    const bool takes_old_tokens = present->in_use.old_tokens_until == Stamp::max();
+    if (format < broker::tenant_format || (!takes_old_tokens && !present->in_use.active.empty()))
         return {};
-    auto changed = *held();
-    changed.in_use.old_tokens_until = clock_.wall() + token_lifetime_max;
+    auto changed = *present;
+    changed.in_use.active = changed.active().id();
+    if (takes_old_tokens) changed.in_use.old_tokens_until = clock_.wall() + token_lifetime_max;
     return store(std::move(changed));
 }
 
@@ -240,8 +248,10 @@ Status Secrets::reissue_listener(const HeldSecrets& next) const {
     const auto& active = next.active();
     if (options_.certificate.empty() || &active == &next.generations.front()) return {};
     const auto present = CMQ_TRY(read_if_there(files_, options_.certificate)).value_or("");
-    const auto has_issued = [&present](const Generation& generation) {
-        return !net::is_of_another(generation.authority.certificate, present);
+    // The rest of the chain may have both CAs.
+    const auto leaf = present.substr(0, present.find("-----BEGIN", present.find("-----END CERT")));
+    const auto has_issued = [&leaf](const Generation& generation) {
+        return !net::is_of_another(generation.authority.certificate, leaf);
     };
     if (has_issued(active) || std::ranges::none_of(next.generations, has_issued)) return {};
     const auto chain = CMQ_TRY(net::reissue_certificate(active.authority, present, clock_.wall()));

@@ -49,13 +49,15 @@ public:
     std::vector<std::string> token_secrets(broker::FormatVersion format,
                                            const std::string& cluster_secret) const;
     HeldSecrets for_new_member() const;
+    std::string owner_secret() const;  // empty: this node lacks the new root key
 
     // These return whether anything changed.
     Result<bool> reread();  // `cluster.secrets`
     /// Stores the new secrets of a rotation, in place of those of an abandoned start.
     Result<bool> accept(const Generation& next);
     Result<bool> follow(const broker::RotationState& rotation);
-    /// Lets the old kind of join token expire, once `format` has root keys.
+    /// Once `format` has root keys, records which one is in use, so that its loss is noticed, and
+    /// lets the old kind of join token expire.
     Status note_format(broker::FormatVersion format);
 
 private:

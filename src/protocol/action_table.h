@@ -56,6 +56,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
 Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
+Decoder start_rotation, finish_rotation;
 }  // namespace decoders
 
 namespace encoders {
@@ -63,7 +64,7 @@ using Encoder = void(JsonWriter&, const broker::Answer&, const EncodeOptions&);
 Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message_ids, message,
     topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
     subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
-    join_token, moved, deleted_count, track, schedules, watched;
+    join_token, rotated, moved, deleted_count, track, schedules, watched;
 Encoder namespace_list, key_list, key_changed, audit_page;
 }  // namespace encoders
 
@@ -120,6 +121,8 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"UnwatchMessages", in::unwatch_messages, out::nothing},
     {"PeekRewind", in::peek_rewind, out::rewind_peeked},
     {"DescribeCluster", in::describe_cluster, out::cluster},
+    {"StartSecretsRotation", in::start_rotation, out::rotated},
+    {"FinishSecretsRotation", in::finish_rotation, out::rotated},
     {"CreateJoinToken", in::create_join_token, out::join_token},
     {"RemoveNode", in::remove_node, out::nothing},
     {"TransferLead", in::transfer_lead, out::nothing},

@@ -44,6 +44,14 @@ Decoded<Call> create_join_token(const Fields& fields, broker::Namespace) {
     return cluster_call(broker::CreateJoinToken{lifetime});
 }
 
+Decoded<Call> start_rotation(const Fields&, broker::Namespace) {
+    return cluster_call(broker::RotateSecrets{false});
+}
+
+Decoded<Call> finish_rotation(const Fields&, broker::Namespace) {
+    return cluster_call(broker::RotateSecrets{true});
+}
+
 Decoded<Call> remove_node(const Fields& fields, broker::Namespace) {
     const auto id = CMQ_TRY(node(fields));
     const auto force = CMQ_TRY(truth(fields, "force"));

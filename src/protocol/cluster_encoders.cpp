@@ -1,5 +1,6 @@
 // What is known of the cluster, as JSON.
 
+#include "base/text.h"
 #include "protocol/action_table.h"
 
 namespace cmq::protocol {
@@ -105,6 +106,20 @@ void cluster(JsonWriter& json, const broker::Answer& answer, const EncodeOptions
 
 void join_token(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     json.text("joinToken", std::get<broker::JoinToken>(*answer.outcome).text);
+}
+
+void rotated(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    using enum broker::RotationPhase;
+    const auto& rotation = std::get<broker::Rotated>(*answer.outcome);
+    const auto phase = rotation.phase;
+    json.text("phase", phase == done ? "done" : phase == started ? "started" : "switched");
+    json.text("rootKeyId", hex_encode(rotation.root_key))
+        .text("caCertificates", rotation.authorities);
+    json.begin_list("nodeList");
+    for (const auto node : rotation.nodes) json.element(text_of(node));
+    json.end_list().begin_list("lackingNodeList");
+    for (const auto node : rotation.lacking) json.element(text_of(node));
+    json.end_list();
 }
 
 }  // namespace encoders

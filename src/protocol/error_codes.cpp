@@ -114,6 +114,7 @@ constexpr std::array reason_rows{
     ReasonRow{key_missing, 4440, 11120, "key does not exist"},
     ReasonRow{key_exists, 4460, 11121, "a key with this id exists already"},
     ReasonRow{too_many_keys, 4450, 11122, "number of keys has reached the limit"},
+    ReasonRow{rotation, 4460, 11140, "the cluster secrets cannot be rotated now"},
 };
 
 constexpr const ReasonRow* row_of(broker::Reason reason) {
@@ -274,8 +275,9 @@ WireError wire_error(const broker::Refusal& refusal) {
     if (refusal.field == broker::quota_field)
         text.append(": the namespace has reached its quota of ")
             .append(quota_behind(refusal.reason));
-    const bool explains = refusal.reason == watch_gap || refusal.reason == namespace_in_use ||
-                          refusal.reason == too_many_keys || refusal.reason == not_permitted;
+    const bool explains = refusal.reason == rotation || refusal.reason == watch_gap ||
+                          refusal.reason == namespace_in_use || refusal.reason == too_many_keys ||
+                          refusal.reason == not_permitted;
     if (explains && !refusal.field.empty()) text += ": " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.module, std::move(text)};

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "broker/codec.h"
 #include "broker/limits.h"
+#include "broker/sealed.h"
 #include "broker/trace_context.h"
 #include "protocol/form.h"
 #include "protocol/form_content.h"
@@ -213,8 +214,18 @@ std::size_t fit_together(std::span<const Parcel> parcels) {
     return static_cast<std::size_t>(other - parcels.begin());
 }
 
+Status check_secrets_are_open(const broker::PushTarget& target) {
+    for (const auto* secret : {&target.secret, &target.headers, &target.basic_auth, &target.links})
+        if (broker::is_sealed(*secret))
+            return fail(Code::corrupt,
+                        "the subscription's secret, headers or password cannot be decrypted; set "
+                        "them again");
+    return {};
+}
+
 Result<Letter> letter_for(const broker::PushTarget& target, std::span<const Parcel> parcels,
                           Stamp now) {
+    CMQ_TRY(check_secrets_are_open(target));
     if (!target.confirmation.empty()) return notification_letter(target, parcels.front(), now);
     const auto url = CMQ_TRY(parse_url(target.address));
     const auto& [delivery, body] = parcels.front();

@@ -56,4 +56,7 @@ struct Verdict {
 Verdict verdict_on(const broker::PushTarget& target,
                    const Result<net::HttpClient::Response>& response);
 
+/// errors  corrupt: one is still sealed, as this node lacks its root key.
+Status check_secrets_are_open(const broker::PushTarget& target);
+
 }  // namespace cmq::push

@@ -49,6 +49,7 @@ std::optional<OwnCall> own_call(const What& what) {
     const auto* call = std::get_if<protocol::ClusterCall>(&what);
     if (const auto* token = call ? std::get_if<broker::CreateJoinToken>(call) : nullptr)
         return *token;
+    if (const auto* wish = call ? std::get_if<broker::RotateSecrets>(call) : nullptr) return *wish;
     if (const auto* query = call ? std::get_if<broker::QueryTrack>(call) : nullptr) return *query;
     return std::nullopt;
 }
@@ -87,6 +88,8 @@ std::unique_ptr<broker::RecordCall> audit_record_of(const What& what) {
     if (const auto* token = std::get_if<broker::CreateJoinToken>(call))
         return record("CreateJoinToken", {},
                       "ttlSeconds=" + std::to_string(token->lifetime.count()));
+    if (const auto* rotation = std::get_if<broker::RotateSecrets>(call))
+        return record(rotation->finishes ? "FinishSecretsRotation" : "StartSecretsRotation", {});
     if (const auto* removal = std::get_if<broker::RemoveNode>(call))
         return record("RemoveNode", removal->node, removal->force ? "force=true" : "");
     if (const auto* transfer = std::get_if<broker::TransferLead>(call))

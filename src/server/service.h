@@ -26,7 +26,7 @@
 namespace cmq::server {
 
 /// Calls that every node answers itself, without the leader.
-using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack>;
+using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker::RotateSecrets>;
 
 class Exchange;
 class Service;

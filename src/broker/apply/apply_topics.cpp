@@ -1,12 +1,14 @@
 // Commands on topics and subscriptions, and what is due for subscriptions.
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "base/text.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/confirmation.h"
 #include "broker/limits.h"
+#include "broker/sealed.h"
 #include "broker/webhook.h"
 
 namespace cmq::broker {
@@ -68,13 +70,29 @@ tl::expected<Queue*, Refusal> look_up_topic(Core& core, const Context& context,
     return found;
 }
 
+/// The node that sealed a secret has checked what can be told from it alone.
+bool is_opaque(const Core& core, std::string_view secret) {
+    return core.format >= tenant_format && is_sealed(secret);
+}
+
+/// Returns `attributes` with plain values in place of sealed ones, which check alike.
+SubscriptionAttributes with_stand_ins(const Core& core, SubscriptionAttributes attributes) {
+    if (is_opaque(core, attributes.headers))
+        attributes.headers = has_fact(attributes.headers, SecretFact::has_authorization)
+                                 ? "Authorization: *"
+                                 : "X-Sealed: *";
+    if (is_opaque(core, attributes.basic_auth)) attributes.basic_auth = "*:*";
+    return attributes;
+}
+
 /// Nothing: messages can go there.
 std::optional<Refusal> check(Core& core, Namespace space, const Endpoint& to) {
     const auto protocol = static_cast<unsigned>(to.protocol);
     if (protocol < 1 || protocol > static_cast<unsigned>(Protocol::stream))
         return Refusal{Reason::out_of_range, "protocol"};
     if (to.address.size() > endpoint_bytes_max) return Refusal{Reason::out_of_range, "endpoint"};
-    if (to.secret.size() > secret_bytes_max) return Refusal{Reason::out_of_range, "secret"};
+    if (to.secret.size() > secret_bytes_max && !is_opaque(core, to.secret))
+        return Refusal{Reason::out_of_range, "secret"};
     const bool is_web = to.protocol != Protocol::pull && to.protocol != Protocol::queue;
     if (is_web && !parse_url(to.address)) return Refusal{Reason::out_of_range, "endpoint"};
     if (to.protocol != Protocol::queue || core.find(space_of(space, Kind::queue), to.address))
@@ -94,10 +112,16 @@ void set(Core& core, Subscription& subscription, const Endpoint& to) {
 }
 
 /// What goes to another cluster must go in order, so one at a time.
-tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes attributes,
-                                                      const SubscriptionChanges& changes,
+tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
+                                                      SubscriptionAttributes attributes,
+                                                      SubscriptionChanges changes,
                                                       Protocol protocol) {
     if (!is_webhook(protocol)) attributes = without_webhook_settings(std::move(attributes));
+    // A sealed value may be longer than its limit.
+    for (const auto& row : subscription_texts)
+        if (auto& wanted = changes.*row.change;
+            row.secrecy == Secrecy::secret && wanted && is_opaque(core, *wanted))
+            attributes.*row.value = *std::exchange(wanted, std::nullopt);
     auto result = broker::changed(std::move(attributes), changes);
     if (!result) return result;
     if (protocol != Protocol::http) {
@@ -107,7 +131,7 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
     if (protocol != Protocol::queue) result->redrive_queue.clear();
     if (protocol == Protocol::stream && result->parallel != 1)
         return refuse(Reason::out_of_range, "parallel");
-    if (const auto problem = find_webhook_problem(*result, protocol))
+    if (const auto problem = find_webhook_problem(with_stand_ins(core, *result), protocol))
         return refuse(Reason::out_of_range,
                       std::string(problem->attribute) + ": " + problem->cause);
     return result;
@@ -145,6 +169,8 @@ void adapt_in(Core& core, Queue& waiting, const Subscription& subscription) {
 /// Checks a new secret. Earlier formats accepted any.
 std::optional<Refusal> check_secret(const Core& core, Protocol protocol, std::string_view secret) {
     if (core.format < jobs_format || protocol != Protocol::http) return std::nullopt;
+    if (is_opaque(core, secret))
+        secret = has_fact(secret, SecretFact::bad_webhook_key) ? "whsec_*" : "*";
     const auto key = webhook_key(secret);
     if (key) return std::nullopt;
     return Refusal{Reason::out_of_range, "secret: " + key.error().message};
@@ -313,7 +339,7 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
         return refuse(Reason::out_of_range, "notifyContentFormat");
     if (auto refusal = check_secret(core, command.to.protocol, command.to.secret))
         return tl::unexpected(std::move(*refusal));
-    const auto attributes = changed({}, command.attributes, command.to.protocol);
+    const auto attributes = changed(core, {}, command.attributes, command.to.protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     if (auto refusal = check(core, context.space, *attributes, command.to.protocol))
         return tl::unexpected(std::move(*refusal));
@@ -357,7 +383,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     if (command.secret && *command.secret != subscription.secret)
         if (auto refusal = check_secret(core, protocol, *command.secret))
             return tl::unexpected(std::move(*refusal));
-    const auto attributes = changed(subscription.attributes, command.attributes, protocol);
+    const auto attributes = changed(core, subscription.attributes, command.attributes, protocol);
     if (!attributes) return tl::unexpected(attributes.error());
     if (auto refusal = check(core, context.space, *attributes, protocol))
         return tl::unexpected(std::move(*refusal));

@@ -278,6 +278,11 @@ void repair_limit(Core& core, Queue& undecided, std::int64_t limit);
 
 Digest digest_of(const Core& core);
 
+// apply_secrets.cpp
+Outcome on(Core& core, const Context& context, const AdvanceRotation& command);
+Outcome on(Core& core, const Context& context, const Reseal& command);
+SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
+
 // query.cpp
 Outcome answer(Core& core, const Query& query, Stamp now);
 std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now);

@@ -276,6 +276,9 @@ std::string_view State::secret() const { return parts_->core.secret; }
 
 std::vector<NodeEntry> State::nodes() const { return parts_->core.directory.nodes(); }
 
+SecretsView State::secrets(const std::optional<std::string>& root_key) const {
+    return secrets_of(parts_->core, root_key);
+}
 TenantsView State::tenants() const { return parts_->core.tenants.view(); }
 
 State::Revisions State::revisions() const {
@@ -346,6 +349,7 @@ State::Counts State::counts() const {
     counts.held_in_memory = held;
     counts.schedules = core.schedules.all().size();
     counts.next_run = core.schedules.next_run();
+    if (const auto* rotation = core.tenants.rotation.find(0)) counts.rotation_step = rotation->step;
     counts.is_still = core.store.time.is_still();
     counts.dead_letters = core.dead_letters;
     counts.steps = steps + core.store.blocks.looked_at();

@@ -6,7 +6,7 @@ namespace {
 /// Returns whether all rows could be read.
 bool load_readable(Tenants& tenants, RowMap& rows) {
     bool is_whole = true;
-    for (const auto table : {Table::name_space, Table::key, Table::tenant})
+    for (const auto table : {Table::name_space, Table::key, Table::tenant, Table::rotation})
         for (const auto& row : rows.scan(table)) {
             if (tenants.load(row)) continue;
             rows.put(Row{table, row.key, {}});

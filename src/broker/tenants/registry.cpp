@@ -15,7 +15,8 @@ bool is_usable(const KeyDefinition& key, Stamp now) {
 }  // namespace
 
 Tenants::Tenants(Flush& flush)
-    : namespaces_(flush, Table::name_space, 0),
+    : rotation(flush, Table::rotation, 0),
+      namespaces_(flush, Table::name_space, 0),
       keys_(flush, Table::key, 0),
       head_(flush, Table::tenant, head_section),
       deleted_(flush, Table::tenant, deleted_section),
@@ -237,13 +238,14 @@ bool Tenants::load(const Row& row) {
     } else if (deleted_.load(row)) {
         index(deleted_.all().at(number).value, number);
     } else {
-        return namespaces_.load(row) || head_.load(row) || files_.load(row) || links_.load(row);
+        return namespaces_.load(row) || head_.load(row) || files_.load(row) || links_.load(row) ||
+               rotation.load(row);
     }
     return true;
 }
 
 Status Tenants::load(Rows& rows) {
-    for (const auto table : {Table::name_space, Table::key, Table::tenant})
+    for (const auto table : {Table::name_space, Table::key, Table::tenant, Table::rotation})
         for (const auto& row : rows.scan(table))
             if (!load(row))
                 return fail(Code::corrupt, "row (" + std::to_string(row.key.major) + ", " +
@@ -253,7 +255,7 @@ Status Tenants::load(Rows& rows) {
 }
 
 std::uint64_t Tenants::hash(std::uint64_t seed) const {
-    seed = keys_.hash(namespaces_.hash(head_.hash(seed)));
+    seed = keys_.hash(namespaces_.hash(head_.hash(rotation.hash(seed))));
     return links_.hash(files_.hash(deleted_.hash(seed)));
 }
 

@@ -137,6 +137,8 @@ public:
     bool load(const Row& row);  // false: it is damaged
     std::uint64_t hash(std::uint64_t seed) const;
 
+    RowTable<RotationState> rotation;  // number 0; none before the first rotation
+
 private:
     struct KeyCounts {
         std::uint64_t permanent = 0, temporary = 0;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "auth/permission.h"
+#include "auth/stored_secrets.h"
 #include "broker/codec.h"
 #include "cluster/route/call_codec.h"
 #include "cluster/rpc/notices.h"
@@ -184,8 +185,11 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
         return end(errand, {tl::unexpected(*refusal), {}});
     auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
     const auto& what = call->what;
-    if (std::holds_alternative<broker::Command>(what))
+    if (const auto* command = std::get_if<broker::Command>(&what)) {
+        if (auth::may_have_secrets(command->action))
+            return submit_sealed(errand, *call, tried, std::move(done));
         return submit(errand, request_of(*call), tried, std::move(done));
+    }
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
         engine_.submit(*request, std::move(done), tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
@@ -196,9 +200,12 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
         // The leader knows the subscription, and is the node that pushes all its other messages.
         const auto& test = std::get<broker::TestSubscription>(what);
         const broker::Query where{{test.space}, broker::GetSubscription{test.topic, test.name}};
-        const auto found = [this, done = std::move(done)](const broker::Answer& answer) {
+        const auto found = [this, space = where.space,
+                            done = std::move(done)](const broker::Answer& answer) {
             if (!answer.outcome) return done(answer);
-            options_.test(std::get<broker::SubscriptionView>(*answer.outcome), done);
+            auto view = std::get<broker::SubscriptionView>(*answer.outcome);
+            if (options_.root_keys) auth::open_secrets(*options_.root_keys(), space, view);
+            options_.test(view, done);
         };
         engine_.submit(engine::Look{where, errand}, found, tried, errand.get());
     }
@@ -239,6 +246,25 @@ void Router::submit(const Shared& errand, engine::Request request, raft::NodeId 
     errand->under_way_.cancel_with(step, [this, ticket] { engine_.cancel(ticket); });
 }
 
+/// Secrets travel plain to the node that proposes them, but never enter its log so.
+void Router::submit_sealed(const Shared& errand, Call call, raft::NodeId tried,
+                           engine::Continuation done) {
+    std::deque<std::string> sealed;
+    if (options_.root_keys && engine_.format() >= broker::tenant_format) {
+        auto& command = std::get<broker::Command>(call.what);
+        if (auto refusal = auth::seal_secrets(*options_.root_keys(), command, sealed))
+            return end(errand, {tl::unexpected(*std::move(refusal)), {}});
+    }
+    submit(errand, request_of(call), tried, std::move(done));
+}
+
+void Router::end_opened(const Shared& errand, broker::Answer answer) {
+    const auto space = customer_of(*errand->call());
+    if (options_.root_keys && space)
+        auth::open_secrets(*options_.root_keys(), *space, *answer.outcome);
+    end(errand, answer);
+}
+
 void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
     // The key of a receive may have been revoked while it waited.
     if (answer.outcome && errand->is_receive())
@@ -252,6 +278,8 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
         rate_limit_.take_more(*call, *answer.outcome, clock_.steady(),
                               sent && sent->copies > 0 ? quotas_of(*call) : broker::Quotas{});
     }
+    if (answer.outcome && auth::may_have_secrets(*answer.outcome))
+        return end_opened(errand, answer);
     const auto reason = reason_of(answer);
     if (!errand->is_forwarded() && options_.links) {
         auto& route = *errand->routing_;

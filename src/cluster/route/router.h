@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "auth/keyring.h"
+#include "auth/root_keys.h"
 #include "base/clock.h"
 #include "broker/permission.h"
 #include "cluster/route/errand.h"
@@ -41,6 +42,8 @@ public:
         std::function<void(const broker::SubscriptionView& to, engine::Continuation done)> test;
         /// Handles a request that an old node relays (cluster/legacy/old_follower.h).
         std::function<void(std::string_view request, const Responder& reply)> on_legacy;
+        /// They seal and open the secrets of subscriptions; empty: those stay plain.
+        std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
     };
     Router(Options options, const Clock& clock, const auth::Keyring& keyring,
            engine::Engine& engine)
@@ -96,6 +99,9 @@ private:
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                 engine::Continuation done);
     bool names_caller(const Call& call) const;
+    void submit_sealed(const Shared& errand, Call call, raft::NodeId tried,
+                       engine::Continuation done);
+    void end_opened(const Shared& errand, broker::Answer answer);
     engine::Request request_of(const Call& call) const;
     std::optional<broker::Refusal> refuses(Errand& errand, const Call& call);
     broker::Quotas quotas_of(const Call& call) const;

@@ -185,6 +185,11 @@ struct LookAtQueues {
     std::size_t most = 0;
     std::function<void(broker::State::Overview)> done;
 };
+/// See Engine::look_at_secrets.
+struct LookAtSecrets {
+    std::optional<std::string> root_key{};
+    std::function<void(std::optional<broker::SecretsView>)> done{};
+};
 struct Written {
     std::optional<raft::Persisted> persisted;  // nothing: bodies alone
     std::vector<raft::Entry> bodies;           // those that are on disk now
@@ -276,7 +281,7 @@ using Event =
     std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat, HandOver,
                  Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead, raft::Loaded, Damaged,
                  Room, LogWaits, Flushed, NotFlushed, MissingFound, Copied, CopyRead, SnapshotCame,
-                 Asked, Answered, StateTaken, Stop, Recheck>;
+                 Asked, Answered, StateTaken, Stop, Recheck, LookAtSecrets>;
 
 struct GroupEvent {
     raft::Group group;
