@@ -1,0 +1,214 @@
+// `cmq namespace`, `cmq key` and `cmq audit`, as a person uses them.
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "client/client.h"
+#include "tests/support/file_broker.h"
+#include "tests/support/good.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+using Json = nlohmann::json;
+
+namespace {
+
+using Words = std::vector<std::string>;
+namespace fs = std::filesystem;
+
+Json json_of(Words words, const std::string& input = {}) {
+    words.insert(words.end(), {"-o", "json"});
+    return Json::parse(good(words, input).out);
+}
+
+/// Runs a command with a key as `cmq key create -o json` printed it.
+Outcome with_key(const Json& key, Words words) {
+    auto options = broker().options();
+    options.environment["CMQ_SECRET_ID"] = key["secret_id"];
+    options.environment["CMQ_SECRET_KEY"] = key["secret_key"];
+    options.environment.erase("CMQ_SECRET_KEY_FILE");
+    words.insert(words.begin(), cmq_binary());
+    return run(words, options);
+}
+
+struct Mistake {
+    Words words;
+    int status;
+    std::string said;
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("a namespace is created, changed and deleted, and its number is not used again") {
+        const auto made = json_of({"namespace", "create", "shop", "--max-bytes", "1KiB"});
+        CHECK(made["max_bytes"] == 1024);
+        CHECK(made["max_queues"].is_null());
+        const auto changed = json_of({"namespace", "set", made["number"].dump(), "--name", "store",
+                                      "--max-bytes", "unlimited", "--max-keys", "1"});
+        CHECK(changed["namespace"] == "store");
+        CHECK(changed["max_bytes"].is_null());
+
+        const auto key = json_of({"key", "create", "--namespace", "store", "--role", "admin"});
+        CHECK(with_key(key, {"key", "create", "--role", "admin"}).status == 8);
+        CHECK(with_key(key, {"namespace", "list"}).out == "store\n");
+        CHECK(with_key(key, {"namespace", "show", "-o", "template={keys}/{max_keys}"}).out ==
+              "1/1\n");
+        CHECK(with_key(key, {"namespace", "set", "store", "--max-keys", "2"}).status == 6);
+        const auto in_use = broker().cmq({"namespace", "delete", "store"});
+        CHECK(in_use.status == 7);
+        CHECK_MESSAGE(has(in_use.err, "it has keys"), in_use.err);
+
+        good({"key", "delete", key["secret_id"], "--yes"});
+        CHECK(good({"namespace", "delete", "store"}).out == "deleted store\n");
+        CHECK(json_of({"namespace", "create", "store"})["number"] > made["number"]);
+    }
+
+    SCENARIO("a secret is shown once, or saved to a file that only its owner can read") {
+        const auto printed = good({"key", "create", "--allow", "send:a"}).out;
+        REQUIRE(printed.starts_with("CMQ_SECRET_ID=AKID"));
+        const auto secret = printed.substr(printed.rfind('=') + 1, 16);
+        CHECK(has(printed, "\nCMQ_SECRET_KEY=" + secret));
+        for (const auto& words : {Words{"key", "list"}, Words{"audit"}})
+            CHECK_FALSE(has(json_of(words).dump(), secret));
+
+        const auto file = broker().directory() / "saved.key";
+        const Words save{"key", "create", "saved", "--role", "admin", "--save-secret", file};
+        auto key = json_of(save);
+        CHECK(key["secret_key"].is_null());
+        CHECK(fs::status(file).permissions() == (fs::perms::owner_read | fs::perms::owner_write));
+        const auto saved = read_file(file);
+        key["secret_key"] = saved.substr(0, saved.find('\n'));
+        CHECK(with_key(key, {"key", "show", "-o", "template={description}"}).out == "saved\n");
+
+        CHECK(broker().cmq(save).status == 7);
+        CHECK(read_file(file) == saved);
+        const auto unused = broker().directory() / "unused.key";
+        CHECK(broker().cmq({"key", "rotate", "AKIDnobody", "--save-secret", unused}).status == 3);
+        CHECK_FALSE(fs::exists(unused));
+    }
+
+    SCENARIO("an imported key keeps its secret, and can be changed, disabled and enabled") {
+        auto key = json_of({"key", "import", "AKIDold", "--from", "-", "--allow", "manage:old-*",
+                            "--description", "legacy", "--expires", "30d"},
+                           "s3cret +&=\r\n");
+        CHECK(key["secret_key"].is_null());
+        CHECK(key["expires"].is_string());
+        key["secret_key"] = "s3cret +&=";
+        CHECK(with_key(key, {"queue", "create", "old-1"}).status == 0);
+
+        const auto changed = json_of({"key", "set", "AKIDold", "--allow", "send:old-*", "--allow",
+                                      "inspect:*", "--description", "", "--expires", "never"});
+        CHECK(changed["allow"] == Json{"send:old-*", "inspect:*"});
+        CHECK(changed["description"].is_null());
+        CHECK(changed["expires"].is_null());
+        CHECK(with_key(key, {"queue", "create", "old-2"}).status == 6);
+        good(with_key(key, {"schedule", "add", "daily", "--every", "24h", "--to", "old-1", "x"}));
+
+        const auto disabled = good({"key", "disable", "AKIDold"});
+        CHECK_MESSAGE(has(disabled.err, "schedule daily to old-1"), disabled.err);
+        CHECK(with_key(key, {"send", "old-1", "x"}).status == 6);
+        good({"key", "enable", "AKIDold"});
+        CHECK(with_key(key, {"send", "old-1", "x"}).status == 0);
+        CHECK(json_of({"key", "show", "AKIDold"})["last_used"].is_string());
+    }
+
+    SCENARIO("a temporary key has what its parent still has, and ends with it") {
+        good({"queue", "create", "jobs"});
+        const auto parent =
+            json_of({"key", "create", "--allow", "send:jobs", "--allow", "receive:jobs"});
+        CHECK(with_key(parent, {"key", "create", "--ttl", "1h", "--role", "admin"}).status == 6);
+        const auto child =
+            Json::parse(good(with_key(parent, {"key", "create", "--ttl", "1h", "-o", "json"})).out);
+        CHECK(child["parent"] == parent["secret_id"]);
+        CHECK(with_key(child, {"send", "jobs", "x"}).status == 0);
+        CHECK(with_key(child, {"key", "create", "--ttl", "1h"}).status == 6);
+
+        good({"key", "set", parent["secret_id"], "--allow", "receive:jobs"});
+        CHECK(with_key(child, {"send", "jobs", "x"}).status == 6);
+        CHECK(with_key(child, {"key", "show", "-o", "template={allow}"}).out == "receive:jobs\n");
+        CHECK(with_key(child, {"receive", "jobs"}).out == "x\n");
+        good({"key", "disable", parent["secret_id"]});
+        CHECK(with_key(child, {"queue", "show", "jobs"}).status == 6);
+    }
+
+    SCENARIO("bad input names its cause, and changes nothing") {
+        good({"key", "import", "AKIDtaken", "--from", "-", "--role", "admin"}, "secret");
+        const auto before = json_of({"audit", "--count", "1"});
+        const std::vector<Mistake> mistakes{
+            {{"namespace", "create", "7up"}, 2, "namespaceName"},
+            {{"namespace", "create", "default"}, 7, "exists already"},
+            {{"namespace", "create", "x", "--max-queues", "-1"}, 2, "--max-queues"},
+            {{"namespace", "create", "x", "--max-keys", "9223372036854775808"}, 2, "--max-keys"},
+            {{"namespace", "set", "default"}, 2, "nothing to change"},
+            {{"namespace", "show", "nowhere"}, 3, "does not exist"},
+            {{"namespace", "show", "99999999999999999999"}, 3, "does not exist"},
+            {{"namespace", "delete", "default"}, 7, "always exists"},
+            {{"key", "create", "app"}, 2, "--allow"},
+            {{"key", "create", "--allow", "write:orders"}, 2, "write:orders"},
+            {{"key", "create", "--allow", "send:a*b"}, 2, "may end in *"},
+            {{"key", "create", "--allow", "send:a", "--role", "admin"}, 2, "not both"},
+            {{"key", "create", "--role", "admin", "--namespace", ""}, 2, "namespace"},
+            {{"key", "create", "--role", "admin", "--namespace", "nowhere"}, 3, "does not exist"},
+            {{"key", "create", "--role", "admin", "--expires", "2001-01-01T00:00:00Z"},
+             2,
+             "future"},
+            {{"key", "create", "--role", "admin", "--expires", "soon"}, 2, "--expires"},
+            {{"key", "create", "two\nlines", "--role", "admin"}, 2, "description"},
+            {{"key", "create", "--ttl", "13h"}, 2, "--ttl"},
+            {{"key", "create", "--console", "--role", "admin"}, 2, "--ttl"},
+            {{"key", "import", "AKIDtaken", "--from", "-", "--role", "admin"}, 7, "exists already"},
+            {{"key", "set", "AKIDtaken"}, 2, "nothing to change"},
+            {{"key", "show", ""}, 2, "keyId"},
+            {{"key", "disable", "AKIDnobody"}, 3, "does not exist"},
+            {{"key", "delete", "AKIDtaken"}, 2, "--yes"},
+            {{"audit", "--key", ""}, 2, "empty"},
+            {{"audit", "retention", "59m"}, 2, "1h"}};
+        for (const auto& mistake : mistakes) {
+            const auto outcome = broker().cmq(mistake.words, "another secret");
+            CAPTURE(mistake.words.back());
+            CAPTURE(outcome.err);
+            CHECK(outcome.status == mistake.status);
+            CHECK(has(outcome.err, mistake.said));
+            CHECK(outcome.out.empty());
+        }
+        CHECK(json_of({"audit", "--count", "1"}) == before);
+    }
+
+    SCENARIO("lists are longer than a page, and the audit log forgets as it is told") {
+        const Broker own;
+        const auto& variables = own.environment();
+        const auto secret = read_file(variables.at("CMQ_SECRET_KEY_FILE"));
+        const cmq::client::Signer signer{variables.at("CMQ_SECRET_ID"),
+                                         secret.substr(0, secret.find('\n'))};
+        auto client = cmq::client::Client::open({own.http(), {}, signer});
+        REQUIRE(client);
+        for (int number = 0; number < 205; ++number) {
+            const auto name = "team" + std::to_string(number);
+            REQUIRE(client->tenants().create_namespace({name}));
+            REQUIRE(client->tenants().create_key({name, {}, cmq::broker::all_verbs()}));
+        }
+        const auto lines = [&](const Words& words) {
+            return count(good(own.cmq(words)).out, "\n");
+        };
+        CHECK(lines({"namespace", "list"}) == 206);
+        CHECK(lines({"key", "list"}) == 206);
+        CHECK(lines({"key", "list", "--namespace", "team7"}) == 1);
+        CHECK(lines({"audit"}) == 100);
+        CHECK(has(own.cmq({"audit"}).err, "--count"));
+        CHECK(lines({"audit", "--count", "1000", "--action", "CreateNamespace"}) == 205);
+        CHECK(lines({"audit", "--namespace", "team7"}) == 1);
+
+        good(own.cmq({"clock", "advance", "2h"}));
+        good(own.cmq({"queue", "create", "late"}));
+        CHECK(lines({"audit", "--since", "1h", "--action", "CreateKey"}) == 0);
+        CHECK(lines({"audit", "--since", "3h", "--action", "CreateKey"}) == 100);
+        CHECK(good(own.cmq({"audit", "retention", "1h", "-o", "template={retention}"})).out ==
+              "1h\n");
+        CHECK(good(own.cmq({"audit", "-o", "template={action}"})).out ==
+              "MoveClock\nCreateQueue\nSetAuditRetention\n");
+    }
+}
