@@ -14,6 +14,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view fingerprint_key_purpose = "fingerprint key";
+constexpr std::string_view previous_key_purpose = "previous root key";
 constexpr std::chrono::hours token_lifetime_max{24};
 
 /// The Base64 of a PEM key, whatever line ends its file has.
@@ -172,9 +173,11 @@ Result<bool> Secrets::follow(const broker::RotationState& rotation) {
     if (wanted > &before->active()) {
         auto switched = *before;
         switched.in_use.active = rotation.to;
+        const auth::RootKeys sealing(std::vector{wanted->root_key});
         switched.in_use.sealed_fingerprint_key =
-            auth::RootKeys({wanted->root_key})
-                .seal(root_keys()->fingerprint_key(), fingerprint_key_purpose);
+            sealing.seal(root_keys()->fingerprint_key(), fingerprint_key_purpose);
+        switched.in_use.sealed_previous_key =
+            sealing.seal(before->active().root_key, previous_key_purpose);
         CMQ_TRY(store(std::move(switched)));
         log::info("secrets_switched", {{"root_key", hex_encode(rotation.to)}});
         is_news = true;
@@ -284,14 +287,16 @@ Status Secrets::update_authority_files(const HeldSecrets& next) const {
 }
 
 void Secrets::publish(HeldSecrets next) {
+    std::vector keys{next.active().root_key};
+    const auth::RootKeys active(keys);
+    // Neither exists before the first rotation.
+    auto fingerprint_key =
+        active.open(next.in_use.sealed_fingerprint_key, fingerprint_key_purpose).value_or("");
+    if (auto previous = active.open(next.in_use.sealed_previous_key, previous_key_purpose))
+        keys.push_back(*std::move(previous));
     for (const auto& generation : next.generations)
-        if (std::ranges::find(seen_, generation.root_key) == seen_.end())
-            seen_.push_back(generation.root_key);
-    auto keys = seen_;
-    auto fingerprint_key = auth::RootKeys(keys)
-                               .open(next.in_use.sealed_fingerprint_key, fingerprint_key_purpose)
-                               .value_or("");  // none before the first rotation
-    std::iter_swap(keys.begin(), std::ranges::find(keys, next.active().root_key));
+        if (std::ranges::find(keys, generation.root_key) == keys.end())
+            keys.push_back(generation.root_key);
     auto made = std::make_shared<const auth::RootKeys>(keys, std::move(fingerprint_key));
     const std::lock_guard lock(mutex_);
     root_keys_ = std::move(made);

@@ -34,7 +34,7 @@ public:
     /// errors  as read_held_secrets.
     Status open(const cluster::Identity& identity);
 
-    /// Never empty. It also opens what was sealed under keys that were retired since the start.
+    /// Never empty. It also opens what was sealed under the root key that was retired last.
     std::shared_ptr<const auth::RootKeys> root_keys() const;
     std::shared_ptr<const HeldSecrets> held() const;
     Issuing issuing() const;
@@ -72,7 +72,6 @@ private:
     const Options& options_;
     const Clock& clock_;
     net::PeerName name_;
-    std::vector<std::string> seen_;  // every root key since the start
 
     mutable std::mutex mutex_;
     std::shared_ptr<const HeldSecrets> held_;

@@ -91,6 +91,7 @@ bool take_in_use_line(SecretsInUse& in_use, const std::string& name, const std::
     }
     const auto bytes = hex_decode(value).value_or("");
     if (name == "fingerprint_key") return broker::is_sealed(in_use.sealed_fingerprint_key = bytes);
+    if (name == "previous_key") return broker::is_sealed(in_use.sealed_previous_key = bytes);
     if (name == "active") in_use.active = bytes;
     if (name == "retired") in_use.retired.push_back(bytes);
     return (name == "active" || name == "retired") && bytes.size() == broker::root_key_id_bytes;
@@ -174,6 +175,8 @@ std::string in_use_text(const SecretsInUse& in_use) {
     for (const auto& id : in_use.retired) text += "retired " + hex_encode(id) + '\n';
     if (!in_use.sealed_fingerprint_key.empty())
         text += "fingerprint_key " + hex_encode(in_use.sealed_fingerprint_key) + '\n';
+    if (!in_use.sealed_previous_key.empty())
+        text += "previous_key " + hex_encode(in_use.sealed_previous_key) + '\n';
     if (in_use.old_tokens_until != Stamp{})
         text +=
             "old_tokens_until " + std::to_string(milliseconds_of(in_use.old_tokens_until)) + '\n';

@@ -50,6 +50,9 @@ struct SecretsInUse {
     std::vector<std::string> retired{};  // ids
     /// Under a root key of this node; empty: it is derived from the first one.
     std::string sealed_fingerprint_key{};
+    /// The root key before the active one, under that. It gives no access, but the log and the last
+    /// checkpoint may still have what it sealed.
+    std::string sealed_previous_key{};
     /// Until then, join tokens that were made before the upgrade to root keys are valid.
     Stamp old_tokens_until{};
 

@@ -144,6 +144,8 @@ def add_cmq_control():
     cmq("CreateJoinToken", OPERATOR)
     for action in "RemoveNode", "TransferLead", "DrainNode":
         cmq(action, OPERATOR, errors=[11010], node=65537 * 9)
+    cmq("FinishSecretsRotation", OPERATOR, errors=[11140])
+    cmq("StartSecretsRotation", OPERATOR)
     cmq("MoveClock", OPERATOR, milliseconds=0)
     cmq("InjectFault", OPERATOR)
     cmq("CreateNamespace", OPERATOR, namespaceName="n#")

@@ -101,9 +101,9 @@ TEST_SUITE("unit/broker") {
         CHECK(since(10) == places_of<SkipNumbers>());
         CHECK(since(11) == places_of<RepairQueryLimits>());
         CHECK(since(12) == places_of<DeleteSelected, RedriveSelected>());
-        CHECK(since(14) ==
-              places_of<CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey,
-                        RotateKey, DeleteKey, DeclareKeys, SetAuditRetention, RecordCall>());
+        CHECK(since(14) == places_of<CreateNamespace, SetNamespace, DeleteNamespace, CreateKey,
+                                     SetKey, RotateKey, DeleteKey, DeclareKeys, SetAuditRetention,
+                                     RecordCall, AdvanceRotation, Reseal>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -142,7 +142,8 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::repetition, Repetition::harmless) ==
               places_of<Receive, DeclareKeys>());
         CHECK(having(&Traits::repetition, Repetition::no_effect) ==
-              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions>());
+              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions,
+                        AdvanceRotation, Reseal>());
         CHECK(Send{"q", 0, "id", {}}.traits().repetition == Repetition::no_effect);
         CHECK(Publish{"t", "id", {}, {}}.traits().repetition == Repetition::no_effect);
     }
@@ -159,7 +160,7 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::cost, Cost::receive) == places_of<Receive>());
         CHECK(having(&Traits::cost, Cost::free) ==
               places_of<DeleteMessages, DeleteSelected, ChangeVisibility, Unreceive,
-                        EndTransactions, DeclareKeys, RecordCall>());
+                        EndTransactions, DeclareKeys, RecordCall, AdvanceRotation, Reseal>());
         CHECK(Send{"q", 0, "id", {}}.traits().target == "q");
         CHECK(Receive{"q"}.traits().target == "q");
         CHECK(Publish{"t", "id", {}, {}}.traits().target == "t");
