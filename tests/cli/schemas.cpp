@@ -270,6 +270,8 @@ void join(Session& cmq) {
     };
     const auto node = join("join");
     cmq("cluster status");
+    cmq("cluster rotate start");
+    cmq("key owner " + (cmq.broker.data() / "identity/secrets.pem").string());
     join("replace " + node);
 }
 

@@ -261,9 +261,14 @@ TEST_SUITE("cluster") {
         auto options = nodes.broker();
         options.ca_file = both;
         cmq::chaos::Load load(cmq::chaos::verified(options, "load"));
+        nodes.await("load", [&] {
+            return site.admin.json({"queue", "show", "load"}).at("oldest") != nullptr;
+        });
         const auto finished = good(site.at(2)({"cluster", "rotate", "finish"})).out;
+        site.check_sends(both, {0, 1, 2});
         const auto report = load.finish();
-        CHECK_MESSAGE(report.verdict->ok(), cmq::chaos::text_of(report));
+        CHECK_MESSAGE((report.verdict && report.verdict->good()), cmq::chaos::text_of(report));
+        CHECK_MESSAGE(report.failure.empty(), report.failure);
         CHECK(count(finished, "BEGIN CERTIFICATE") == 1);
         CHECK(good(site.at(0)({"cluster", "rotate", "finish"})).out == finished);
 
