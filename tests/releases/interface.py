@@ -253,6 +253,10 @@ class Tour:
         joined = join("join", "second")
         join(f"replace {joined.get('id') or joined['node']}", "third")
 
+    def secrets(self):
+        self("cluster rotate start")
+        self("key owner data/identity/secrets.pem")
+
     def damage(self):
         """Damages the body of a message, so that the lists of verify and repair have items."""
         body = "a body that is damaged on disk"
@@ -347,6 +351,8 @@ def interface_of(binary, source, listed):
             tour.copies()
         lines.update(action_lines(api, source, listed))
         tour.joins()
+        if tour.has("cluster rotate"):
+            tour.secrets()
         broker.stop()
         tour.damage()
     if missed := tour.offered - tour.seen:
