@@ -341,7 +341,10 @@ Next subscribe(Talk& talk) {
     return subscribe_queue(talk, command, given, compare);
 }
 
-Next confirm_subscription(Talk& talk) { return confirm_by_token(talk, CMQ_TRY(topic_in(talk))); }
+Next confirm_subscription(Talk& talk) {
+    const auto topic = CMQ_TRY(topic_in(talk));
+    return confirm_by_token(talk, topic);
+}
 
 Next unsubscribe(Talk& talk) {
     const auto [topic, name] = CMQ_TRY(subscription_in(talk));

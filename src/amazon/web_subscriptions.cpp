@@ -78,7 +78,8 @@ bool is_token_of(const LinkToken& token, const broker::SubscriptionView& view) {
 
 /// Returns a parameter that is a boolean; false if it is not given.
 Checked<bool> is_switched_on(const Talk& talk, std::string_view name) {
-    return truth_in(name, CMQ_TRY(talk.input().text(name)).value_or("false"));
+    const auto value = CMQ_TRY(talk.input().text(name));
+    return truth_in(name, value.value_or("false"));
 }
 
 Json arn_result(const Talk& talk, std::string_view topic, std::string_view name) {
