@@ -1,5 +1,7 @@
 #include "broker/repair/known_topics.h"
 
+#include "broker/confirmation.h"
+
 namespace cmq::broker {
 
 KnownTopics::KnownTopics(RowMap& rows) {
@@ -49,7 +51,12 @@ void KnownTopics::drop(QueueId topic) {
 std::vector<QueueId> KnownTopics::subscribers(QueueId topic, const LoggedSend& publish) const {
     const auto found = topics_.find(topic);
     if (found == topics_.end()) return {};
-    return found->second.match({publish.routing_key, {publish.tags.begin(), publish.tags.end()}});
+    auto all =
+        found->second.match({publish.routing_key, {publish.tags.begin(), publish.tags.end()}});
+    std::erase_if(all, [this](QueueId id) {
+        return subscriptions_.at(id).attributes.confirmation == confirmation::pending;
+    });
+    return all;
 }
 
 void KnownTopics::write(RowMap& rows) const {

@@ -202,6 +202,30 @@ TEST_SUITE("unit/broker") {
         CHECK(damaged.received().size() == sent - 10);
     }
 
+    SCENARIO("whichever queue row is lost, an unconfirmed subscription gets no messages") {
+        const auto lost_row = [](std::size_t row) {
+            DamagedRows damaged;
+            auto& news = damaged.news;
+            REQUIRE(news.create());
+            REQUIRE(news.subscribe("pulled"));
+            REQUIRE(news.apply(Subscribe{.topic = "news",
+                                         .name = "pending",
+                                         .to = {Protocol::http, "http://web/", {}},
+                                         .attributes = {.confirmation = "pending"}}));
+            damaged.sends.push_back({space_of(news.space, Kind::topic), "news",
+                                     LogIndex{news.index + 1}, 0, 1, news.now, false});
+            REQUIRE(news.publish("x"));
+            damaged.keep_rows();
+            const auto all = damaged.rows.scan(Table::queue);
+            if (row >= all.size()) return false;
+            damaged.rows.put({Table::queue, all[row].key, {}});
+            damaged.mended();
+            CHECK(damaged.rows.scan(Table::block).size() == 1);  // that of "pulled"
+            return true;
+        };
+        for (std::size_t row = 0; lost_row(row);) ++row;
+    }
+
     SCENARIO("whichever row of a topic is lost, its messages are there, and it goes on") {
         for (const auto table : DamagedTopic::tables)
             for (std::size_t row = 0; row < DamagedTopic().rows.scan(table).size(); ++row) {
