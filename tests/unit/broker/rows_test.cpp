@@ -57,7 +57,8 @@ STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::do
        &Block::extents, &Block::members, &Block::sizes, &Block::receives_);
 STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_", &Held::phase, &Held::lease, &Held::until, &Held::eligible,
-       &Held::receives, &Held::earlier, &Held::first_received, &Held::stored, &Held::reason);
+       &Held::receives, &Held::earlier, &Held::first_received, &Held::stored, &Held::reason,
+       &Held::sqs_lease, &Held::earlier_leases);
 STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &Group::since,
        &Group::turn);
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
@@ -82,7 +83,7 @@ STORED(OfSchedule, "catalog/schedules.h", "", &Schedule::view);
 STORED(OfTenantRow, "tenants/row_table.h", "", &RowTable<KeyRow>::Item::value);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
        &Timeline::is_still_);
-// The state's own row also has `format`, `group` and `store.time`; its test sets those.
+// The state's own row also has `format`, `group` and parts of `store`; its test sets those.
 STORED(OfCore, "apply/core.h",
        "format group store newest rows directory topics streams schedules due_budget queues names "
        "tenants queues_of dead_letter_sources due woken dead_letters tracked caller events",
@@ -278,12 +279,21 @@ TEST_SUITE("unit/broker") {
         REQUIRE(loaded.decode(failed.encoded()));
         REQUIRE(loaded.reason);
         CHECK(*loaded.reason == "exit status 3");
+        const std::vector<std::uint64_t> leases{3, 700};
+        failed.sqs_lease = true;
+        failed.earlier_leases = std::make_unique<std::vector<std::uint64_t>>(leases);
+        Held of_sqs(some_key);
+        REQUIRE(of_sqs.decode(failed.encoded()));
+        REQUIRE((of_sqs.reason && of_sqs.earlier_leases));
+        CHECK(*of_sqs.reason == "exit status 3");
+        CHECK(*of_sqs.earlier_leases == leases);
         check_row<OfGroup>(unconstrained, some_key);
         check_row<OfStream>(unconstrained, some_key);
         check_row<OfDedup>(
             [](auto& entry) {
                 entry.earlier.sent.duplicate = false;  // Dedup::find sets these two
                 entry.earlier.sent.copies = 0;
+                entry.earlier.sent.salt = 0;  // State::apply adds it to the answer
                 if (!entry.earlier.content) entry.withdrawn = 0;
             },
             some_key);
@@ -345,9 +355,11 @@ TEST_SUITE("unit/broker") {
                 latest_format.value - seed % (latest_format.value - clock_format.value + 1);
             fill_stored<OfCore>(saved, random);
             fill_stored<OfTimeline>(saved.store.time, random);
+            if (saved.format >= amazon_format) random.fill(saved.store.unsalted_ids);
             rows.put(saved.row());
             REQUIRE(loaded.load());
             REQUIRE(loaded.format == saved.format);
+            REQUIRE(loaded.store.unsalted_ids == saved.store.unsalted_ids);
             REQUIRE(printed_stored<OfCore>(loaded) == printed_stored<OfCore>(saved));
             REQUIRE(printed_stored<OfTimeline>(loaded.store.time) ==
                     printed_stored<OfTimeline>(saved.store.time));
