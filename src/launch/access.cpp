@@ -2,10 +2,21 @@
 
 #include <cstdlib>
 #include <ostream>
+#include <string_view>
 
 #include "base/text.h"
 
 namespace cmq::cmd {
+namespace {
+
+/// Whether the user has chosen an endpoint for STS. One that also serves SQS is an earlier broker.
+bool has_own_sts() {
+    const char* sts = std::getenv("AWS_ENDPOINT_URL_STS");
+    const char* sqs = std::getenv("AWS_ENDPOINT_URL_SQS");
+    return sts && *sts && (!sqs || std::string_view(sts) != sqs);
+}
+
+}  // namespace
 
 std::vector<std::pair<std::string, std::string>> variables_of(const Access& access) {
     std::vector<std::pair<std::string, std::string>> all{
@@ -16,7 +27,7 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
     if (!access.secret_key.empty() && !access.http_endpoint.empty()) {
         all.emplace_back("AWS_ENDPOINT_URL_SQS", access.http_endpoint);
         all.emplace_back("AWS_ENDPOINT_URL_SNS", access.http_endpoint);
-        all.emplace_back("AWS_ENDPOINT_URL_STS", access.http_endpoint);
+        if (!has_own_sts()) all.emplace_back("AWS_ENDPOINT_URL_STS", access.http_endpoint);
         if (!is_set("AWS_ACCESS_KEY_ID") && !is_set("AWS_PROFILE")) {
             all.emplace_back("AWS_ACCESS_KEY_ID", access.secret_id);
             all.emplace_back("AWS_SECRET_ACCESS_KEY", access.secret_key);

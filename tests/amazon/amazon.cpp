@@ -124,4 +124,18 @@ TEST_SUITE("amazon") {
                 {.environment = {{"AWS_ACCESS_KEY_ID", "own"}, {"AWS_REGION", "eu-west-1"}}});
         CHECK(outcome.out == "own//eu-west-1\n");
     }
+
+    SCENARIO("an endpoint of STS that the user has chosen stays, but not that of another broker") {
+        const std::string own = "http://127.0.0.1:1";
+        const auto sts_with_sqs_at = [&](const std::string& sqs) {
+            return run({cmq_binary(), "with", "--", "printenv", "AWS_ENDPOINT_URL_STS"},
+                       {.environment = {{"AWS_ENDPOINT_URL_STS", own},
+                                        {"AWS_ENDPOINT_URL_SQS", sqs}}})
+                .out;
+        };
+        CHECK(sts_with_sqs_at("") == own + '\n');
+        const auto replaced = sts_with_sqs_at(own);
+        CHECK(replaced.starts_with("http://127.0.0.1:"));
+        CHECK(replaced != own + '\n');
+    }
 }
