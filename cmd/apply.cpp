@@ -801,6 +801,25 @@ void write(std::ostream& out, std::size_t depth, const std::string& name,
     for (const auto& one : settings) out << indent << "  " << one.key << ": " << one.after << '\n';
 }
 
+void warn_of_missing_target(Context& context, const client::QueueDetails& queue,
+                            const std::vector<client::QueueName>& all_by_name) {
+    const auto& target = queue.attributes.dead_letters;
+    if (target.empty() ||
+        std::ranges::binary_search(all_by_name, target, {}, &client::QueueName::name))
+        return;
+    context.err << "cmq: warning: queue " << in_quotes(queue.name) << " sends its dead letters to "
+                << in_quotes(target) << ", which does not exist; add it to the file\n";
+}
+
+void warn_of_sns_settings(Context& context, const std::string& name,
+                          const broker::SubscriptionAttributes& attributes) {
+    if (attributes.confirmation.empty() && attributes.redrive_queue.empty()) return;
+    context.err << "cmq: warning: subscription " << in_quotes(name) << " has "
+                << (attributes.confirmation.empty() ? "a RedrivePolicy"
+                                                    : "the confirmation and envelopes")
+                << " of SNS, which a file cannot set\n";
+}
+
 Status write_all(Context& context, client::Client& client) {
     auto& out = context.out;
     auto queues = CMQ_TRY(client.all_queues(""));
@@ -810,6 +829,7 @@ Status write_all(Context& context, client::Client& client) {
     out << (queues.empty() ? "queues: {}\n" : "queues:\n");
     for (const auto& queue : queues) {
         const auto its = CMQ_TRY(client.queue(queue.name));
+        warn_of_missing_target(context, its, queues);
         write(out, 2, queue.name, in_full(its));
     }
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");
@@ -825,9 +845,11 @@ Status write_all(Context& context, client::Client& client) {
                         << ", which a file cannot set\n";
         write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";
-        for (const auto& one : subscriptions)
-            write(out, 6, one.name,
-                  in_full(CMQ_TRY(client.topics().subscription(topic.name, one.name))));
+        for (const auto& one : subscriptions) {
+            const auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
+            warn_of_sns_settings(context, topic.name + '.' + one.name, details.attributes);
+            write(out, 6, one.name, in_full(details));
+        }
     }
     auto schedules = CMQ_TRY(client.schedules());
     std::ranges::sort(schedules, {}, &client::Schedule::name);

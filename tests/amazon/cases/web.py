@@ -2,6 +2,8 @@
 
 import base64
 import json
+import os
+import subprocess
 
 from client import KiB, Subscription, advance, as_strings, bodies, cmq, number, string
 from drivers import endpoint
@@ -242,3 +244,16 @@ def a_redrive_policy_names_a_queue(aws):
     assert "RedrivePolicy" not in subscription.attributes()
     with refused("InvalidParameter"):
         topic.subscribe(subscription.queue, RedrivePolicy=_redrive_to(aws.queue()))
+
+
+def an_export_warns_of_what_a_file_cannot_restore(aws):
+    topic, dead = aws.topic(), aws.queue()
+    source = aws.queue(RedrivePolicy={**_redrive_to(dead), "maxReceiveCount": 1})
+    queued = topic.subscribe(RedrivePolicy=_redrive_to(dead))
+    dead.call("DeleteQueue")
+    with WebServer() as server:
+        pushed = _confirmed(topic, server)
+    done = subprocess.run([os.environ["CMQ_BINARY"], "apply", "--export"], capture_output=True, text=True, check=True)
+    assert f'"{source.name}" sends its dead letters to "{dead.name}", which does not exist' in done.stderr
+    for subscription, lost in ((queued, "a RedrivePolicy"), (pushed, "the confirmation")):
+        assert f'{topic.name}.{subscription.arn.split(":")[-1]}" has {lost}' in done.stderr
