@@ -15,6 +15,7 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
                      broker::FormatVersion newest)
     : chance_(seed), clock_(clock), began_(clock.ticks), coverage_(coverage), ask_(std::move(ask)) {
     const bool has_all = newest >= broker::topic_format;
+    const bool has_sqs = newest >= broker::amazon_format && seed % 3 == 0;
     const Shop::Kind kinds[] = {{.queue = "orders"},
                                 {.queue = "reminders", .delays = true},
                                 {.queue = "ledger", .rewinds = true},
@@ -24,12 +25,13 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
         seed += 7;
         // Each kind has priorities and fairness in every other run.
         kind.is_ranked = newest >= broker::jobs_format && seed % 2 == 0;
+        kind.has_sqs = has_sqs;
         shops_.emplace_back(std::move(kind), seed, *this);
     }
     for (const auto name : {"spring", "summer", "autumn"}) clerks_.emplace_back(name, *this);
     if (!has_all) return;
-    lines_.emplace_back(Line::Kind{"repairs"}, seed += 7, *this);
-    lines_.emplace_back(Line::Kind{"claims", "disputes"}, seed += 7, *this);
+    lines_.emplace_back(Line::Kind{"repairs", {}, has_sqs}, seed += 7, *this);
+    lines_.emplace_back(Line::Kind{"claims", "disputes", has_sqs}, seed += 7, *this);
     timetables_.emplace_back("rounds", seed += 7, *this);
     webhook_.emplace(seed + 3, *this);
     if (newest >= broker::tenant_format) small_tenant_.emplace(seed + 5, *this);

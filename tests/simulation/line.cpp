@@ -56,6 +56,7 @@ void Line::create(const std::string& queue, std::function<void()> next) {
         attributes.dead_letters = kind_.dead_letters;
         attributes.max_receives = 2;
         attributes.max_age = 300;
+        if (kind_.has_sqs) attributes.sqs_redrive = true;
     }
     attributes.retry_delay = 1;
     attributes.max_retry_delay = retry_max.count();
@@ -97,9 +98,10 @@ void Line::send() {
 void Line::receive(const std::string& queue) {
     ++asking_;
     const auto count = static_cast<std::uint32_t>(1 + draw(8));
+    const broker::Receive command{queue, count, 0, kind_.has_sqs};
     counter_.call(
         Operation::receive,
-        engine::request_of({broker::Namespace{1}, broker::Receive{queue, count}, "a consumer"},
+        engine::request_of({broker::Namespace{1}, command, "a consumer"},
                            std::chrono::seconds{draw(2)}),
         [this, queue, asked = counter_.now()](const broker::Answer& answer) {
             --asking_;

@@ -22,6 +22,7 @@ public:
     struct Kind {
         std::string queue;
         std::string dead_letters = {};  // where they go; empty: it keeps the order
+        bool has_sqs = false;           // its receives and its redrive policy are those of SQS
         bool keeps_order() const { return dead_letters.empty(); }
     };
     Line(Kind kind, std::uint64_t seed, Counter& counter);

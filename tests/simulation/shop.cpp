@@ -169,10 +169,11 @@ void Shop::receive() {
     const auto count = static_cast<std::uint32_t>(1 + draw(16));
     const std::chrono::seconds wait{draw(3)};
     const auto asked = counter_.now();
+    const bool by_sqs = kind_.has_sqs && count % 4 != 0;
     counter_.call(
-        Operation::receive, request_of(broker::Receive{kind_.queue, count}, wait),
-        [this, asked, wait](const broker::Answer& answer) {
-            received(answer, {asked, counter_.now()}, wait);
+        Operation::receive, request_of(broker::Receive{kind_.queue, count, 0, by_sqs}, wait),
+        [this, asked, wait, by_sqs](const broker::Answer& answer) {
+            received(answer, {asked, counter_.now()}, wait, by_sqs);
         },
         [this, asked] {
             checker_.add(check::ReceiveUnknown{{asked, counter_.now()}});
@@ -180,13 +181,14 @@ void Shop::receive() {
         });
 }
 
-void Shop::received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait) {
+void Shop::received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait,
+                    bool by_sqs) {
     asking_ = false;
     if (answer.outcome) {
         const auto& all = std::get<broker::Received>(*answer.outcome);
         ++answers_;
         for (std::size_t at = 0; at < all.deliveries.size(); ++at)
-            take(all.deliveries[at], answer.bodies[at].text, span);
+            take(all.deliveries[at], answer.bodies[at].text, span, by_sqs);
         empty_since_.reset();
         return;
     }
@@ -198,14 +200,15 @@ void Shop::received(const broker::Answer& answer, check::Span span, std::chrono:
         checker_.add(check::ReceivedNothing{span, wait});
 }
 
-void Shop::take(const broker::Delivery& delivery, std::string_view body, check::Span span) {
+void Shop::take(const broker::Delivery& delivery, std::string_view body, check::Span span,
+                bool by_sqs) {
     const auto name = name_in(body);
     if (!name) return checker_.add(check::ReceivedForeign{xxh3(body), span.answered});
     const auto handle = delivery.handle.value;
     checker_.add(check::Received{*name, xxh3(body), handle, delivery.receives, answers_, span,
-                                 hide - stamps_lag});
+                                 hide - stamps_lag, by_sqs});
     if (kind_.purges) judge_purged(*name, span);
-    leases_.push_back({*name, handle});
+    leases_.push_back({*name, handle, by_sqs});
 }
 
 /// What was there when a purge was asked for is gone when it is answered.
@@ -237,22 +240,24 @@ void Shop::remove() {
     if (chosen.empty()) return;
     const auto asked = counter_.now();
     const auto unknown = [this, chosen] {
-        for (const auto& [name, handle] : chosen) checker_.add(check::DeleteUnknown{name, handle});
+        for (const auto& one : chosen) checker_.add(check::DeleteUnknown{one.name, one.handle});
     };
     if (kind_.rewinds)
-        for (const auto& [name, handle] : chosen) checker_.add(check::DeleteStarted{name, handle});
+        for (const auto& one : chosen) checker_.add(check::DeleteStarted{one.name, one.handle});
+    const bool may_be_late = std::ranges::all_of(chosen, &Lease::by_sqs);
     counter_.call(
-        Operation::remove, request_of(broker::DeleteMessages{kind_.queue, handles}),
+        Operation::remove, request_of(broker::DeleteMessages{kind_.queue, handles, may_be_late}),
         [this, chosen, asked, unknown](const broker::Answer& answer) {
             if (is_unknown(answer)) return unknown();
-            for (const auto& [name, handle] : chosen) {
+            for (const auto& [name, handle, by_sqs] : chosen) {
                 const bool failed =
                     !answer.outcome ||
                     std::ranges::count(std::get<broker::Deleted>(*answer.outcome).failed, handle);
                 if (failed) {
                     checker_.add(check::DeleteRefused{name, handle});
                 } else {
-                    checker_.add(check::DeleteAcknowledged{name, handle, {asked, counter_.now()}});
+                    checker_.add(
+                        check::DeleteAcknowledged{name, handle, {asked, counter_.now()}, by_sqs});
                 }
             }
         },

@@ -43,6 +43,7 @@ public:
         bool purges = false;     // all messages may go
         bool is_fed = false;     // messages are published to a topic, and come to it from there
         bool is_ranked = false;  // it has priorities, and is fair
+        bool has_sqs = false;    // most of its consumers are those of SQS
     };
     Shop(Kind kind, std::uint64_t seed, Counter& counter);
 
@@ -71,6 +72,7 @@ private:
     struct Lease {
         Name name;
         std::uint64_t handle;
+        bool by_sqs;
     };
 
     void open_by(const broker::Action& action, broker::Reason there, std::function<void()> next);
@@ -78,8 +80,10 @@ private:
     void sent(Parcel& parcel, const broker::Answer& answer);
     void send_lost(const std::shared_ptr<Parcel>& parcel);
     void give_up(Parcel& parcel);
-    void received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait);
-    void take(const broker::Delivery& delivery, std::string_view body, check::Span span);
+    void received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait,
+                  bool by_sqs);
+    void take(const broker::Delivery& delivery, std::string_view body, check::Span span,
+              bool by_sqs);
     void judge_purged(Name name, check::Span span);
     std::optional<Lease> draw_lease();
     std::uint64_t draw(std::uint64_t below) { return chance_() % below; }
