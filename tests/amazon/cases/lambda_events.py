@@ -58,9 +58,11 @@ def a_fifo_batch_is_in_order_and_its_failed_end_comes_again(aws):
     queue = aws.fifo_queue()
     queue.send_all(list("abcd"), MessageGroupId="g")
     assert _run(queue, "--lambda-event", "--", sys.executable, "-c", HANDLER, "c", "d").returncode == 10
-    records = _records(queue)
-    assert [(record["body"], record["attributes"]["MessageGroupId"]) for record in records] == [("c", "g"), ("d", "g")]
-    assert records[0]["attributes"].keys() >= {"SequenceNumber", "MessageDeduplicationId"}
+    for body in "cd":  # What is tried again comes without the rest of its group.
+        [record] = _records(queue)
+        assert (record["body"], record["attributes"]["MessageGroupId"]) == (body, "g")
+        assert record["attributes"].keys() >= {"SequenceNumber", "MessageDeduplicationId"}
+    assert queue.counts() == (0, 0, 0)
 
 
 @only("boto3")
