@@ -63,6 +63,8 @@ _cmq() {
                 --listen) COMPREPLY=(); return;;
                 --port) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --http-port) COMPREPLY=(); return;;
+                --cors) COMPREPLY=(); return;;
                 --secret-id) COMPREPLY=(); return;;
                 --secret-key-file) _cmq_files -f; return;;
                 --join) COMPREPLY=(); return;;
@@ -77,7 +79,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--dev --config --data --listen --port --name --secret-id --secret-key-file --join --token --zone --peer --copies --queue --seed --remote-queue-metrics --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
+                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --copies --queue --seed --remote-queue-metrics --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
             fi;;
         'stop')
             case "$before" in
@@ -219,6 +221,8 @@ _cmq() {
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
                 --dedup-by-group) _cmq_words 'on off'; return;;
+                --sqs-redrive) _cmq_words 'on off'; return;;
+                --sqs-sizes) _cmq_words 'on off'; return;;
                 --query-interval) COMPREPLY=(); return;;
                 --max-queries) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
@@ -231,7 +235,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --query-interval --max-queries --fifo --priorities --fair --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --query-interval --max-queries --fifo --priorities --fair --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -283,6 +287,8 @@ _cmq() {
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
                 --dedup-by-group) _cmq_words 'on off'; return;;
+                --sqs-redrive) _cmq_words 'on off'; return;;
+                --sqs-sizes) _cmq_words 'on off'; return;;
                 --query-interval) COMPREPLY=(); return;;
                 --max-queries) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
@@ -295,7 +301,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --query-interval --max-queries --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --query-interval --max-queries --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -444,11 +450,12 @@ _cmq() {
                 --job-timeout) COMPREPLY=(); return;;
                 --dead-letter-exit) COMPREPLY=(); return;;
                 --parallel) COMPREPLY=(); return;;
+                --batch-size) COMPREPLY=(); return;;
                 --visibility-timeout) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --drain --follow --until-empty --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --job-timeout --dead-letter-exit --parallel --no-ack --visibility-timeout --color --help -h'
+                _cmq_words '--count --wait --drain --follow --until-empty --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --job-timeout --dead-letter-exit --parallel --lambda-event --batch-size --no-ack --visibility-timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -776,6 +783,7 @@ _cmq() {
                 --max-message-size) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
+                --sqs-sizes) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -786,7 +794,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--by-routing-key --max-message-size --trace --dedup-by-content --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--by-routing-key --max-message-size --trace --dedup-by-content --sqs-sizes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -827,6 +835,7 @@ _cmq() {
                 --max-message-size) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
+                --sqs-sizes) _cmq_words 'on off'; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -837,7 +846,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--max-message-size --trace --dedup-by-content --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--max-message-size --trace --dedup-by-content --sqs-sizes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;

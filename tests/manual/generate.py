@@ -101,9 +101,13 @@ def v3_errors():
 
 def amazon_errors():
     source = (ROOT / "src/amazon/failure.h").read_text()
-    for kind in sorted(re.findall(r'\w+\{("(?:[^{}]|\{\})*)\}', source)):
-        fields = [field.strip(' \n"{}') for field in kind.split(",")]
-        name, status, query, sns = fields + [""] * (4 - len(fields))
+    known, rows = {}, []  # A kind may take its names from an earlier one.
+    for kind, text in re.findall(r'(\w+)\{((?:"|\w+\.name)(?:[^{}]|\{\})*)\}', source):
+        fields = [field.strip(' \n"{}') for field in text.split(",")]
+        row = [known.get(field, field) for field in fields] + [""] * (4 - len(fields))
+        known.update({f"{kind}.name": row[0], f"{kind}.query": row[2]})
+        rows.append(row)
+    for name, status, query, sns in sorted(rows):
         yield code(name), status or 400, code(query), code(sns)
 
 
