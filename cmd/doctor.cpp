@@ -631,7 +631,8 @@ private:
                 {"not-ready", ready.error().message, "messages are refused meanwhile",
                  "cmq health --wait 30s   # start the other nodes; if all have new "
                  "addresses: cmq serve --peer; if they are lost for good: cmq repair --alone"});
-        if (auto cluster = client.admin().cluster()) {
+        auto cluster = client.admin().cluster();
+        if (cluster) {
             std::erase_if(cluster->nodes, [](const client::ClusterNode& node) {
                 return node.endpoint == engine::copier_endpoint;
             });
@@ -649,7 +650,7 @@ private:
         check_queues(queues, client.broker_time(), idle, findings);
         CMQ_TRY(check_subscriptions(client, findings));
         CMQ_TRY(check_schedules(client, findings));
-        if (cluster.format_version < broker::tenant_format.value) return {};
+        if (!cluster || cluster->format_version < broker::tenant_format.value) return {};
         return check_keys(client, findings);
     }
 
