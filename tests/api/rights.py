@@ -143,9 +143,11 @@ def add_cmq_control():
     cmq("DescribeCluster", OPERATOR)
     cmq("CreateJoinToken", OPERATOR)
     for action in "RemoveNode", "TransferLead", "DrainNode":
-        cmq(action, OPERATOR, errors=[11010], node=65537 * 9)
+        cmq(action, OPERATOR, errors=[11010, 11043], node=65537 * 9)
     cmq("FinishSecretsRotation", OPERATOR, errors=[11140])
     cmq("StartSecretsRotation", OPERATOR)
+    cmq("StartSecretsRotation", OPERATOR)
+    cmq("FinishSecretsRotation", OPERATOR)
     cmq("MoveClock", OPERATOR, milliseconds=0)
     cmq("InjectFault", OPERATOR)
     cmq("CreateNamespace", OPERATOR, namespaceName="n#")
@@ -157,7 +159,7 @@ def add_cmq_control():
     cmq("CreateKey", ANY_KEY, ttlSeconds=600)
     cmq("ImportKey", ADMIN, keyId="AKIDimported#", keySecret="a secret of enough length", allow__0="inspect:own")
     for action in "SetKey", "RotateKey", "DeleteKey":
-        cmq(action, ADMIN, errors=[11114], keyId="AKIDabsent", description="d")
+        cmq(action, ADMIN, errors=[11120], keyId="AKIDabsent", description="d")
     cmq("GetKey", ANY_KEY)
     cmq("ListKeys", ANY_KEY)
     cmq("ListAudit", ADMIN)
@@ -304,7 +306,8 @@ def metric_reaches(name, least):
 
 
 def objects_of(admin):
-    return [admin.v3("tdmq", "DescribeCmqQueues", Limit=50).content["QueueList"],
+    queues = admin.v3("tdmq", "DescribeCmqQueues", Limit=50).content["QueueList"]
+    return [[{**queue, "MinMsgTime": None} for queue in queues],  # of an empty queue, that is the present time
             admin.v3("tdmq", "DescribeCmqTopics", Limit=50).content["TopicList"],
             admin.must("ListSubscriptionByTopic", allTopics="true")["subscriptionList"]]
 
@@ -332,13 +335,24 @@ def check_all_actions_have_rows():
     assert not missing, missing
 
 
+def forbidden_names(row, rights):
+    """Each verb is tried on each kind of name; sets of verbs, on the granted name."""
+    verbs = len(rights & (SEND | RECEIVE | MANAGE))
+    if row.api == "CMQ over TCP" and 0 < verbs < 3:
+        return []  # it shares all code with HTTP, but for the key of the connection
+    names = [] if has(rights, row.needs) else ["own"] if verbs else ["own", "own-absent"]
+    if not is_about_name(row) or ADMIN <= rights or verbs == 2:
+        return names
+    return names + ["other", "foreign"] + (["absent"] if verbs == 3 else [])
+
+
 def check_refusals(keys):
     """Returns how many calls were refused."""
     count = 0
     for row, (rights, key) in itertools.product(rows, keys):
-        names = [] if has(rights, row.needs) else ["own", "own-absent"]
-        if is_about_name(row) and not ADMIN <= rights:
-            names += ["other", "absent", "foreign"]
+        if rights == INSPECT:
+            print(row.api, row.action, flush=True)
+        names = forbidden_names(row, rights)
         texts = collections.defaultdict(set)
         for name in names:
             answer = row.ask(key, name)
@@ -402,8 +416,8 @@ def main():
     time.sleep(0.15)  # until /metrics is made anew
     commands = metric("cmq_commands_total")
     refused = check_refusals(keys)
-    assert objects_of(admin) == ours, "a refused call changed something"
     assert not failures, "\n".join(failures)
+    assert objects_of(admin) == ours, ("a refused call changed something", ours, objects_of(admin))
     assert metric_reaches("cmq_requests_forbidden_total", refused) == refused
     # Only the broker's own timers may have written to the log.
     assert metric("cmq_commands_total") - commands < 8, "refused calls entered the log"

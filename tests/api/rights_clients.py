@@ -42,9 +42,20 @@ class Key:
         self.host, self.id, self.secret = host, identity, secret
         self.http = http.client.HTTPConnection(host)
         self.socket = self.packets = None
+        self.opened = time.monotonic()
+        self.keeps_connections = False
         self.questions = []  # about transactions, as they arrive between the answers over TCP
 
+    def renew_connections(self):
+        """The broker closes those that are idle for long."""
+        if self.keeps_connections or time.monotonic() - self.opened < 10:
+            return
+        self.opened = time.monotonic()
+        self.http.close()
+        self.socket = self.packets = None
+
     def post(self, path, body, headers):
+        self.renew_connections()
         self.http.request("POST", path, body, headers)
         response = self.http.getresponse()
         return response.status, response.read().decode()
@@ -119,6 +130,7 @@ class Key:
         return fields(self.packets.read(struct.unpack("<I", self.packets.read(6)[2:])[0] - 6))
 
     def exchange(self, command, field, body):
+        self.renew_connections()
         if not self.socket:
             self.connect()
         self.socket.sendall(packet(1, command, (field, body)))

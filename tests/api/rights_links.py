@@ -172,6 +172,7 @@ def temporary_keys_make_nothing_that_lasts():
 def only_senders_are_asked_about_transactions():
     create("tx")
     former, present = key_with("send:tx"), key_with("send:tx")
+    former.keeps_connections = present.keeps_connections = True
     assert former.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 600)).error is None
     assert present.tcp(1022, 201, (1, "tx"), (2, "m"), (4, 1), (5, 3000)).error is None
     operator.must("SetKey", keyId=former.id, allow__0="inspect:tx")
