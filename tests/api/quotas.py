@@ -10,6 +10,7 @@ import re
 import socket
 import sys
 import threading
+import time
 
 import wire
 from wire import check, python, row
@@ -29,6 +30,7 @@ def set_quotas(**quotas):
 
 
 def metric(name):
+    time.sleep(0.1)  # The broker keeps the page for so long.
     connection = connect()
     connection.request("GET", "/metrics")
     found = re.search(rf"^{name} (\S+)$", connection.getresponse().read().decode(), re.M)
@@ -77,8 +79,7 @@ def counts_and_bytes():
     written = metric("cmq_log_bytes_written_total")
     check("a large one does not", flooder("SendMessage", queueName="q", msgBody="x" * 60_000)["code"] == 4410)
     check("and is not written to the log", metric("cmq_log_bytes_written_total") - written < 60_000)
-    while (used := of_flooder("cmq_namespace_usage", "bytes")) != 10_000 and used is not None:
-        continue  # The page is kept for a moment.
+    used = of_flooder("cmq_namespace_usage", "bytes")
     check("metrics show usage and quota", used == of_flooder("cmq_namespace_quota", "bytes") == 10_000, used)
     check("a delete makes room", consume() and flooder("SendMessage", queueName="q", msgBody="x" * 1000)["code"] == 0)
 
@@ -88,8 +89,7 @@ def rates():
     throttled = 4420, "(10250)qps throttling: the namespace has reached its quota of messages per second"
     answers = flood("x")
     check("the excess is throttled", set(answers) == {(0, ""), throttled}, answers)
-    while (count := of_flooder("cmq_namespace_throttled_total", "messages_per_second")) != 100 and (count or 0) < 100:
-        continue
+    count = of_flooder("cmq_namespace_throttled_total", "messages_per_second")
     check("metrics count that", count == 100, count)
     set_quotas(messagesPerSecond=0, controlPerSecond=0)
     row(4480, "(10460)exceed interface frequency limit, please slow down: the namespace has reached its quota of "

@@ -53,7 +53,7 @@ TEST_SUITE("cli") {
         good(broker.cmq({"send", "q", "last"}));
         good(broker.cmq(
             {"namespace", "set", "1", "--messages-per-second", "0", "--control-per-second", "0"}));
-        CHECK(good(broker.cmq({"receive", "q"})).out == "last\n");
+        CHECK(good(broker.cmq({"receive", "q", "--drain"})).out == "last\n");
         good(broker.cmq({"namespace", "set", "1", "--messages-per-second", "unlimited",
                          "--control-per-second", "unlimited"}));
         good(broker.cmq({"send", "q", "again"}));

@@ -10,8 +10,11 @@ namespace {
 constexpr std::size_t buckets_max = 100'000;  // beyond it, unused ones are dropped
 constexpr double receive_share = 1.1;         // of the limit for sends
 
-/// A quota must not keep an operator from lifting it.
-bool changes_quotas(const Call& call) {
+/// A quota must not keep an operator from lifting it, nor a consumer from looking up its source.
+bool is_exempt_from_quotas(const Call& call) {
+    if (const auto* query = std::get_if<broker::Query>(&call.what))
+        return std::holds_alternative<broker::GetQueue>(query->question) ||
+               std::holds_alternative<broker::GetSubscription>(query->question);
     const auto* command = std::get_if<broker::Command>(&call.what);
     return command && std::holds_alternative<broker::SetNamespace>(command->action);
 }
@@ -66,7 +69,7 @@ std::optional<broker::Refusal> RateLimit::take(const Call& call, Steady now,
                                                const broker::Quotas& quotas) {
     const auto need = need_of(call);
     if (!need) return {};
-    return take(*need, changes_quotas(call) ? broker::Quotas{} : quotas, now, false);
+    return take(*need, is_exempt_from_quotas(call) ? broker::Quotas{} : quotas, now, false);
 }
 
 void RateLimit::take_more(const Call& call, const broker::Reply& reply, Steady now,
