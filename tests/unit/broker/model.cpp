@@ -253,13 +253,13 @@ std::deque<std::uint64_t> ModelQueue::next_in_groups(const Receive& receive,
 
 /// Without ranks, the first message that has come back is moved even if a fresh one is older.
 ModelMessage* ModelQueue::next_for_receive(std::size_t leased_max) {
-    auto* next = next_ready(leased_max);
-    if (next == nullptr || is_ranked(attributes)) return next;
+    auto* ready = next_ready(leased_max);
+    if (ready == nullptr || is_ranked(attributes)) return ready;
     ModelMessage* first = nullptr;
     for (auto& message : messages)
         if (message.phase == Phase::returned && (!first || message.eligible < first->eligible))
             first = &message;
-    return first && moves_at_receive(*first) ? first : next;
+    return first && moves_at_receive(*first) ? first : ready;
 }
 
 void ModelQueue::lease(ModelMessage& message, std::uint64_t handle, bool by_sqs, Stamp now) {
