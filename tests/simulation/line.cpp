@@ -99,10 +99,10 @@ void Line::receive(const std::string& queue) {
     ++asking_;
     const auto count = static_cast<std::uint32_t>(1 + draw(8));
     const broker::Receive command{queue, count, 0, kind_.has_sqs};
+    const auto* caller = kind_.has_sqs ? "SQS" : "a consumer";  // for Tracks::verdict
     counter_.call(
         Operation::receive,
-        engine::request_of({broker::Namespace{1}, command, "a consumer"},
-                           std::chrono::seconds{draw(2)}),
+        engine::request_of({broker::Namespace{1}, command, caller}, std::chrono::seconds{draw(2)}),
         [this, queue, asked = counter_.now()](const broker::Answer& answer) {
             --asking_;
             take(answer, queue, asked);

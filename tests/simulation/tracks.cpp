@@ -33,6 +33,7 @@ void Tracks::add(const std::vector<broker::TrackLine>& lines) {
 
 std::optional<std::string> Tracks::verdict(const std::vector<broker::MessageId>& ended) const {
     std::map<broker::MessageId, Happening> last;
+    std::set<broker::MessageId> of_sqs;  // whose lease can still be released after it has ended
     for (const auto& [place, event] : events_) {
         const auto [known, is_first] = last.try_emplace(event.id, event.what);
         const auto before = std::exchange(known->second, event.what);
@@ -45,7 +46,10 @@ std::optional<std::string> Tracks::verdict(const std::vector<broker::MessageId>&
         if (is_end(before)) return say("it goes on after its end");
         const bool is_out = before == Happening::received || before == Happening::extended;
         if (is_out && event.what == Happening::received) return say("it was received by two");
-        if (!is_out && gives_back(event.what)) return say("nobody had it");
+        const bool is_late = event.what == Happening::released && of_sqs.contains(event.id) &&
+                             (before == Happening::lapsed || before == Happening::released);
+        if (!is_out && !is_late && gives_back(event.what)) return say("nobody had it");
+        if (event.what == Happening::received && event.caller == "SQS") of_sqs.insert(event.id);
     }
     for (const auto id : ended)
         if (const auto known = last.find(id); known == last.end() || !is_end(known->second))
