@@ -209,6 +209,6 @@ TEST_SUITE("cli") {
         CHECK(good(own.cmq({"audit", "retention", "1h", "-o", "template={retention}"})).out ==
               "1h\n");
         CHECK(good(own.cmq({"audit", "-o", "template={action}"})).out ==
-              "MoveClock\nCreateQueue\nSetAuditRetention\n");
+              "CreateQueue\nSetAuditRetention\n");
     }
 }
