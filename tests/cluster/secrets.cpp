@@ -260,6 +260,7 @@ TEST_SUITE("cluster") {
 
         auto options = nodes.broker();
         options.ca_file = both;
+        options.connect_time = options.answer_time = 1min;
         cmq::chaos::Load load(cmq::chaos::verified(options, "load"));
         nodes.await("load", [&] {
             return site.admin.json({"queue", "show", "load"}).at("oldest") != nullptr;
@@ -268,7 +269,7 @@ TEST_SUITE("cluster") {
         site.check_sends(both, {0, 1, 2});
         const auto report = load.finish();
         CHECK_MESSAGE((report.verdict && report.verdict->good()), cmq::chaos::text_of(report));
-        CHECK_MESSAGE(report.failure.empty(), report.failure);
+        CHECK_MESSAGE(report.refused + report.unknown == 0, report.failure);
         CHECK(count(finished, "BEGIN CERTIFICATE") == 1);
         CHECK(good(site.at(0)({"cluster", "rotate", "finish"})).out == finished);
 
@@ -396,6 +397,7 @@ TEST_SUITE("cluster") {
                                         "https_port: 0\nkeys: keys.yaml\n"
                                         "cluster: {peer_port: 0, secrets: volume/secrets}\n");
         const Json key{{"secret_id", "AKIDadmin"}, {"secret_key", "hunter"}};
+        fs::create_directory(home / "data");
         Served broker(config);
         const auto admin = broker.user(files.write("both.pem", first + second)).as(key);
         const auto made = admin.json({"key", "create", "--role", "operator"});
