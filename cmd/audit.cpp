@@ -7,10 +7,11 @@
 namespace cmq::cmd {
 namespace {
 
-const std::vector<Column> audit_columns{{"number", "NUMBER", 0, true}, {"time", "TIME"},
-                                        {"namespace", "NAMESPACE"},    {"key", "KEY"},
-                                        {"client", "CLIENT", 0, true}, {"action", "ACTION"},
-                                        {"target", "TARGET"},          {"detail", "DETAIL"}};
+const std::vector<Column> audit_columns{
+    {"number", "NUMBER", 0, true},        {"time", "TIME"},
+    {"namespace", "NAMESPACE"},           {"key", "KEY", 0, false, true},
+    {"client", "CLIENT", 0, true},        {"action", "ACTION"},
+    {"target", "TARGET", 0, false, true}, {"detail", "DETAIL"}};
 
 constexpr broker::Range audit_lines{1, 1'000'000, 100};
 

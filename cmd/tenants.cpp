@@ -248,7 +248,7 @@ Record key_record(const broker::KeyView& view, Stamp now) {
     std::vector<std::string> grants;
     grants.reserve(key.rights.grants.size());
     for (const auto& grant : key.rights.grants) grants.push_back(broker::to_text(grant));
-    return {{{{"secret_id", "id"}, key.id},
+    return {{{{"secret_id", "id", 0, false, true}, key.id},
              {{"namespace", "namespace"}, view.namespace_name},
              {{"description", "description"}, or_none(key.description)},
              {{"state", "state"}, state_of_key(key, now)},

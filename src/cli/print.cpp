@@ -103,14 +103,16 @@ void print_aligned(std::ostream& out, const std::vector<std::vector<std::string>
 }
 
 /// Shortens the texts in the widest column so that the lines fit, if that suffices.
-void fit(std::vector<std::vector<std::string>>& lines, std::size_t columns) {
+void fit(std::vector<std::vector<std::string>>& lines, std::size_t columns,
+         const std::vector<std::size_t>& ids) {
     constexpr std::size_t least = 12, time = 24;  // ids and times stay whole
     std::vector<std::size_t> widths(lines[0].size());
     for (const auto& line : lines)
         for (std::size_t at = 0; at < line.size(); ++at)
             widths[at] = std::max(widths[at], width(line[at]));
-    const auto widest = std::ranges::max_element(widths);
     const auto whole = std::accumulate(widths.begin(), widths.end(), 2 * (widths.size() - 1));
+    for (const auto id : ids) widths[id] = 0;
+    const auto widest = std::ranges::max_element(widths);
     const auto others = whole - *widest;
     if (whole <= columns || *widest <= time || others + least > columns) return;
     const auto at = static_cast<std::size_t>(widest - widths.begin());
@@ -119,14 +121,16 @@ void fit(std::vector<std::vector<std::string>>& lines, std::size_t columns) {
 
 void print_table(std::ostream& out, const Table& table, const Form& form) {
     std::vector<std::vector<std::string>> lines(1 + table.rows.size());
+    std::vector<std::size_t> ids;
     for (std::size_t column = 0; column < table.columns.size(); ++column) {
         const auto& about = table.columns[column];
         if (about.title.empty() || (about.is_detail && !form.is_wide)) continue;
+        if (about.is_id) ids.push_back(lines[0].size());
         lines[0].push_back(about.title);
         for (std::size_t row = 0; row < table.rows.size(); ++row)
             lines[row + 1].push_back(to_table_text(table.rows[row][column]));
     }
-    if (form.width) fit(lines, *form.width);
+    if (form.width) fit(lines, *form.width, ids);
     print_aligned(out, lines, Emphasis::first_line, form.color);
 }
 

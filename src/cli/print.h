@@ -38,6 +38,7 @@ struct Column {
     std::string title;       // in a table; empty: for programs only
     std::size_t width = 0;   // of the values, for tables printed line by line; 0: unknown
     bool is_detail = false;  // on a terminal only with `-o wide`
+    bool is_id = false;      // people copy it, so a narrow terminal does not shorten it
 };
 struct Table {
     std::string name;  // of the list in JSON

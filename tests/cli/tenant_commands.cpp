@@ -135,6 +135,16 @@ TEST_SUITE("cli") {
         CHECK(with_key(child, {"queue", "show", "jobs"}).status == 6);
     }
 
+    SCENARIO("a terminal shows whole ids of keys, however narrow it is") {
+        const std::string id = json_of({"key", "create", "--role", "admin"})["secret_id"];
+        auto options = broker().options();
+        options.on_terminal = OnTerminal::all;
+        for (const std::string columns : {"80", "100", "120", "140"}) {
+            const auto line = "stty cols " + columns + "; exec \"$0\" key list";
+            CHECK(has(good(run({"/bin/sh", "-c", line, cmq_binary()}, options)).out, id));
+        }
+    }
+
     SCENARIO("bad input names its cause, and changes nothing") {
         good({"key", "import", "AKIDtaken", "--from", "-", "--role", "admin"}, "secret");
         const auto before = json_of({"audit", "--count", "1"});
