@@ -53,6 +53,8 @@ TEST_SUITE("cli") {
         CHECK(complete("cmq queue peek x --ph") == "--phase\n");
         CHECK(complete("cmq queue peek x --phase del") == "delayed deleted\n");
         CHECK(complete("cmq ack q --end") == "--endpoint\n");
+        CHECK(complete("cmq audit ret") == "retention\n");
+        CHECK(complete("cmq audit --act") == "--action\n");
         CHECK(complete("cmq queue peek x --phase = del") == "delayed deleted\n");
     }
 

@@ -67,6 +67,17 @@ public:
         run_line("(" + words + ") >/dev/null 2>&1");
     }
 
+    /// A namespace and a key as `line` needs them.
+    void prepare_tenants(const std::string& line) const {
+        const auto has = [&](const char* word) { return line.find(word) != std::string::npos; };
+        if (has(" shop") && !has("cmq namespace create")) run_line("cmq namespace create shop");
+        if (has("cmq key import")) {
+            run_line("cmq key delete AKIDbilling --yes; echo secret > billing.key");
+        } else if (has("AKIDbilling")) {
+            run_line("echo secret | cmq key import AKIDbilling --from - --allow send:invoices");
+        }
+    }
+
 private:
     TemporaryDirectory directory_;
     std::unique_ptr<Process> broker_;
@@ -139,6 +150,7 @@ TEST_SUITE("cli") {
             }
             home.prepare();
             home.prepare_topic(line);
+            home.prepare_tenants(line);
             check_good(home, line);
         }
         for (const auto& line : examples_of(Kind::creates)) {
