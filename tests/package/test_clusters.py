@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import ssl
 import subprocess
 import tempfile
@@ -183,9 +184,9 @@ class Clusters(unittest.TestCase):
         self.assertEqual(sorted(member["zone"] for member in self.await_members(first)), ["a", "b", "c"])
         (scrape,) = objects["ServiceMonitor", "cmq"]["spec"]["endpoints"]
         self.assertIn("cmq_", first.get(scrape["path"], ports[scrape["port"]], ca))
-        certificate = first.replaced("/var/lib/cmq/data/identity/certificate.pem")
-        checked = run("openssl", "x509", "-noout", "-in", certificate, "-checkhost", scrape["tlsConfig"]["serverName"])
-        self.assertIn("does match", checked)
+        with socket.create_connection((first.address, ports[scrape["port"]])) as connection:
+            trusting = ssl.create_default_context(cadata=ca)
+            trusting.wrap_socket(connection, server_hostname=scrape["tlsConfig"]["serverName"]).close()
 
         first.cmq("send", "orders", "kept")
         first.kill()
