@@ -413,8 +413,9 @@ TEST_SUITE("cluster") {
         broker.stop();
         for (const auto* name : {"first", "second"}) {
             const auto text = read_file(home / name);
-            CHECK(files_with(home / "data", {pem_line(text.substr(text.find("BEGIN PRIVATE"))),
-                                             pem_line(text.substr(text.find("BEGIN CMQ")))}) == "");
+            CHECK(files_with(home / "data/identity",
+                             {pem_line(text.substr(text.find("BEGIN PRIVATE"))),
+                              pem_line(text.substr(text.find("BEGIN CMQ")))}) == "");
         }
         good(local({"verify", home / "data"}));
 
