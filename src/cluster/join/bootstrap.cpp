@@ -76,7 +76,7 @@ void Bootstrap::called(Greeting caller, Steady now) {
     if (caller.standing != Standing::member || planted_ == Planted::ignore_callers) return;
     forget_old(now);
     hear_member(now);
-    if (caller.peer_address.empty() || std::ssize(callers_) > broker::nodes_max) return;
+    if (caller.peer_address.empty() || callers_.size() > broker::nodes_max) return;
     auto& heard = callers_[caller.peer_address];
     heard = Heard{std::move(caller), now};
 }

@@ -66,6 +66,8 @@ struct DamagedRows {
     void keep_rows() {
         news.flush();
         for (const auto table : tables) rows.write(news.rows.scan(table));
+        for (const auto table : {Table::name_space, Table::tenant})
+            rows.write(news.rows.scan(table));
     }
 
     Mended mended() {
