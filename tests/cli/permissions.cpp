@@ -79,7 +79,7 @@ TEST_SUITE("cli") {
     SCENARIO("a producer and a consumer need only their own verb") {
         for (const auto* queue : {"jobs", "secrets"}) good({"queue", "create", queue});
         const WithGrants producer({"send:jobs"}), consumer({"receive:jobs"});
-        good(producer.cmq({"send", "jobs", "one", "two", "three"}));
+        for (const auto* body : {"one", "two", "three"}) good(producer.cmq({"send", "jobs", body}));
         CHECK(good(consumer.cmq({"queue", "peek", "jobs", "-o", "template={body}"})).out ==
               "one\ntwo\nthree\n");
         CHECK(good(consumer.cmq({"receive", "jobs"})).out == "one\n");
@@ -96,6 +96,7 @@ TEST_SUITE("cli") {
         for (const auto* queue : {"orders", "loot"}) good({"queue", "create", queue});
         good({"topic", "create", "sales"});
         const WithGrants key({"send:orders", "send:loot", "send:sales"});
+        good(key.cmq({"send", "orders", "m"}));
         for (const auto& words : std::vector<Words>{
                  {"receive", "orders"},
                  {"tail", "orders"},
