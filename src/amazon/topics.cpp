@@ -149,7 +149,8 @@ Next delete_topic(Talk& talk) {
             if (calls.empty())
                 return after_removing(
                     {broker::Command{topics_of(talk), broker::DeleteQueue{topic}}}, finish());
-            return after_removing(std::move(calls), CMQ_TRY(delete_topic(talk)));
+            auto next_page = CMQ_TRY(delete_topic(talk));
+            return after_removing(std::move(calls), std::move(next_page));
         });
 }
 
