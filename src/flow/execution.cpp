@@ -45,6 +45,11 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
     return variables;
 }
 
+/// Copies of one published message share their id, and can meet in a dead-letter queue.
+std::string identity_of(const client::KnownMessage& message) {
+    return message.id + '/' + std::to_string(message.copy);
+}
+
 /// None after the first receive, then one second, doubled each time.
 seconds pause_after(std::uint64_t receives, seconds most) {
     if (receives < 2) return seconds{0};
@@ -157,8 +162,8 @@ Execution::Failure Execution::stop(Child& child) const {
 }
 
 void Execution::count_run(const client::Message& message) {
-    spent_.erase(message.id);
-    if (account_.forget_failure(message.id)) {
+    spent_.erase(identity_of(message));
+    if (account_.forget_failure(identity_of(message))) {
         --account_.failed;
     } else {
         ++account_.taken;
@@ -168,9 +173,9 @@ void Execution::count_run(const client::Message& message) {
 void Execution::count_failure(const client::Message& message, const client::Failure& failure) {
     ++account_.failed;
     if (options_.until == Until::interrupted) return;  // the ids would pile up for ever
-    if (options_.until == Until::empty) account_.note_failure(message.id);
+    if (options_.until == Until::empty) account_.note_failure(identity_of(message));
     const bool was_last = options_.max_receives > 0 && message.receives >= options_.max_receives;
-    if (was_last || failure.dead_letter) spent_.insert(message.id);
+    if (was_last || failure.dead_letter) spent_.insert(identity_of(message));
 }
 
 /// A program may delete or release its message itself.
@@ -199,7 +204,7 @@ std::vector<client::PeekedMessage> Execution::head() const {
 bool Execution::comes_again(const client::Message& message) const {
     return std::ranges::any_of(head(), [&](const client::PeekedMessage& one) {
         const auto receives = one.receives + (one.phase == "inflight" ? 0 : 1);
-        return one.id == message.id && receives <= message.receives;
+        return identity_of(one) == identity_of(message) && receives <= message.receives;
     });
 }
 
@@ -240,7 +245,7 @@ Status Execution::finish() {
 /// earlier ones. So only messages that are no longer in the queue count as dead letters.
 void Execution::count_dead() {
     if (spent_.empty()) return;
-    for (const auto& message : head()) spent_.erase(message.id);
+    for (const auto& message : head()) spent_.erase(identity_of(message));
     account_.dead += std::exchange(spent_, {}).size();
 }
 

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 
 from client import binary, bodies, cmq, number, only, string
 
@@ -103,6 +104,22 @@ def an_invalid_response_or_a_failing_program_keeps_the_batch(aws):
         done = _run(queue, "--lambda-event", "--", *program)
         assert done.returncode == 1 and "2 of 2 messages failed" in done.stderr, (program, done.stderr)
         assert queue.counts() == (2, 0, 0)
+
+
+@only("boto3")
+def copies_of_a_publish_that_succeed_at_their_second_attempt_are_no_failures(aws):
+    topic, shared = aws.topic(), aws.queue()
+    policy = {"deadLetterTargetArn": shared.arn, "maxReceiveCount": 1}
+    queues = [topic.raw_queue(aws.queue(RedrivePolicy=policy)) for _ in range(2)]
+    topic.publish()
+    for queue in queues:
+        queue.hide(queue.receive_one(), 0)
+        assert queue.receive() == []
+    with tempfile.TemporaryDirectory() as directory:
+        fails_once = 'test -e "$0/ran" || { touch "$0/ran"; exit 1; }'
+        done = _run(shared, "--until-empty", "--lambda-event", "--", "sh", "-c", fails_once, directory)
+    assert (done.returncode, done.stderr.count("exited with 1")) == (0, 2), done.stderr
+    assert shared.counts() == (0, 0, 0)
 
 
 @only("boto3")
