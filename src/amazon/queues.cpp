@@ -365,16 +365,29 @@ broker::Action without_dead_letters(std::string_view source) {
     return set;
 }
 
+/// Returns the question that shows by which rules `source` has its dead-letter queue.
+broker::Query query_for_source(const Talk& talk, std::string_view source) {
+    if (const auto subscription = broker::subscription_in(source))
+        return {talk.space, broker::GetSubscription{subscription->topic, subscription->name}};
+    return {talk.space, broker::GetQueue{source}};
+}
+
 /// Takes the dead-letter queue from the sources whose link cannot outlive it, and goes on with
 /// `last`. `answers` has the view of each source.
 Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
+    const auto& format = talk.options->format;
+    const bool sns_links_last = !format || format() >= broker::tenant_format;
     std::vector<Call> calls;
     for (const auto& answer : answers) {
         if (is_refused(answer.outcome, broker::Reason::queue_missing) ||
+            is_refused(answer.outcome, broker::Reason::topic_missing) ||
             is_refused(answer.outcome, broker::Reason::subscription_missing))
             continue;
         if (!answer.outcome) return refuse(answer.outcome.error());
-        const auto& source = std::get<QueueView>(*answer.outcome);
+        const auto* subscription = std::get_if<broker::SubscriptionView>(&*answer.outcome);
+        if (subscription && subscription->attributes.sns_rules && sns_links_last) continue;
+        const auto& source =
+            subscription ? subscription->queue : std::get<QueueView>(*answer.outcome);
         if (source.attributes.sqs_redrive) continue;
         const auto unlink = without_dead_letters(talk.keep(source.name));
         CMQ_TRY(talk.permits(unlink));
@@ -392,12 +405,8 @@ Next delete_queue(Talk& talk) {
         auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
         if (view.sources.empty()) return last;
         Step step;
-        for (const auto& [id, source] : view.sources) {
-            const auto kind =
-                broker::subscription_in(source) ? broker::Kind::subscription : broker::Kind::queue;
-            step.calls.emplace_back(
-                broker::Query{space_of(talk.space, kind), broker::GetQueue{talk.keep(source)}});
-        }
+        for (const auto& [id, source] : view.sources)
+            step.calls.emplace_back(query_for_source(talk, talk.keep(source)));
         step.then = [&talk, last](const Answers& answers) {
             return unlink_sources(talk, answers, last);
         };

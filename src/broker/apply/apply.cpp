@@ -47,6 +47,13 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
     }
 }
 
+/// Whether `source` keeps the name of its dead-letter queue when that queue is deleted.
+bool outlives_dead_letter_queue(Core& core, const Queue& source) {
+    const auto* subscription = core.topics.subscription(source.id());
+    return source.attributes.sqs_redrive ||
+           (core.format >= tenant_format && subscription && subscription->attributes.sns_rules);
+}
+
 /// Whether dead letters that go to `target` can end up in the queue `name`, which need not exist.
 bool leads_to(Core& core, const Queue& target, std::string_view name) {
     const auto* next = &target;
@@ -211,7 +218,8 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
     const auto* topic = core.topics.find((*reached)->id());
     if (topic && !topic->subscriptions.empty()) return refuse(Reason::topic_in_use, "topicName");
     for (const auto id : core.dead_letter_sources.of(**reached))
-        if (const auto& source = core.queues.at(id.value); !source.attributes.sqs_redrive)
+        if (const auto& source = core.queues.at(id.value);
+            !outlives_dead_letter_queue(core, source))
             return refuse(Reason::dead_letters,
                           (permits(rights_of(core, context), Verb::inspect, source.name)
                                ? '"' + source.name + '"'

@@ -138,8 +138,9 @@ tl::expected<SubscriptionAttributes, Refusal> changed(const Core& core,
 }
 
 /// Nothing: the settings for failed messages suit a subscription of `protocol` in `space`.
+/// `present` is the dead-letter queue that it has so far.
 std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttributes& attributes,
-                             Protocol protocol) {
+                             Protocol protocol, std::string_view present = {}) {
     if (attributes.final_4xx && (protocol == Protocol::pull || protocol == Protocol::queue))
         return Refusal{Reason::dead_letters,
                        "final4xx is for a subscription that pushes to an endpoint"};
@@ -149,6 +150,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
         return Refusal{Reason::dead_letters,
                        "deadLetterQueueName is not for a subscription that delivers to a queue: "
                        "set it on that queue"};
+    if (attributes.sns_rules && to == present) return std::nullopt;  // It may have been deleted.
     if (core.find(space_of(space, Kind::queue), to)) return std::nullopt;
     return Refusal{Reason::dead_letters, "there is no queue \"" + to + "\" to take them"};
 }
@@ -246,7 +248,11 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
                Stamp now) {
     auto& waiting = core.waiting_for(subscription);
     const bool is_final = settle.retry_after < 0;
-    const bool is_dropped = is_final && waiting.attributes.dead_letters.empty();
+    const auto& target = waiting.attributes.dead_letters;
+    const bool is_target_deleted = subscription.attributes.sns_rules && !target.empty() &&
+                                   !core.find(space_of(waiting.space, Kind::queue), target);
+    const bool is_dropped =
+        is_target_deleted ? is_final || is_spent(waiting, held) : is_final && target.empty();
     core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,
                subscription.address, ": ", settle.failure);
     if (is_dropped) {
@@ -385,7 +391,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
             return tl::unexpected(std::move(*refusal));
     const auto attributes = changed(core, subscription.attributes, command.attributes, protocol);
     if (!attributes) return tl::unexpected(attributes.error());
-    if (auto refusal = check(core, context.space, *attributes, protocol))
+    if (auto refusal =
+            check(core, context.space, *attributes, protocol, subscription.attributes.dead_letters))
         return tl::unexpected(std::move(*refusal));
     const bool changes = command.tags || command.bindings || command.to || command.retry ||
                          command.content || command.secret || command.policy ||

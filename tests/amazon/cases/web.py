@@ -217,6 +217,27 @@ def what_an_endpoint_does_not_take_goes_to_the_queue_of_the_redrive_policy(aws):
         assert "RedrivePolicy" not in subscription.attributes()
 
 
+def the_redrive_policy_of_an_endpoint_outlives_its_queue(aws):
+    topic, dead = aws.topic(), aws.queue()
+    with WebServer() as server:
+        subscription = _confirmed(topic, server, RedrivePolicy=_redrive_to(dead))
+        dead.call("DeleteQueue")
+        subscription.set(RawMessageDelivery=True)
+        assert subscription.attributes()["RedrivePolicy"] == json.dumps(_redrive_to(dead))
+        server.status = 404
+        topic.publish("dropped")
+        assert server.next().text == "dropped"
+        show = ("subscription", "show", *subscription.arn.split(":")[-2:], "-o", "json")
+        for _ in range(100):
+            if dropped := json.loads(cmq(*show))["dropped"]:
+                break
+            advance(1)
+        assert dropped == 1
+        dead = aws.queue(dead.name)
+        topic.publish("kept")
+        assert bodies(dead.drain(1)) == ["kept"]
+
+
 def what_a_queue_cannot_take_goes_to_the_queue_of_the_redrive_policy(aws):
     topic, queue, dead = aws.topic(), aws.queue(MaximumMessageSize=KiB), aws.queue()
     subscription = topic.subscribe(queue, RawMessageDelivery=True, RedrivePolicy=_redrive_to(dead))
