@@ -29,6 +29,7 @@ constexpr std::array topics{
     Topic{"cancel, rewind, schedule", "cancel, replay or schedule messages"},
     Topic{"trace, tail, top, events, bench", "watch messages and measure performance"},
     Topic{"doctor, health, verify, repair", "diagnose and repair problems"},
+    Topic{"namespace, key, audit", "manage teams and keys; see who changed what"},
     Topic{"context, config, cluster", "manage connections and cluster nodes"},
     Topic{"backup, restore, export, import", "back up a broker, or a queue's messages"},
     Topic{"help, version, docs", "exit codes, output formats, manual pages"},

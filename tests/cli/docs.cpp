@@ -41,6 +41,17 @@ TEST_SUITE("cli") {
         check_width(run({cmq_binary(), "help", "output"}).out);
     }
 
+    TEST_CASE("the overview names every command") {
+        const auto overview = run({cmq_binary(), "--help"}).out;
+        check_width(overview);
+        for (const auto& command : listed_commands()) {
+            const auto word = ' ' + command.front();
+            const bool is_named = overview.find(word + ',') != std::string::npos ||
+                                  overview.find(word + "  ") != std::string::npos;
+            CHECK_MESSAGE(is_named, word);
+        }
+    }
+
     TEST_CASE("bash completes commands, options and values") {
         const auto complete = [](const std::string& line) {
             const auto script = "source completions/cmq.bash; COMP_WORDS=(" + line +
