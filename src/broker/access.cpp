@@ -20,12 +20,18 @@ bool pattern_includes(std::string_view pattern, std::string_view other) {
     return equal_ignoring_case(pattern, other.substr(0, pattern.size()));
 }
 
+/// Only FIFO names have a dot. A grant on "topic.subscription" or "topic.*" would allow nothing on
+/// the subscriptions, as their topic's name counts.
 bool is_grant_pattern(std::string_view pattern) {
     if (pattern.empty() || std::ssize(pattern) > topic_name_bytes_max) return false;
     if (pattern.ends_with('*')) pattern.remove_suffix(1);
+    if (const auto dot = pattern.find('.'); dot != std::string_view::npos) {
+        if (dot == 0 || !equal_ignoring_case(pattern.substr(dot), ".fifo")) return false;
+        pattern = pattern.substr(0, dot);
+    }
     return std::ranges::all_of(pattern, [](char c) {
         const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-        return is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
+        return is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_';
     });
 }
 

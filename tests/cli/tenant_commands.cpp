@@ -133,6 +133,8 @@ TEST_SUITE("cli") {
         CHECK(with_key(child, {"receive", "jobs"}).out == "x\n");
         good({"key", "disable", parent["secret_id"]});
         CHECK(with_key(child, {"queue", "show", "jobs"}).status == 6);
+        CHECK(good({"key", "show", child["secret_id"], "-o", "template={state} {allow}"}).out ==
+              "disabled receive:jobs\n");
     }
 
     SCENARIO("a terminal shows whole ids of keys, however narrow it is") {

@@ -215,6 +215,19 @@ KeyView key_view_of(const Core& core, const KeyRow& row) {
     return view;
 }
 
+/// Shows a temporary key as it is in force: within its parent's rights, state and expiry.
+KeyView effective_view_of(const Core& core, const KeyRow& row) {
+    auto view = key_view_of(core, row);
+    const auto* parent = core.tenants.find_key(row.key.parent);
+    if (!parent) return view;
+    auto& key = view.key;
+    key.rights = key.rights.within(parent->key.rights);
+    key.enabled = key.enabled && parent->key.enabled;
+    if (const auto& end = parent->key.expires)
+        key.expires = std::min(key.expires.value_or(*end), *end);
+    return view;
+}
+
 std::optional<LinkView> link_view_of(Core& core, Namespace space, std::uint64_t owner) {
     if (const auto* schedule = core.schedules.find(owner)) {
         if (schedule->view.space != space) return std::nullopt;
@@ -427,9 +440,8 @@ Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& q
     const auto who = CMQ_TRY(authority_of(core, key, now));
     if (question.id) {
         const auto id = question.id->empty() ? key : std::string_view(*question.id);
-        auto row = CMQ_TRY(key_for(core, who, id, now));
-        if (id == key) row.key.rights = who.rights;  // what it may do now
-        return KeyList{1, {key_view_of(core, row)}};
+        const auto row = CMQ_TRY(key_for(core, who, id, now));
+        return KeyList{1, {effective_view_of(core, row)}};
     }
     Namespace only;
     if (question.space) only = CMQ_TRY(namespace_for(core, who, *question.space));
@@ -438,7 +450,7 @@ Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& q
     for (const auto* row : core.tenants.keys())
         if ((!question.space || row->key.space == only) && may_see(who, row->key, wall) &&
             is_on_page(list.total, question.offset, question.limit))
-            list.keys.push_back(key_view_of(core, *row));
+            list.keys.push_back(effective_view_of(core, *row));
     if (!who.is_operator() || question.offset > 0) return list;
     for (const auto& [node, file] : core.tenants.files().all())
         for (auto& sentence : ignored_entries(core.tenants, NodeId{node}))

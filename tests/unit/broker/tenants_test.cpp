@@ -244,7 +244,15 @@ private:
     }
     std::string expected() const {
         std::string text;
-        for (const auto& [id, key] : keys_) text += line(id, key);
+        for (const auto& [id, stored] : keys_) {
+            auto key = stored;
+            if (const auto parent = keys_.find(key.parent); parent != keys_.end()) {
+                key.powers &= parent->second.powers;
+                key.enabled = key.enabled && parent->second.enabled;
+                key.expires = std::min(key.expires, parent->second.expires);
+            }
+            text += line(id, key);
+        }
         return text;
     }
     std::string shown() {
@@ -277,6 +285,9 @@ TEST_SUITE("unit/broker") {
         CHECK_FALSE(all_verbs().covers(admin));
         for (const auto* bad : {"send", "send:", "eat:x", "send:*a", "send:a**", "send:a b", ":a"})
             CHECK_FALSE(parse_grant(bad).has_value());
+        for (const auto* idle : {"receive:news.mine", "receive:news.*", "receive:a.fifo.s"})
+            CHECK_FALSE(parse_grant(idle).has_value());
+        CHECK(granting({"send:jobs.fifo"}).allows(Verb::send, "jobs.fifo"));
     }
 
     TEST_CASE("rights: covers and within agree with the sets of what is allowed") {
