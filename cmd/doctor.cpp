@@ -41,8 +41,9 @@ constexpr std::size_t subscriptions_max = 200;  // that are asked for
 struct Finding {
     std::string kind;  // for programs: never changes
     std::string what;
-    std::string why;     // it matters
-    std::string remedy;  // what to type
+    std::string why;         // it matters
+    std::string remedy;      // what to type
+    bool is_problem = true;  // else a suggestion, which leaves the exit status alone
 };
 using Findings = std::vector<Finding>;
 
@@ -530,11 +531,12 @@ Status check_keys(client::Client& client, Findings& findings) {
             operators.push_back(view.key.id);
     if (operators.size() < 2) return {};
     findings.push_back({"keys-too-wide",
-                        std::to_string(operators.size()) +
+                        "suggestion: " + std::to_string(operators.size()) +
                             " keys from a file are operators, such as " + operators.back(),
                         "each of them controls the cluster, and can read every namespace",
                         "cmq key set " + shell_word(operators.back()) +
-                            " --allow 'send:QUEUE'   # or to keep it: --role operator"});
+                            " --allow 'send:QUEUE'   # or to keep it: --role operator",
+                        false});
     return {};
 }
 
@@ -544,11 +546,11 @@ const std::vector<Column> doctor_columns{
 void print(std::ostream& out, const Findings& findings, const Form& form) {
     if (form.format != Format::table) {
         Table table{"findings", doctor_columns, {}, doctor_columns.size()};
-        for (const auto& [kind, what, why, remedy] : findings)
+        for (const auto& [kind, what, why, remedy, is_problem] : findings)
             table.rows.push_back({kind, what, why, remedy});
         return print(out, table, form);
     }
-    for (const auto& [kind, what, why, remedy] : findings) {
+    for (const auto& [kind, what, why, remedy, is_problem] : findings) {
         const auto shown = wrapped(printable(what), 2);
         out << "- " << tinted(Tint::bold, shown, form.color) << "\n  " << wrapped(printable(why), 2)
             << "\n    " << printable(remedy) << '\n';
@@ -567,7 +569,7 @@ struct Doctor final : Command {
             "release), the cluster (replicas, zones, endpoints that belong to another cluster), "
             "queues, subscriptions, schedules and keys. It changes nothing. An HTTP or HTTPS "
             "endpoint is required; TCP endpoints in the same list are also tested. The exit status "
-            "is 0 if no problem is found and 1 otherwise.");
+            "is 0 if no problem is found and 1 otherwise; a suggestion is not a problem.");
         arguments.about(
             "If no broker responds, it reports what it can find out and what to try. --data checks "
             "the data directory, disk and ports of a stopped broker; to check the data itself, use "
@@ -589,7 +591,8 @@ struct Doctor final : Command {
             CMQ_TRY(check_data(fs::absolute(data).lexically_normal(), findings));
         }
         print(context.out, findings, form);
-        context.status = findings.empty() ? exit_code::done : exit_code::failed;
+        context.status = std::ranges::any_of(findings, &Finding::is_problem) ? exit_code::failed
+                                                                             : exit_code::done;
         return {};
     }
 

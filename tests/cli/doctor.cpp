@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/chaos/faked_clock.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/file_broker.h"
@@ -109,6 +110,27 @@ TEST_SUITE("cli") {
         CHECK(doctor(well.options()).findings.empty());
         CHECK(well.cmq({"doctor", "-o", "table"}).out == "nothing is wrong\n");
         CHECK(doctor(Patient().options()).findings.empty());
+    }
+
+    SCENARIO("doctor suggests narrower rights for the keys of a file, and still succeeds") {
+        const TemporaryDirectory home;
+        const auto folder = home.path() / "broker";
+        const ProcessOptions options{.environment = {{"HOME", home.path().string()}}};
+        REQUIRE(run({cmq_binary(), "init", folder.string()}, options).status == 0);
+        std::ofstream(folder / "keys.yaml")
+            << "keys: [{id: one, secret_key_file: identity/secret_key}, {id: two, secret_key: "
+               "second}]";
+        Process node({cmq_binary(), "serve", "--config", (folder / "cmq.yaml").string(), "--port",
+                      "0", "--print-env"},
+                     options);
+        std::string script;
+        for (int lines = 0; lines < 4; ++lines) script += node.read_line() + '\n';
+        Outcome told;
+        await("the keys are in the state", [&] {
+            told = run({"sh", "-c", script + R"(exec "$0" doctor)", cmq_binary()}, options);
+            return told.out.find("suggestion: 2 keys") != std::string::npos;
+        });
+        CHECK_MESSAGE(told.status == 0, told.out);
     }
 
     SCENARIO("doctor says why no broker answers") {
