@@ -72,7 +72,12 @@ Status restore_secrets(store::Files& files, const fs::path& data, const fs::path
         return fail(Code::invalid, file.string() + ": lacks the root key of this backup, " +
                                        hex_encode(held.in_use.active) +
                                        "; it needs the secrets from the time when it was made");
-    while (held.generations.back().id() != held.in_use.active) held.generations.pop_back();
+    // The backup may be from the middle of a rotation, which needs the next generation to finish.
+    auto kept = static_cast<std::size_t>(&held.active() - held.generations.data()) + 1;
+    if (kept < held.generations.size() && held.active().has_authority() &&
+        held.generations[kept].has_authority())
+        ++kept;
+    held.generations.resize(kept);
     const auth::RootKeys keys({held.active().root_key});
     for (const auto* name : client_key_files) {
         if (!CMQ_TRY(files.exists(sealed_copy(data, name)))) continue;

@@ -66,6 +66,8 @@ bool Rotation::Member::has(const std::string& id) const {
 }
 
 void Rotation::start() {
+    // A rotation may be under way, and decides which tokens are valid.
+    if (ports_.secrets.held()->generations.size() > 1) reread();
     thread_ = std::jthread([this](const std::stop_token& stop) { work(stop); });
 }
 

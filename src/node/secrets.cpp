@@ -59,6 +59,13 @@ Status Secrets::open(const cluster::Identity& identity) {
     name_ = {identity.cluster, identity.node.value};
     auto found = CMQ_TRY(read_held_secrets(files_, options_.data, options_.secrets_file));
     if (found.generations.empty()) {
+        // The root key is stored for good, and must be the one that the other members derive.
+        if (options_.peer_port) {
+            const auto issuer = CMQ_TRY(authority());
+            if (const auto checked = net::check_authority(issuer); !checked)
+                return fail(Code::invalid, "the root key needs the cluster's CA and its key: " +
+                                               checked.error().message);
+        }
         found.generations = {first_generation(identity, found.in_use)};
         const auto file = secrets_in_use_file(options_.data);
         CMQ_TRY(replace_if_different(files_, file, in_use_text(found.in_use)));
@@ -132,6 +139,7 @@ std::string Secrets::owner_secret() const {
 HeldSecrets Secrets::for_new_member() const {
     const std::lock_guard lock(mutex_);
     auto copy = *held_;
+    if (!copy.in_use.is_elsewhere) return copy;
     copy.in_use.is_elsewhere = false;
     const auto active = copy.active().id();
     // `cluster.secrets` may have the secrets of a rotation that has not started.
@@ -151,6 +159,8 @@ Result<bool> Secrets::reread() {
 Result<bool> Secrets::accept(const Generation& next) {
     auto changed = *held();
     if (changed.in_use.is_elsewhere || changed.find(next.id())) return false;
+    // The log may be at an earlier rotation, whose secrets a member that lags still has.
+    if (std::ranges::count(changed.in_use.retired, next.id()) > 0) return false;
     CMQ_TRY(net::check_authority(next.authority));
     auto active = changed.active();
     active.authority = CMQ_TRY(authority());

@@ -357,6 +357,23 @@ TEST_SUITE("cluster") {
         anew.stop();
     }
 
+    SCENARIO("secrets: a backup from the middle of a rotation can finish it") {
+        Broker broker;
+        const TemporaryDirectory files;
+        good(broker.cmq({"cluster", "rotate", "start"}));
+        broker.stop();
+        broker.restart();
+        const fs::path whole = first_line(good(broker.cmq({"backup", files.path() / "whole"})).out);
+        CHECK(count(read_file(whole / "identity/secrets.pem"), "BEGIN CMQ ROOT KEY") == 2);
+
+        const auto data = files.path() / "restored";
+        good(broker.cmq({"backup", files.path() / "bare", "--without-secrets"}));
+        good(broker.cmq({"restore", files.path() / "bare", "--data", data, "--port", "0",
+                         "--secrets", broker.data() / "identity/secrets.pem"}));
+        const Broker restored(data);
+        good(restored.cmq({"cluster", "rotate", "finish"}));
+    }
+
     SCENARIO("secrets: the root key lets the owner back in, and its loss is noticed") {
         Broker broker;
         const User admin{broker.environment()};
@@ -434,6 +451,16 @@ TEST_SUITE("cluster") {
         cmq::chaos::Nodes nodes(places);
         const auto token = nodes.join_token();
         nodes.stop(0);
+
+        // A first start without the CA's key must not settle on another root key.
+        const auto identity = nodes.data(0) / "identity";
+        for (const auto* name : {"secrets.pem", "secrets_in_use"}) fs::remove(identity / name);
+        fs::rename(identity / "ca_key.pem", nodes.directory() / "ca_key.pem");
+        const User local{{{"HOME", nodes.directory()}}};
+        CHECK(local({"serve", "--dev", "--data", nodes.data(0), "--port", "0"}).status != 0);
+        CHECK_FALSE(fs::exists(identity / "secrets.pem"));
+        fs::rename(nodes.directory() / "ca_key.pem", identity / "ca_key.pem");
+
         nodes.place(0).program = cmq_binary();
         nodes.start(0);
         const User admin{nodes.environment()};
