@@ -260,7 +260,9 @@ struct Backup final : Command {
         joining.peer_address = net::local_authority(options.listen, *options.peer_port);
         if (joining.addresses.empty())
             return fail(Code::invalid, "a backup needs an https:// endpoint of the broker");
-        (void)CMQ_TRY(join_cluster(with.files, joining));
+        // The copy records its file of keys as read, like any node that joins. A restored broker
+        // would otherwise import the file, and so undo what the files of other nodes have changed.
+        options.keys = CMQ_TRY(join_cluster(with.files, joining)).keys;
         const auto node = CMQ_TRY(node::Node::open(options));
         CMQ_TRY(await(with, *node, cluster.groups.front().commit, options));
         node->stop();
@@ -280,7 +282,8 @@ struct Backup final : Command {
             if (copied.is_removed)
                 return fail(Code::unavailable,
                             "the node of the backup was removed from the cluster; try again");
-            if (copied.entries >= entries && copied.has_bodies) return {};
+            if (copied.entries >= entries && copied.has_bodies && node.has_declared_keys())
+                return {};
             if (!copied.lacks_room.empty())
                 return fail(Code::disk_full, copied.lacks_room + "; make room there");
             if (now - looked >= std::chrono::seconds{1}) {

@@ -9,7 +9,6 @@
 #include "client/endpoint.h"
 #include "client/join.h"
 #include "cluster/join/identity.h"
-#include "cluster/join/join.h"
 #include "cmd/commands.h"
 #include "config/files.h"
 #include "config/yaml.h"
@@ -176,7 +175,7 @@ struct ClusterReplace final : Command {
 
 }  // namespace
 
-Result<broker::NodeId> join_cluster(store::Files& files, const Joining& joining) {
+Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joining) {
     CMQ_TRY(check_typed(files, joining));
     const std::string token_text(bare_value(joining.token));
     const auto token = CMQ_TRY(auth::read_token(token_text));
@@ -189,10 +188,10 @@ Result<broker::NodeId> join_cluster(store::Files& files, const Joining& joining)
     const auto body =
         CMQ_TRY(client::join({with_scheme(joining.addresses), token.fingerprint,
                               std::string(cluster::join_path), cluster::encode(request)}));
-    const auto answer = CMQ_TRY(cluster::decode_join_answer(body));
+    auto answer = CMQ_TRY(cluster::decode_join_answer(body));
     CMQ_TRY(cluster::check(answer, key, token.fingerprint));
     CMQ_TRY(node::write_joined(files, joining.data, key, answer));
-    return answer.node;
+    return answer;
 }
 
 void Joining::describe(Arguments& arguments) {
@@ -248,7 +247,7 @@ Status Joining::run(Context& context) const {
     CMQ_TRY(check_typed(*files, *this));
     CMQ_TRY(files->make_directory(data));
     CMQ_TRY(check_configuration(*files, *this));  // before the token is used up
-    const auto id = CMQ_TRY(join_cluster(*files, *this));
+    const auto id = CMQ_TRY(join_cluster(*files, *this)).node;
     const auto file = CMQ_TRY(write_configuration(*files, *this)).file;
     print(context.out, std::to_string(id.value), joining_record(id), form);
     context.err << "cmq: joined as node " << broker::number_of(id)

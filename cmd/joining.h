@@ -10,6 +10,7 @@
 
 #include "broker/node_id.h"
 #include "cli/cli.h"
+#include "cluster/join/join.h"
 #include "cmd/init.h"
 #include "store/files.h"
 
@@ -35,10 +36,10 @@ struct Joining {
 };
 
 /// Joins and writes the identity into the directory `data`, which must not hold one yet. Returns
-/// the node's id.
+/// the cluster's answer.
 /// errors  exists: it holds one, or the token was used; invalid, unauthenticated: the token;
 /// unreachable; unavailable.
-Result<broker::NodeId> join_cluster(store::Files& files, const Joining& joining);
+Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joining);
 
 struct Configured {
     std::filesystem::path file;  // cmq.yaml

@@ -538,7 +538,7 @@ struct Serve final : Command {
         if (!listen.empty()) joining.listen = listen;
         joining.port = port;
         joining.zone = cluster.zone;
-        const auto id = CMQ_TRY(join_cluster(*files, joining));
+        const auto id = CMQ_TRY(join_cluster(*files, joining)).node;
         log::info("joined", {{"node", id.value}});
         return {};
     }

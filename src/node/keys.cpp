@@ -50,7 +50,7 @@ bool is_passing(broker::Reason reason) {
 
 Keys::Keys(Options options, const Clock& clock)
     : options_(std::move(options)), clock_(clock), file_(options_.file) {
-    declaration_.is_due = options_.declares && broker::newest_format() >= broker::tenant_format;
+    declaration_.is_due = broker::newest_format() >= broker::tenant_format;
     refresh();
 }
 
@@ -150,8 +150,7 @@ void Keys::when_current(LogIndex index, Then then) { wait({index, 0, {}, std::mo
 
 void Keys::when_declared(Then then) {
     const bool can_declare = leads_alone_ || engine_->format() >= broker::tenant_format;
-    if (!can_declare || !options_.declares || broker::newest_format() < broker::tenant_format)
-        return then(true);
+    if (!can_declare || broker::newest_format() < broker::tenant_format) return then(true);
     std::unique_lock lock(mutex_);
     const auto reading = declaration_.reading;
     lock.unlock();

@@ -36,7 +36,6 @@ public:
     struct Options {
         raft::NodeId self{};
         std::vector<auth::Credential> file{};
-        bool declares = true;  // false: the node serves no clients, and has no file
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
         /// Called after the table has changed, on a thread of its own.
         std::function<void()> on_change{};

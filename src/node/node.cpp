@@ -149,7 +149,6 @@ void Node::Parts::open_keys() {
     keys = std::make_unique<Keys>(
         Keys::Options{.self = identity.node,
                       .file = options.keys,
-                      .declares = !options.only_copies,
                       .root_keys = [this] { return secrets.root_keys(); },
                       .on_change = [this] { end_revoked(); },
                       .owner_secret = [this] { return secrets.owner_secret(); }},
@@ -546,6 +545,8 @@ Node::Copied Node::copied() const {
             now.bodies_fetched, now.leader != raft::NodeId{},
             parts_->is_removed, now.log_waits ? now.disk_low_why : std::string()};
 }
+
+bool Node::has_declared_keys() const { return parts_->keys->ready().has_value(); }
 
 bool Node::responds(std::chrono::microseconds patience) const {
     const auto answers = std::make_shared<std::counting_semaphore<>>(0);

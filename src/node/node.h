@@ -43,6 +43,9 @@ public:
         std::string lacks_room;     // why it waits for free disk space; empty: it does not
     };
     Copied copied() const;
+    /// Whether the leader has answered the report of this node's file of keys, or the format in
+    /// force needs none. Ask only once the node has caught up: it may still replay an older format.
+    bool has_declared_keys() const;
     /// Creates a queue in the namespace of the first key. A queue that exists stays as it is.
     /// errors  invalid: the name; unavailable: there is no leader.
     Status create_queue(const std::string& name);

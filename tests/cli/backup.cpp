@@ -310,6 +310,18 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("a key that is taken out of the restored file before the first start is gone") {
+        const Broker broker;
+        const auto backups = broker.directory() / "backups";
+        backup(broker, backups);
+        const auto data = restore(broker, backups, "restored");
+        std::ofstream(data / "identity/secret_id") << "AKIDheir\n";
+        std::ofstream(data / "identity/keys.yaml")
+            << "keys: [{id: AKIDheir, secret_key_file: secret_key}]\n";
+        const Broker restored(data);
+        CHECK(good(restored.cmq({"key", "list", "-o", "plain"})).out == "AKIDheir\n");
+    }
+
     SCENARIO("another cluster takes what a restored one pushes to it") {
         const Broker broker, far;
         const TemporaryDirectory files;
