@@ -56,7 +56,8 @@ struct KeyFacts {
 /// A key of a file is an operator in namespace 1, and has all verbs on all names elsewhere.
 KeyFacts facts_of(const Credential& credential);
 
-/// A table of keys and namespaces. Once it is shared (auth/keyring.h), any thread only reads it.
+/// A table of keys and namespaces. Once it is shared (cluster/route/keyring.h), any thread only
+/// reads it.
 class Credentials {
 public:
     struct Known : KeyFacts {

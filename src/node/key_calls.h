@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "cluster/route/router.h"
-#include "node/keys.h"
+#include "node/keys/keys.h"
 #include "node/neighbours.h"
 
 namespace cmq::node {

@@ -353,6 +353,7 @@ void Node::Parts::tell_where_we_are() {
 }
 
 Status Node::Parts::open_listeners() {
+    const auto memory = std::make_shared<net::Memory>();  // one budget for all of them
     for (auto& listener : listeners) {
         const auto port = options.*listener.port;
         if (!port) continue;

@@ -20,7 +20,7 @@
 #include "net/server.h"
 #include "net/tls.h"
 #include "node/key_calls.h"
-#include "node/keys.h"
+#include "node/keys/keys.h"
 #include "node/metrics_page.h"
 #include "node/neighbours.h"
 #include "node/node.h"
@@ -102,7 +102,6 @@ struct Node::Parts {
     server::Pages pages;
     std::unique_ptr<server::JoinApi> join_api;
     std::shared_ptr<net::Tls> tls;
-    std::shared_ptr<net::Memory> memory = std::make_shared<net::Memory>();
     /// A listener for clients. One that the options turn off has no server.
     struct Listener {
         const char* name;

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "amazon/conversation.h"
-#include "auth/keyring.h"
+#include "cluster/route/keyring.h"
 #include "net/server.h"
 #include "server/service.h"
 
@@ -14,7 +14,7 @@ namespace cmq::server {
 /// Any thread. Outlives the servers that call it; the loops must have stopped before it ends.
 class AmazonApi {
 public:
-    AmazonApi(amazon::Options options, const auth::Keyring& keyring, Service& service,
+    AmazonApi(amazon::Options options, const cluster::Keyring& keyring, Service& service,
               net::Loops& loops)
         : options_(std::move(options)), keyring_(keyring), service_(service), loops_(loops) {}
 
@@ -30,7 +30,7 @@ private:
     class Part;
 
     const amazon::Options options_;
-    const auth::Keyring& keyring_;
+    const cluster::Keyring& keyring_;
     Service& service_;
     net::Loops& loops_;
 };

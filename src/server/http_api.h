@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "auth/keyring.h"
 #include "cluster/legacy/relay.h"
+#include "cluster/route/keyring.h"
 #include "net/server.h"
 #include "protocol/tcp.h"
 #include "server/service.h"
@@ -25,7 +25,7 @@ public:
         /// name by which the client knows this broker; may be empty.
         std::function<std::vector<std::string>(std::string_view host)> tcp_addresses{};
     };
-    HttpApi(Options options, const auth::Keyring& keyring, Service& service)
+    HttpApi(Options options, const cluster::Keyring& keyring, Service& service)
         : options_(std::move(options)), keyring_(keyring), service_(service) {}
 
     void on_request(net::Request request, net::Responder answer);
@@ -43,7 +43,7 @@ private:
                std::chrono::seconds timestamp_window);
 
     const Options options_;
-    const auth::Keyring& keyring_;
+    const cluster::Keyring& keyring_;
     Service& service_;
 };
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "auth/keyring.h"
+#include "cluster/route/keyring.h"
 #include "net/server.h"
 #include "server/check_backs.h"
 #include "server/http_api.h"
@@ -16,7 +16,7 @@ namespace cmq::server {
 /// Any thread. Outlives the servers that call it.
 class TcpApi {
 public:
-    TcpApi(std::string cluster, const auth::Keyring& keyring, Service& service, HttpApi& actions,
+    TcpApi(std::string cluster, const cluster::Keyring& keyring, Service& service, HttpApi& actions,
            CheckBacks& check_backs)
         : cluster_(std::move(cluster)),
           keyring_(keyring),
@@ -32,7 +32,7 @@ private:
     void authenticate(const std::shared_ptr<Exchange>& exchange);
 
     const std::string cluster_;  // its name
-    const auth::Keyring& keyring_;
+    const cluster::Keyring& keyring_;
     Service& service_;
     HttpApi& actions_;
     CheckBacks& check_backs_;

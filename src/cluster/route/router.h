@@ -20,11 +20,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "auth/keyring.h"
 #include "auth/root_keys.h"
 #include "base/clock.h"
 #include "broker/permission.h"
 #include "cluster/route/errand.h"
+#include "cluster/route/keyring.h"
 #include "cluster/route/lanes.h"
 #include "cluster/route/rate_limit.h"
 #include "cluster/rpc/links.h"
@@ -45,8 +45,7 @@ public:
         /// They seal and open the secrets of subscriptions; empty: those stay plain.
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
     };
-    Router(Options options, const Clock& clock, const auth::Keyring& keyring,
-           engine::Engine& engine)
+    Router(Options options, const Clock& clock, const Keyring& keyring, engine::Engine& engine)
         : options_(std::move(options)),
           clock_(clock),
           keyring_(keyring),
@@ -123,7 +122,7 @@ private:
 
     const Options options_;
     const Clock& clock_;
-    const auth::Keyring& keyring_;
+    const Keyring& keyring_;
     engine::Engine& engine_;
     RateLimit rate_limit_;
     Lanes lanes_;

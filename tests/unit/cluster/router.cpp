@@ -174,7 +174,7 @@ private:
     const broker::FormatVersion format_;
     const SystemClock clock_;
     support::Disk disk_;
-    auth::Keyring keyring_;
+    cluster::Keyring keyring_;
     metrics::Registry registry_;
     server::ApiFigures figures_{registry_};
     net::Loops doors_{1};
@@ -217,7 +217,7 @@ public:
 private:
     const SystemClock clock_;
     support::Disk disk_;
-    auth::Keyring keyring_;
+    cluster::Keyring keyring_;
     metrics::Registry registry_;
     server::ApiFigures figures_{registry_};
     std::unique_ptr<engine::Engine> engine_;

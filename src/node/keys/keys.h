@@ -1,8 +1,8 @@
-// node/keys.h: keeps the table of keys of a node current, and declares its file of keys to the
+// node/keys/keys.h: keeps the table of keys of a node current, and declares its file of keys to the
 // cluster.
 //
 //     the state ──on_tenants──┐                       ┌──► the APIs and the router
-//                             ├──► auth::Keyring ─────┤
+//                             ├──► cluster::Keyring ──┤
 //     keys.yaml ──until it────┘                       └──► on_change: ends what revoked keys hold
 //         │       is imported
 //         └──► DeclareKeys, at the start and at each reload ──► the state
@@ -19,11 +19,11 @@
 #include <thread>
 #include <vector>
 
-#include "auth/keyring.h"
 #include "auth/root_keys.h"
 #include "base/clock.h"
+#include "cluster/route/keyring.h"
 #include "cluster/route/router.h"
-#include "node/key_table.h"
+#include "node/keys/key_table.h"
 
 namespace cmq::node {
 
@@ -54,7 +54,7 @@ public:
     void redeclare(std::vector<auth::Credential> file);
 
     raft::NodeId self() const { return options_.self; }
-    const auth::Keyring& keyring() const { return keyring_; }
+    const cluster::Keyring& keyring() const { return keyring_; }
     std::shared_ptr<const auth::RootKeys> root_keys() const { return options_.root_keys(); }
     std::vector<auth::Credential> declared() const;  // the keys of the file
     std::vector<std::string> unreadable() const;     // ids of keys whose secret does not decrypt
@@ -99,7 +99,7 @@ private:
 
     const Options options_;
     const Clock& clock_;
-    auth::Keyring keyring_;
+    cluster::Keyring keyring_;
     cluster::Router* router_ = nullptr;
     engine::Engine* engine_ = nullptr;
     bool leads_alone_ = false;  // at the start

@@ -1,4 +1,4 @@
-// auth/keyring.h: the table of keys that is in force at a node, and its replacement.
+// cluster/route/keyring.h: the table of keys that is in force at a node, and its replacement.
 #pragma once
 
 #include <memory>
@@ -7,25 +7,25 @@
 
 #include "auth/verify.h"
 
-namespace cmq::auth {
+namespace cmq::cluster {
 
 /// Any thread. A request keeps the key that admitted it, not the table.
 class Keyring {
 public:
-    std::shared_ptr<const Credentials> table() const;
+    std::shared_ptr<const auth::Credentials> table() const;
     /// Puts `table` in force. Keys that it does not share with the previous one become outdated.
-    void replace(Credentials table);
+    void replace(auth::Credentials table);
 
     /// Returns `key` as it is now, which takes no look-up unless it has changed. Null: it is
     /// deleted, disabled or expired, or its id has another secret or namespace by now.
-    Key latest(const Key& key) const;
+    auth::Key latest(const auth::Key& key) const;
     /// Returns the key of a call that another node has authenticated. If this node does not know
     /// the id yet, that is a placeholder without rights, which `latest` looks up each time.
-    Key named(std::string_view id) const;
+    auth::Key named(std::string_view id) const;
 
 private:
     mutable std::mutex mutex_;
-    std::shared_ptr<const Credentials> table_ = std::make_shared<const Credentials>();
+    std::shared_ptr<const auth::Credentials> table_ = std::make_shared<const auth::Credentials>();
 };
 
-}  // namespace cmq::auth
+}  // namespace cmq::cluster

@@ -1,18 +1,18 @@
-#include "auth/keyring.h"
+#include "cluster/route/keyring.h"
 
 #include <string>
 #include <utility>
 
-namespace cmq::auth {
+namespace cmq::cluster {
 
-std::shared_ptr<const Credentials> Keyring::table() const {
+std::shared_ptr<const auth::Credentials> Keyring::table() const {
     const std::lock_guard lock(mutex_);
     return table_;
 }
 
 /// In this order: whoever sees that a key is outdated must find the new table.
-void Keyring::replace(Credentials table) {
-    const auto next = std::make_shared<const Credentials>(std::move(table));
+void Keyring::replace(auth::Credentials table) {
+    const auto next = std::make_shared<const auth::Credentials>(std::move(table));
     auto previous = next;
     {
         const std::lock_guard lock(mutex_);
@@ -22,7 +22,7 @@ void Keyring::replace(Credentials table) {
         if (next->find(id) != key.get()) key->is_outdated = true;
 }
 
-Key Keyring::latest(const Key& key) const {
+auth::Key Keyring::latest(const auth::Key& key) const {
     if (!key->is_outdated) return key->enabled ? key : nullptr;
     auto present = table()->share(key->id);
     if (!present || !present->enabled) return nullptr;
@@ -31,11 +31,12 @@ Key Keyring::latest(const Key& key) const {
     return is_placeholder || is_same ? present : nullptr;
 }
 
-Key Keyring::named(std::string_view id) const {
+auth::Key Keyring::named(std::string_view id) const {
     if (auto known = table()->share(id)) return known;
-    auto placeholder = std::make_shared<Credentials::Known>(KeyFacts{.id = std::string(id)});
+    auto placeholder =
+        std::make_shared<auth::Credentials::Known>(auth::KeyFacts{.id = std::string(id)});
     placeholder->is_outdated = true;
     return placeholder;
 }
 
-}  // namespace cmq::auth
+}  // namespace cmq::cluster

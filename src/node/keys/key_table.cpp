@@ -1,4 +1,4 @@
-#include "node/key_table.h"
+#include "node/keys/key_table.h"
 
 #include <algorithm>
 #include <unordered_set>

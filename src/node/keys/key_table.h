@@ -1,4 +1,5 @@
-// node/key_table.h: builds a node's table of keys from the replicated state and its file of keys.
+// node/keys/key_table.h: builds a node's table of keys from the replicated state and its file of
+// keys.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-#include "node/keys.h"
+#include "node/keys/keys.h"
 
 #include <algorithm>
 #include <future>
