@@ -23,13 +23,13 @@
 #include "config/server.h"
 #include "engine/members/membership.h"
 #include "net/addresses.h"
-#include "node/backup_secrets.h"
-#include "node/joined.h"
+#include "node/identity/backup_secrets.h"
+#include "node/identity/joined.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 #include "node/node.h"
 #include "node/offline.h"
 #include "node/place.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
 
 namespace cmq::cmd {
 namespace {

@@ -14,8 +14,8 @@
 #include "config/files.h"
 #include "config/server.h"
 #include "net/certificates.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 
 namespace cmq::cmd {
 namespace {

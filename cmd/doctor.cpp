@@ -24,7 +24,7 @@
 #include "launch/announcing.h"
 #include "net/addresses.h"
 #include "node/disk_limits.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::cmd {
 namespace {

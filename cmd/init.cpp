@@ -14,9 +14,9 @@
 #include "config/yaml.h"
 #include "net/addresses.h"
 #include "net/certificates.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 #include "node/place.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
 
 namespace cmq::cmd {
 namespace {

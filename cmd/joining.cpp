@@ -14,10 +14,10 @@
 #include "config/yaml.h"
 #include "net/addresses.h"
 #include "net/tls.h"
-#include "node/joined.h"
+#include "node/identity/joined.h"
+#include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
-#include "node/setup.h"
 
 namespace cmq::cmd {
 namespace {

@@ -8,7 +8,7 @@
 #include "cli/text.h"
 #include "client/client.h"
 #include "cmd/commands.h"
-#include "node/secrets_file.h"
+#include "node/identity/secrets_file.h"
 
 namespace cmq::cmd {
 namespace {

@@ -32,10 +32,10 @@
 #include "net/certificates.h"
 #include "node/disk_limits.h"
 #include "node/empty_node.h"
-#include "node/joined.h"
+#include "node/identity/joined.h"
+#include "node/identity/setup.h"
 #include "node/node.h"
 #include "node/place.h"
-#include "node/setup.h"
 
 extern "C" const char __executable_start, etext;  // by the linker
 

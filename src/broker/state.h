@@ -127,7 +127,6 @@ public:
 
     /// What the last entry did to messages of queues and topics that keep a track (broker/track.h).
     std::vector<TrackEvent> take_track();
-    bool keeps_track() const;  // whether any queue or topic does
 
     /// The records that the last entry added to the audit log.
     std::vector<AuditRecord> take_audit();
@@ -196,6 +195,7 @@ public:
         std::uint64_t dead_letters = 0;  // since this state was loaded
         std::uint64_t steps = 0;  // blocks and held messages that commands and queries examined
         std::uint64_t rotation_step = 0;  // see RotationState
+        bool keeps_track = false;         // whether any queue or topic does
     };
     Counts counts() const;
 

@@ -10,7 +10,7 @@
 #include "config/files.h"
 #include "config/server.h"
 #include "net/addresses.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

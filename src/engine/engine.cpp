@@ -205,7 +205,7 @@ void Engine::Parts::publish() {
     changed |= leads.exchange(now.leads) != now.leads;
     changed |= log_waits.exchange(now.log_waits) != now.log_waits;
     changed |= figures.group.needed != now.needed;
-    keeps_track = now.keeps_track;
+    keeps_track = now.state.keeps_track;
     figures.group = now;
     if (changed) leader_changed.notify_all();
     if (secret.empty() && now.applied > 0) secret = host->state(first_group).secret();

@@ -533,7 +533,6 @@ GroupFigures Group::figures() const {
     figures.disk_low_why = disk.why();
     figures.log_waits = disk.stops_log();
     figures.format = context_.formats.in_force();
-    figures.keeps_track = context_.state.keeps_track();
     figures.state = context_.state.counts();
     return figures;
 }

@@ -16,7 +16,7 @@
 #include "config/contexts.h"
 #include "config/files.h"
 #include "net/addresses.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::cmd {
 namespace {

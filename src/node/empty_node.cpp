@@ -9,13 +9,13 @@
 #include "cluster/join/identity.h"
 #include "net/server.h"
 #include "node/disk_limits.h"
-#include "node/joined.h"
+#include "node/identity/joined.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 #include "node/listener_certificate.h"
 #include "node/offline.h"
 #include "node/place.h"
-#include "node/secrets_file.h"
 #include "node/seeds.h"
-#include "node/setup.h"
 #include "server/pages.h"
 
 namespace cmq::node {

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "cluster/rpc/notices.h"
 #include "engine/members/membership.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

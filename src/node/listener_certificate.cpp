@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "net/certificates.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/result.h"
+#include "node/identity/secrets_file.h"
 #include "node/options.h"
-#include "node/secrets_file.h"
 #include "store/files.h"
 
 namespace cmq::node {

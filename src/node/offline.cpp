@@ -5,9 +5,9 @@
 #include "engine/repair/sole_voter.h"
 #include "log/directory.h"
 #include "net/tls.h"
-#include "node/joined.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
+#include "node/identity/joined.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 #include "store/inspecting_files.h"
 
 namespace cmq::node {
@@ -148,7 +148,8 @@ Result<net::Identity> read_authority(store::Files& files, const fs::path& folder
     return authority;
 }
 
-/// The founder keeps no certificate: its own is issued at each start (node/node_certificate.h).
+/// The founder keeps no certificate: its own is issued at each start
+/// (node/identity/node_certificate.h).
 bool is_founder(const cluster::Identity& identity) { return identity.node == cluster::founder; }
 
 /// With `cluster.secrets` the data directory has no CA, and a start issues the node's certificate.

@@ -67,7 +67,8 @@ struct Options {
     std::string name{};                // of this node; not empty if there are seeds
     bool issues_certificate = false;   // node/listener_certificate.h
     std::vector<std::string> tls_names{};  // for that certificate, besides the usual ones
-    std::filesystem::path secrets_file{};  // node/secrets_file.h; empty: they are in `data`
+    std::filesystem::path
+        secrets_file{};  // node/identity/secrets_file.h; empty: they are in `data`
 };
 
 }  // namespace cmq::node

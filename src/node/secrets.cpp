@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

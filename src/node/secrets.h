@@ -1,5 +1,5 @@
-// node/secrets.h: the cluster secrets of a running node (node/secrets_file.h), and its part in
-// their rotation (broker/rotation.h).
+// node/secrets.h: the cluster secrets of a running node (node/identity/secrets_file.h), and its
+// part in their rotation (broker/rotation.h).
 //
 // A node only moves forward, from an older generation to a newer one: while it replays the log it
 // sees earlier rotations again, and those change nothing.
@@ -16,9 +16,9 @@
 #include "broker/format_version.h"
 #include "broker/rotation.h"
 #include "cluster/join/identity.h"
-#include "node/node_certificate.h"
+#include "node/identity/node_certificate.h"
+#include "node/identity/secrets_file.h"
 #include "node/options.h"
-#include "node/secrets_file.h"
 #include "store/files.h"
 
 namespace cmq::node {

@@ -143,6 +143,23 @@ std::string_view quota_behind(broker::Reason reason) {
                                        : "control requests per second";
 }
 
+/// The field may be followed by the cause.
+WireError range_error(const std::string& field) {
+    const auto cause = field.find(": ");
+    auto error = wire_error(Row::out_of_range, field.substr(0, cause));
+    if (cause != std::string::npos) error.text += field.substr(cause);
+    if (field == "msgAttributeName")
+        error.text += ": up to 10 different names of up to 256 letters, digits, - _ and .";
+    if (field == "priorities" || field == "fair")
+        error.text += ": it is chosen when a queue is created, and not for a FIFO queue";
+    if (field == "scheduleName") error.text += ": a letter, then up to 63 letters, digits, - or _";
+    if (field == "msgAttributeValue")
+        error.text +=
+            ": no control characters but tabs and line breaks; for a topic none, and "
+            "4096 bytes of attributes in all";
+    return error;
+}
+
 }  // namespace
 
 std::string echo(std::string_view parameter) {
@@ -225,27 +242,7 @@ WireError wire_error(const broker::Refusal& refusal) {
         if (refusal.field == "bindingKey") return {4000, 10680, "too many bindingKey"};
         return {4000, 10490, "number of filterTag exceed limit"};
     }
-    // The field may be followed by the cause.
-    if (const auto cause = refusal.field.find(": ");
-        refusal.reason == out_of_range && cause != std::string::npos) {
-        auto error = wire_error(Row::out_of_range, refusal.field.substr(0, cause));
-        error.text += refusal.field.substr(cause);
-        return error;
-    }
-    if (refusal.reason == out_of_range) {
-        auto error = wire_error(Row::out_of_range, refusal.field);
-        if (refusal.field == "msgAttributeName")
-            error.text += ": up to 10 different names of up to 256 letters, digits, - _ and .";
-        if (refusal.field == "priorities" || refusal.field == "fair")
-            error.text += ": it is chosen when a queue is created, and not for a FIFO queue";
-        if (refusal.field == "scheduleName")
-            error.text += ": a letter, then up to 63 letters, digits, - or _";
-        if (refusal.field == "msgAttributeValue")
-            error.text +=
-                ": no control characters but tabs and line breaks; for a topic none, and "
-                "4096 bytes of attributes in all";
-        return error;
-    }
+    if (refusal.reason == out_of_range) return range_error(refusal.field);
     if (refusal.reason == batch_size)
         return wire_error(refusal.field == "numOfMsg" ? Row::out_of_range : Row::batch_size,
                           refusal.field);

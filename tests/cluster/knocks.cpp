@@ -11,7 +11,7 @@
 #include "client/connection.h"
 #include "cluster/join/join.h"
 #include "cluster/rpc/links.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
 #include "tests/support/text.h"

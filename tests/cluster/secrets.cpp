@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "node/secrets_file.h"
+#include "node/identity/secrets_file.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"

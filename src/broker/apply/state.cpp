@@ -237,9 +237,6 @@ std::vector<TrackEvent> State::take_track() {
     return std::exchange(parts_->core.tracing.events, {});
 }
 std::vector<AuditRecord> State::take_audit() { return parts_->core.audit_log.take_announced(); }
-bool State::keeps_track() const {
-    return parts_->core.tracing.tracked > 0 && parts_->core.format >= topic_format;
-}
 
 void State::watch(QueueId queue, std::optional<std::uint64_t> from) {
     auto& watched = parts_->core.store.watched;
@@ -350,6 +347,7 @@ State::Counts State::counts() const {
     counts.schedules = core.schedules.all().size();
     counts.next_run = core.schedules.next_run();
     if (const auto* rotation = core.tenants.rotation.find(0)) counts.rotation_step = rotation->step;
+    counts.keeps_track = core.tracing.tracked > 0 && core.format >= topic_format;
     counts.is_still = core.store.time.is_still();
     counts.dead_letters = core.dead_letters;
     counts.steps = steps + core.store.blocks.looked_at();

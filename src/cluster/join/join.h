@@ -44,7 +44,8 @@ struct JoinAnswer {
     std::vector<auth::Credential> keys;
     std::vector<broker::NodeEntry> nodes;  // the whole directory, with the new node
     std::string secret;                    // the cluster's, 32 bytes
-    /// The texts of the two files of node/secrets_file.h; empty from a release without root keys.
+    /// The texts of the two files of node/identity/secrets_file.h; empty from a release without
+    /// root keys.
     std::string root_keys{}, root_keys_in_use{};
 };
 

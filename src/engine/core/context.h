@@ -69,7 +69,6 @@ struct GroupFigures {
     raft::Index bodies_lack;  // of entries up to here bodies may be missing; 0: none is
     raft::NodeId leader;      // 0: unknown
     bool leads = false, disk_low = false, log_waits = false;
-    bool keeps_track = false;      // some queue or topic keeps a track of its messages
     bool needed = false;           // one of two voters: without this node the other cannot lead
     std::string disk_low_why;      // for people
     broker::FormatVersion format;  // in force

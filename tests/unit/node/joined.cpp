@@ -1,6 +1,6 @@
 // What a cluster gives a new node lies in its directory, whole, before the directory counts as a
 // node's.
-#include "node/joined.h"
+#include "node/identity/joined.h"
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
@@ -9,7 +9,7 @@
 #include "cluster/join/identity.h"
 #include "config/server.h"
 #include "net/tls.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 #include "tests/support/temporary.h"
 
 namespace {

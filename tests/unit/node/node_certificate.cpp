@@ -1,11 +1,11 @@
 // A node's certificate is replaced before it ends, by the node itself.
-#include "node/node_certificate.h"
+#include "node/identity/node_certificate.h"
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 #include "tests/support/temporary.h"
 
 namespace {

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/sealed.h"
-#include "node/secrets_file.h"
+#include "node/identity/secrets_file.h"
 #include "tests/unit/broker/broker_in_memory.h"
 
 using namespace cmq;

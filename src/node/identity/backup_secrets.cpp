@@ -1,12 +1,12 @@
-#include "node/backup_secrets.h"
+#include "node/identity/backup_secrets.h"
 
 #include <array>
 
 #include "auth/root_keys.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

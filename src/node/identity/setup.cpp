@@ -1,4 +1,4 @@
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 #include <poll.h>
 

@@ -1,8 +1,9 @@
-// node/node_certificate.h: the certificate that this node shows to the others, and the CA that
-// issues it.
+// node/identity/node_certificate.h: the certificate that this node shows to the others, and the CA
+// that issues it.
 //
 //     founder   the CA is in the operator's files; a certificate is issued at each start
-//     joined    CA, certificate and key came with the join (node/joined.h); the certificate is
+//     joined    CA, certificate and key came with the join (node/identity/joined.h); the
+//     certificate is
 //               issued again before it ends, by this node itself (D13)
 //
 // A node never changes its key: the others know the digest, and admit no other.
@@ -29,10 +30,10 @@ struct Issuing {
 /// corrupt, io.
 Result<net::Identity> authority(store::Files& files, const Issuing& issuing);
 
-/// Returns a certificate that is valid for at least `renew_before` (node/setup.h) from `now` on. If
-/// the one on disk is not, a new one replaces it, for the same key: so a single rename is enough. A
-/// founder without a key gets one.
-/// errors  as `authority`; invalid: what is on disk is no certificate, or no key.
+/// Returns a certificate that is valid for at least `renew_before` (node/identity/setup.h) from
+/// `now` on. If the one on disk is not, a new one replaces it, for the same key: so a single rename
+/// is enough. A founder without a key gets one. errors  as `authority`; invalid: what is on disk is
+/// no certificate, or no key.
 Result<net::PeerCredentials> peer_credentials(store::Files& files, const Issuing& issuing,
                                               Stamp now);
 

@@ -1,4 +1,4 @@
-#include "node/secrets_file.h"
+#include "node/identity/secrets_file.h"
 
 #include <algorithm>
 #include <sstream>
@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "base/text_input.h"
 #include "broker/sealed.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

@@ -1,11 +1,11 @@
-#include "node/joined.h"
+#include "node/identity/joined.h"
 
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
 #include "cluster/join/identity.h"
-#include "node/secrets_file.h"
-#include "node/setup.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

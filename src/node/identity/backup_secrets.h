@@ -1,5 +1,5 @@
-// node/backup_secrets.h: takes the secrets out of a backup, and gives a restored copy secrets
-// again.
+// node/identity/backup_secrets.h: takes the secrets out of a backup, and gives a restored copy
+// secrets again.
 //
 // Such a backup keeps the files with client keys, sealed under the root key, so that a restore with
 // the cluster secrets is like any other.

@@ -1,7 +1,7 @@
-// node/joined.h: the files that a node gets from the cluster that it joins.
+// node/identity/joined.h: the files that a node gets from the cluster that it joins.
 //
 //     identity/  ca.pem, ca_key.pem       the cluster's CA
-//                secrets.pem              its root key (node/secrets_file.h)
+//                secrets.pem              its root key (node/identity/secrets_file.h)
 //                node.pem, node_key.pem   who this node is to the others
 //                secret_id, secret_key    the first key of the clients; keys.yaml has them all
 //                joining.pem              token and key of a join that is not finished
@@ -10,7 +10,7 @@
 //     node.db                             written last: from then on the directory is not new
 //
 // Everything has mode 0600. A certificate for the clients' listener is made at the first start, as
-// for any node (node/setup.h).
+// for any node (node/identity/setup.h).
 #pragma once
 
 #include <filesystem>

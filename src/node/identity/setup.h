@@ -1,5 +1,5 @@
-// node/setup.h: makes what a new broker needs: a private CA, a certificate for this machine, a
-// first key, free ports. Later starts find them again.
+// node/identity/setup.h: makes what a new broker needs: a private CA, a certificate for this
+// machine, a first key, free ports. Later starts find them again.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
-#include "node/node_certificate.h"
+#include "node/identity/node_certificate.h"
 
 #include "base/log.h"
-#include "node/setup.h"
+#include "node/identity/setup.h"
 
 namespace cmq::node {
 namespace {

@@ -1,11 +1,12 @@
-// node/secrets_file.h: the cluster secrets in files: a CA with its key, and a root key.
+// node/identity/secrets_file.h: the cluster secrets in files: a CA with its key, and a root key.
 //
 // A file of secrets is PEM. Each generation is a certificate, a private key, and last a root key;
 // during a rotation there are two, the older one first. Such files can be joined with cat.
 //
 //     cluster.secrets            if set: all of them. It is only read.
 //     identity/secrets.pem       otherwise: the root key, while the CA is in its own files
-//                                (node/node_certificate.h); during a rotation, both generations
+//                                (node/identity/node_certificate.h); during a rotation, both
+//                                generations
 //     identity/secrets_in_use    which generation is in use, and which are retired; no secret
 #pragma once
 
