@@ -14,6 +14,16 @@
 #include "tests/support/random_fields.h"
 
 namespace cmq {
+
+/// Leaves out `client`, which stays at its node. A new field keeps this from compiling.
+template <>
+struct support::Fields<cluster::Call> {
+    static auto of(cluster::Call& call) {
+        auto& [what, wait, remote, key, client] = call;
+        return std::tie(what, wait, remote, key);
+    }
+};
+
 namespace {
 
 using support::printed;
