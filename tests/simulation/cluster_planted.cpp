@@ -65,7 +65,7 @@ constexpr Row table[] = {
     {"a revoked key is accepted after a failover",
      {.engine = engine::Planted::held_unchecked},
      60,
-     1},
+     4},
 };
 
 /// What is wrong with the first seed that shows it.

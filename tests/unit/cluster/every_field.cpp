@@ -144,6 +144,7 @@ TEST_SUITE("unit/cluster") {
             broker::Query query;
             random.fill(query);
             query.question = question;
+            constrain(query);
             check_call(query, random);
         });
         for_each_kind<engine::ClusterRequest>(check_call<engine::ClusterRequest>);
