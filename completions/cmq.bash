@@ -32,24 +32,27 @@ _cmq() {
         before="${COMP_WORDS[COMP_CWORD-2]}"
     fi
     if ((COMP_CWORD == 1)); then
-        _cmq_words 'ack apply backup bench cancel certificate chaos clock cluster config context delete docs doctor events expect export extend health help import init publish queue receive release repair restore rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version with'
+        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config context delete docs doctor events expect export extend health help import init key namespace publish queue receive release repair restore rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version with'
         return
     fi
     case "$first" in
+        audit) verbs='retention';;
         certificate) verbs='reissue';;
         clock) verbs='advance freeze resume';;
-        cluster) verbs='status token join remove transfer drain replace';;
+        cluster) verbs='status token join remove transfer drain replace rotate';;
         config) verbs='explain';;
         context) verbs='add use remove list show check';;
         docs) verbs='man completions';;
         help) verbs='exit-codes output';;
+        key) verbs='create list show set rotate disable enable delete import owner';;
+        namespace) verbs='create list show set delete';;
         queue) verbs='create list show set delete purge peek redrive drain copy';;
         schedule) verbs='add list remove';;
         subscription) verbs='list show test set delete';;
         topic) verbs='create list show set delete';;
         transaction) verbs='list commit rollback';;
     esac
-    if [[ -n "$verbs" ]] && ((COMP_CWORD == 2)); then
+    if [[ -n "$verbs" && "$word" != -* ]] && ((COMP_CWORD == 2)); then
         _cmq_words "$verbs"
         return
     fi
@@ -71,6 +74,7 @@ _cmq() {
                 --token) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
                 --peer) COMPREPLY=(); return;;
+                --node-name) COMPREPLY=(); return;;
                 --copies) COMPREPLY=(); return;;
                 --queue) COMPREPLY=(); return;;
                 --seed) _cmq_files -f; return;;
@@ -79,7 +83,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --copies --queue --seed --remote-queue-metrics --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
+                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --remote-queue-metrics --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
             fi;;
         'stop')
             case "$before" in
@@ -95,10 +99,11 @@ _cmq() {
                 --port) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
+                --secrets) _cmq_files -f; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --name --zone --color --help -h'
+                _cmq_words '--listen --port --name --zone --secrets --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -1020,6 +1025,305 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
+        'namespace create')
+            case "$before" in
+                --max-queues) COMPREPLY=(); return;;
+                --max-topics) COMPREPLY=(); return;;
+                --max-keys) COMPREPLY=(); return;;
+                --max-bytes) COMPREPLY=(); return;;
+                --messages-per-second) COMPREPLY=(); return;;
+                --control-per-second) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--max-queues --max-topics --max-keys --max-bytes --messages-per-second --control-per-second --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
+        'namespace list')
+            case "$before" in
+                --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            fi;;
+        'namespace show')
+            case "$before" in
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names namespace list
+            fi;;
+        'namespace set')
+            case "$before" in
+                --name) COMPREPLY=(); return;;
+                --max-queues) COMPREPLY=(); return;;
+                --max-topics) COMPREPLY=(); return;;
+                --max-keys) COMPREPLY=(); return;;
+                --max-bytes) COMPREPLY=(); return;;
+                --messages-per-second) COMPREPLY=(); return;;
+                --control-per-second) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--name --max-queues --max-topics --max-keys --max-bytes --messages-per-second --control-per-second --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names namespace list
+            fi;;
+        'namespace delete')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names namespace list
+            fi;;
+        'key create')
+            case "$before" in
+                --namespace) _cmq_names namespace list; return;;
+                --allow) COMPREPLY=(); return;;
+                --role) _cmq_words 'admin operator'; return;;
+                --expires) COMPREPLY=(); return;;
+                --ttl) COMPREPLY=(); return;;
+                --save-secret) _cmq_files -f; return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--namespace --allow --role --expires --ttl --console --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
+        'key list')
+            case "$before" in
+                --namespace) _cmq_names namespace list; return;;
+                --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--namespace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            fi;;
+        'key show')
+            case "$before" in
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key set')
+            case "$before" in
+                --description) COMPREPLY=(); return;;
+                --allow) COMPREPLY=(); return;;
+                --role) _cmq_words 'admin operator'; return;;
+                --expires) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--description --allow --role --expires --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key rotate')
+            case "$before" in
+                --grace) COMPREPLY=(); return;;
+                --save-secret) _cmq_files -f; return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--grace --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key disable')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key enable')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key delete')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_names key list
+            fi;;
+        'key import')
+            case "$before" in
+                --from) _cmq_files -f; return;;
+                --description) COMPREPLY=(); return;;
+                --namespace) _cmq_names namespace list; return;;
+                --allow) COMPREPLY=(); return;;
+                --role) _cmq_words 'admin operator'; return;;
+                --expires) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--from --description --namespace --allow --role --expires --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
+        'key owner')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --color --help -h'
+            else
+                _cmq_files -f
+            fi;;
+        'audit')
+            case "$before" in
+                --namespace) _cmq_names namespace list; return;;
+                --key) _cmq_names key list; return;;
+                --action) COMPREPLY=(); return;;
+                --target) COMPREPLY=(); return;;
+                --since) COMPREPLY=(); return;;
+                --count) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--namespace --key --action --target --since --count --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            fi;;
+        'audit retention')
+            case "$before" in
+                --max-records) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--max-records --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
         'cluster status')
             case "$before" in
                 --output|-o) _cmq_words 'table wide plain json template='; return;;
@@ -1129,6 +1433,22 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
+        'cluster rotate')
+            case "$before" in
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                _cmq_words 'start finish'
+            fi;;
         'context add')
             case "$before" in
                 --context) _cmq_names context list; return;;
@@ -1222,7 +1542,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--listen --port --without-secrets --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -1230,6 +1550,7 @@ _cmq() {
             case "$before" in
                 --data) _cmq_files -d; return;;
                 --to-time) COMPREPLY=(); return;;
+                --secrets) _cmq_files -f; return;;
                 --listen) COMPREPLY=(); return;;
                 --port) COMPREPLY=(); return;;
                 --advertise) COMPREPLY=(); return;;
@@ -1240,7 +1561,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--data --to-time --listen --port --advertise --peer-address --zone --name --output -o --color --help -h'
+                _cmq_words '--data --to-time --secrets --new-secrets --listen --port --advertise --peer-address --zone --name --output -o --color --help -h'
             else
                 _cmq_files -d
             fi;;

@@ -253,6 +253,18 @@ class Tour:
         joined = join("join", "second")
         join(f"replace {joined.get('id') or joined['node']}", "third")
 
+    def tenants(self):
+        if not self.has("key create"):
+            return
+        for line in ("namespace create shop --max-queues 3", "namespace set shop --max-bytes 1GiB",
+                     "namespace show shop", "namespace list", "namespace delete shop", "key create --ttl 1h"):
+            self(line)
+        key = self("key create web --allow send:* --expires 1h")["secret_id"]
+        self("key import AKIDknown --from - --role admin", stdin=b"its secret")
+        for line in ("key set {} --description site", "key show {}", "key rotate {}", "key disable {}",
+                     "key enable {}", "key list", "key delete {} --yes", "audit", "audit retention"):
+            self(line.format(key))
+
     def secrets(self):
         self("cluster rotate start")
         self("key owner data/identity/secrets.pem")
@@ -345,6 +357,7 @@ def interface_of(binary, source, listed):
         if tour.has("topic create"):
             for part in (tour.dead_letters, tour.topics, tour.transactions_and_time):
                 part()
+        tour.tenants()
         lines.update(metric_lines(api))
         lines.update(route_lines(api, source, listed))
         if tour.has("backup"):
