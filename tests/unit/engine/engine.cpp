@@ -29,7 +29,7 @@ TEST_SUITE("unit/engine") {
             engine.submit(
                 request_of({broker::Namespace{1}, action}, 0s),
                 [&promise](broker::Answer given) { promise.set_value(std::move(given)); }, {},
-                group);
+                nullptr, group);
             return answer.get();
         };
         {
