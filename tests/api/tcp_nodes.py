@@ -81,8 +81,8 @@ async def hung(http, nodes):
     await nodes[0].ask(1040)
     print("sent", flush=True)
     check("every send fails", all(answer[3] != [0] for answer in await asyncio.gather(*sends)))
-    check("so do requests that could be tried again",
-          all(json.loads(answer[250][0])["code"] == 6000 for answer in await asyncio.gather(*repeatable)))
+    answers = [json.loads(answer[250][0]) for answer in await asyncio.gather(*repeatable)]
+    check(f"so do requests that could be tried again: {answers}", all(answer["code"] == 6000 for answer in answers))
 
 
 async def main():

@@ -119,7 +119,15 @@ void Nodes::end_by(Number node, int signal, int status) {
 
 void Nodes::hang_up(Number node) { nodes_[node].process->signal(SIGHUP); }
 
-void Nodes::pause(Number node) { nodes_[node].process->signal(SIGSTOP); }
+/// The other threads run on until one has taken the signal, so this waits until all have stopped.
+void Nodes::pause(Number node) {
+    const auto& process = *nodes_[node].process;
+    process.signal(SIGSTOP);
+    siginfo_t change{};
+    if (::waitid(P_PID, static_cast<id_t>(process.id()), &change, WSTOPPED | WEXITED | WNOWAIT) !=
+        0)
+        throw std::runtime_error("cannot wait for a node to pause");
+}
 void Nodes::resume(Number node) { nodes_[node].process->signal(SIGCONT); }
 
 void Nodes::replace(Number node) {
