@@ -215,7 +215,7 @@ Status Node::Parts::start_engine() {
     pushing->show(registry);
     // Short in development: a test that moves the clock waits for what becomes due.
     const std::chrono::milliseconds between{options.dev ? 100 : 1'000};
-    recurring = std::make_unique<Recurring>(*engine, clock, between);
+    chores.recurring = std::make_unique<Recurring>(*engine, clock, between);
     return {};
 }
 
@@ -224,7 +224,7 @@ Status Node::Parts::start_listeners() {
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
     keys->start(*router, *engine);
-    rotation = std::make_unique<Rotation>(Rotation::Ports{
+    chores.rotation = std::make_unique<Rotation>(Rotation::Ports{
         identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
         clock, [this] { return use_secrets(); }});
     service = std::make_unique<server::Service>(
@@ -271,7 +271,7 @@ Status Node::Parts::start_listeners() {
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
     phase = Phase::serving;
-    rotation->start();
+    chores.rotation->start();
     return {};
 }
 
@@ -345,7 +345,7 @@ void Node::Parts::tell_where_we_are() {
     neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
         if (tcp_routes.hear(request) || check_backs->hear(request))
             return void(reply.send(std::string()));
-        if (key_calls().hear(request, reply) || rotation->hear(request, reply)) return;
+        if (key_calls().hear(request, reply) || chores.rotation->hear(request, reply)) return;
         router->on_call(std::move(request), reply);
     });
     tcp_routes.announce(*loops, *neighbours);
@@ -449,7 +449,7 @@ Status Node::Parts::use_secrets() {
 
 /// Reloads both certificates: if one is bad, the other is still replaced.
 Status Node::Parts::reload() {
-    rotation->reread();
+    chores.rotation->reread();
     const auto listener = tls ? tls->reload() : Status{};
     const auto node = renew_node_certificate();
     for (const auto& [name, ends] : certificate_ends())
@@ -480,8 +480,8 @@ Status Node::Parts::renew() {
 void Node::Parts::stop() {
     if (phase == Phase::stopped) return;
     const bool serves = phase.exchange(Phase::stopped) == Phase::serving;
-    recurring.reset();
-    if (rotation) rotation->stop();
+    chores.recurring.reset();
+    if (chores.rotation) chores.rotation->stop();
     if (serves && pushing) pushing->retire(retire_time);
     if (serves && neighbours && neighbours->nodes().size() > 1) leave_cluster();
     for (const auto& listener : listeners)

@@ -10,7 +10,7 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
-        return rotation->ask(*wish, done);
+        return chores.rotation->ask(*wish, done);
     engine->look_back(std::get<broker::QueryTrack>(call), done);
 }
 

@@ -40,6 +40,12 @@
 
 namespace cmq::node {
 
+/// What a node does by itself, each on a thread of its own.
+struct Chores {
+    std::unique_ptr<Recurring> recurring;
+    std::unique_ptr<Rotation> rotation;
+};
+
 struct Node::Parts {
     explicit Parts(Options options_) : options(std::move(options_)) {}
     ~Parts() { stop(); }  // also after a start that failed halfway
@@ -88,9 +94,8 @@ struct Node::Parts {
     std::unique_ptr<Neighbours> neighbours;  // none: alone
     std::unique_ptr<Pushing> pushing;
     std::unique_ptr<engine::Engine> engine;
-    std::unique_ptr<Recurring> recurring;
     std::unique_ptr<cluster::Router> router;
-    std::unique_ptr<Rotation> rotation;
+    Chores chores;
     std::unique_ptr<server::ApiFigures> api_figures;
     std::unique_ptr<server::Service> service;
     std::unique_ptr<server::HttpApi> api;
