@@ -103,13 +103,14 @@ TEST_SUITE("unit/broker") {
         site.run(AddSchedule{"tick", "q", "SECRET", 60});
         site.run(CreateKey{"", {.id = "k", .sealed_secret = "SECRET", .rights = {Role::admin}}});
         site.run(RotateKey{"k", 60, "l", "SECRET"});
-        CHECK(site.lines() ==
-              Texts{"CreateQueue q", "CreateTopic t",
-                    "Subscribe t.hook endpoint=https://example.org:443 secret=(hidden) "
-                    "headers=(hidden) basicAuth=(hidden)",
-                    "SetSubscriptionAttributes t.hook secret=(hidden)",
-                    "CreateSchedule tick queueName=q intervalSeconds=60", "CreateKey k role=admin",
-                    "RotateKey k newKeyId=l graceSeconds=60"});
+        const std::string subscribed =
+            "Subscribe t.hook endpoint=https://example.org:443 secret=(hidden) "
+            "headers=(hidden) basicAuth=(hidden)";
+        CHECK(site.lines() == Texts{"CreateQueue q", "CreateTopic t", subscribed,
+                                    "SetSubscriptionAttributes t.hook secret=(hidden)",
+                                    "CreateSchedule tick queueName=q intervalSeconds=60",
+                                    "CreateKey k role=admin",
+                                    "RotateKey k newKeyId=l graceSeconds=60"});
     }
 
     TEST_CASE("audit log: an admin sees its namespace, also what an operator did there") {
