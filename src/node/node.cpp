@@ -411,21 +411,21 @@ void Node::Parts::on_request(net::Request request, net::Responder answer) {
 /// clients on this machine, unless the operator has chosen otherwise.
 void Node::Parts::show_metrics(const net::Request& request, const net::Responder& answer) {
     const bool is_local = request.remote.starts_with("127.") || request.remote.starts_with("::1:");
-    const auto send = [this, answer, is_local] {
-        answer.send_made([this, is_local] {
-            auto page = metrics_page.text();
-            if (!is_local && !options.remote_queue_metrics) page = without_namespaces(page);
-            return net::Response{200, "text/plain; version=0.0.4", std::move(page), false};
-        });
+    const auto respond = [this, is_local] {
+        auto page = metrics_page.text();
+        if (!is_local && !options.remote_queue_metrics) page = without_namespaces(page);
+        return net::Response{200, "text/plain; version=0.0.4", std::move(page), false};
     };
-    if (!metrics_page.is_due()) return send();
-    engine->look_at_queues(BusyQueues::most, [this, send](broker::State::Overview overview) {
-        overview_metrics.queues.set(std::move(overview.queues));
-        loops->post([this, send, namespaces = std::move(overview.namespaces)] {
-            overview_metrics.namespaces.set(namespaces, router->rate_usage());
-            send();
+    if (!metrics_page.is_due()) return answer.send_made(respond);
+    // No detour over another loop: meanwhile every pipelined request would find the page due.
+    engine->look_at_queues(
+        BusyQueues::most, [this, answer, respond](broker::State::Overview overview) {
+            overview_metrics.queues.set(std::move(overview.queues));
+            answer.send_made([this, respond, namespaces = std::move(overview.namespaces)] {
+                overview_metrics.namespaces.set(namespaces, router->rate_usage());
+                return respond();
+            });
         });
-    });
 }
 
 bool Node::Parts::led_elsewhere() const {
