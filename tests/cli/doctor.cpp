@@ -120,6 +120,11 @@ TEST_SUITE("cli") {
         std::ofstream(folder / "keys.yaml")
             << "keys: [{id: one, secret_key_file: identity/secret_key}, {id: two, secret_key: "
                "second}]";
+        // With few connections, any limit of open files will do.
+        auto settings = read_file(folder / "cmq.yaml");
+        const std::string usual = "connections: 60000";
+        settings.replace(settings.find(usual), usual.size(), "connections: 100");
+        std::ofstream(folder / "cmq.yaml") << settings;
         Process node({cmq_binary(), "serve", "--config", (folder / "cmq.yaml").string(), "--port",
                       "0", "--print-env"},
                      options);
