@@ -121,9 +121,29 @@ PushTarget push_target(Core& core, QueueId id) {
 
 }  // namespace
 
+/// The number of customers' queues. It is asked for after every commit, so the namespaces are
+/// visited only once a queue has come or gone.
+class QueueCount {
+public:
+    std::uint64_t of(const Core& core) {
+        const Version present{core.next_queue, core.names.size()};
+        if (std::exchange(version_, present) == present) return count_;
+        count_ = 0;
+        for (const auto& [space, queues] : core.queues_of)
+            if (kind_of(space) == Kind::queue) count_ += static_cast<std::uint64_t>(queues.count);
+        return count_;
+    }
+
+private:
+    using Version = std::pair<std::uint64_t, std::size_t>;
+    Version version_{};
+    std::uint64_t count_ = 0;
+};
+
 struct State::Parts {
     Parts(std::uint64_t group, Rows& rows, const Options& options) : core(group, rows, options) {}
     Core core;
+    QueueCount queue_count;
 };
 
 State::State(std::uint64_t group, Rows& rows, Options options)
@@ -336,9 +356,7 @@ State::Counts State::counts() const {
     Counts counts;
     const auto& core = parts_->core;
     const auto& [tally, held, steps] = core.store.totals;
-    for (const auto& [space, queues] : core.queues_of)
-        if (kind_of(space) == Kind::queue)
-            counts.queues += static_cast<std::uint64_t>(queues.count);
+    counts.queues = parts_->queue_count.of(core);
     counts.ready = tally.ready();
     counts.in_flight = tally.leased;
     counts.delayed = tally.delayed;
