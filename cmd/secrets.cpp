@@ -30,12 +30,12 @@ struct ClusterRotate final : Command {
             "`start` creates a new CA and a new root key, and gives them to every member, so first "
             "remove the nodes that must not have them. Where cluster.secrets is set, you supply "
             "them: append a file from `cmq init --secrets` to that file on every node. The nodes "
-            "then trust both CAs, and earlier join tokens are no longer valid. The command prints "
+            "then trust both CAs, and refuse join tokens of the old root key. The command prints "
             "the certificates of both CAs, for the CA files of all clients.");
         arguments.about(
             "`finish` reissues the certificates of all nodes, encrypts all secrets under the new "
-            "root key, and retires the old CA and root key. Clients that do not trust the new CA "
-            "can no longer connect. It is refused (exit status 7) while a member is down or lacks "
+            "root key, and retires the old CA and root key. From then on, clients must trust the "
+            "new CA to connect. It is refused (exit status 7) while a member is down or lacks "
             "the new secrets. It prints the certificate of the new CA.");
         arguments.about("If either step is interrupted, repeat it. See cmq-security(7).");
         arguments.required("step", step, "start or finish").one_of({"start", "finish"});
