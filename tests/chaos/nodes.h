@@ -44,7 +44,8 @@ public:
     void hang_up(Number node);    // SIGHUP: it reads its certificates and keys again
     void pause(Number node);
     void resume(Number node);
-    void replace(Number node);  // killed already: its data is lost, it joins anew in its place
+    /// Killed already: its data is lost, it joins anew in its place. Not node 0, which has the CA.
+    void replace(Number node);
     bool is_gone(Number node) const;            // it ended by itself
     std::string last_words(Number node) const;  // of its log
     std::string log(Number node) const;

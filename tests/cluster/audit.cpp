@@ -117,7 +117,7 @@ TEST_SUITE("cluster") {
         for (chaos::Number node = 0; node < nodes.count(); ++node) logs += nodes.log(node);
         for (const auto& record : records)
             REQUIRE(has(logs, " info audit number=" + record["number"].dump() + ' '));
-        const auto replaced = nodes.other(nodes.await_leader());
+        const chaos::Number replaced = nodes.await_leader() == 1 ? 2 : 1;
         nodes.kill(replaced);
         nodes.replace(replaced);
         nodes.await_in_sync();
