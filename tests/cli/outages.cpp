@@ -377,11 +377,15 @@ TEST_SUITE("cli") {
             RawServer server;  // nobody else's requests
             auto waiting = start(server, {"receive", "q", "--wait", "1s"});
             lose(server);
-            auto connection = server.accept();
-            for (auto request = connection.read_request(); !request.empty();
-                 request = connection.read_request())
-                connection.write(plain_answer(
-                    asks_for(request, "BatchReceiveMessage") ? no_message : queue_with(in_flight)));
+            // The client hangs up on a poll that outlasts its wait, and then connects again.
+            for (bool is_polling = true; is_polling;) {
+                auto connection = server.accept();
+                for (auto request = connection.read_request(); !request.empty();
+                     request = connection.read_request()) {
+                    is_polling = asks_for(request, "BatchReceiveMessage");
+                    connection.write(plain_answer(is_polling ? no_message : queue_with(in_flight)));
+                }
+            }
             const auto waited = waiting.finish();
             CHECK_MESSAGE(waited.status == status, waited.err);
         }
