@@ -19,6 +19,10 @@ using LogIndex = Id<struct LogIndexTag>;
 
 /// A node's number and incarnation (broker/node_id.h); 0: nobody.
 using NodeId = Id<struct NodeTag>;
+/// A Raft group on nodes of its own (broker/shards.h); the first has 1. 0: none.
+using ShardId = Id<struct ShardTag>;
+/// How often a shard was continued from a single survivor.
+using ShardEpoch = Id<struct ShardEpochTag>;
 
 /// Wall time as data, UTC, whole milliseconds. Never read from a clock by a pure module.
 using Stamp = std::chrono::sys_time<std::chrono::milliseconds>;

@@ -35,6 +35,7 @@
 //         the copies of a published message are numbered, and ids have a salt; sizes of SQS
 //     14  tenant_format: namespaces, keys, quotas and the audit log; sealed secrets and their
 //         rotation; the sizes of stored messages
+//     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h)
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -77,6 +78,7 @@ inline constexpr FormatVersion content_format{11};
 inline constexpr FormatVersion jobs_format{12};
 inline constexpr FormatVersion amazon_format{13};
 inline constexpr FormatVersion tenant_format{14};
+inline constexpr FormatVersion shard_format{15};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).

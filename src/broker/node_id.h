@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/ids.h"
 
@@ -24,5 +25,16 @@ constexpr std::uint64_t incarnation_of(NodeId node) { return node.value & incarn
 constexpr bool is_node_id(NodeId node) {
     return number_of(node) >= 1 && number_of(node) <= node_number_max && incarnation_of(node) >= 1;
 }
+
+/// A node as the directory has it.
+struct NodeEntry {
+    NodeId node;
+    std::string peer_address;
+    std::string endpoint;
+    std::string zone;
+    std::string key = {};   // the digest of its public key; empty: not told yet
+    std::string name = {};  // cluster.name; empty: it has none, or has not told it yet
+    friend bool operator==(const NodeEntry&, const NodeEntry&) = default;
+};
 
 }  // namespace cmq::broker

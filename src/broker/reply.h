@@ -369,16 +369,6 @@ struct RewindPeeked {
     std::uint64_t count = 0;  // deleted messages that it would bring back
 };
 
-/// A node as the directory has it.
-struct NodeEntry {
-    NodeId node;
-    std::string peer_address;
-    std::string endpoint;
-    std::string zone;
-    std::string key = {};   // the digest of its public key; empty: not told yet
-    std::string name = {};  // cluster.name; empty: it has none, or has not told it yet
-    friend bool operator==(const NodeEntry&, const NodeEntry&) = default;
-};
 struct NodeAdded {
     NodeId node;
 };

@@ -1,0 +1,363 @@
+// broker/shards.h: shards, the names that they own, and their commands. All is new in
+// `shard_format`.
+//
+// A shard is a Raft group on nodes of its own. The first one also holds the directory: nodes, their
+// posts, namespaces and keys. Every other shard adopts the directory through its own log, and apply
+// reads nothing else.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "broker/cluster.h"
+#include "broker/node_id.h"
+#include "broker/rotation.h"
+#include "broker/tenant_commands.h"
+#include "broker/traits.h"
+
+namespace cmq::broker {
+
+inline constexpr ShardId first_shard{1};
+inline constexpr ShardId shard_max{1'023};  // numbers are never reused
+inline constexpr int shard_shift = 53;      // in ids of messages and queues
+
+/// The version of a directory that changed at `index` of the first shard's log. It is what `as_of`
+/// means in DirectoryView and TenantsView, and it rises across a repair.
+constexpr LogIndex directory_version(ShardEpoch epoch, LogIndex index) {
+    return LogIndex{epoch.value << 48 | index.value};
+}
+
+// Who owns what.
+
+/// What has an owner: a queue with its transactions, a topic with its subscriptions, or the rest of
+/// a namespace, which includes its schedules and all names that are not listed by themselves.
+struct OwnedName {
+    Namespace space{};   // of Kind::queue or Kind::topic; the rest is of Kind::queue
+    std::string name{};  // in lower case; empty: the rest
+    friend auto operator<=>(const OwnedName&, const OwnedName&) = default;
+};
+
+/// A name belongs to the shard of its entry, else to that of its namespace, else to the first. A
+/// shard's table is exact about that shard; other entries may name an earlier owner, which knows a
+/// later one. Names pass only to higher numbers, so of two entries the higher one counts.
+using Owners = std::map<OwnedName, ShardId>;
+
+// The directory. Values of enumerations are part of the format.
+
+/// An incarnation serves one shard at most, and never goes back to an earlier duty.
+enum class Duty : std::uint8_t {
+    spare = 0,
+    incoming = 1,  // copies the parent of its shard, which is only planned
+    replica = 2,   // also a node that makes a backup
+    leaving = 3,   // its shard's leader is to remove it
+    released = 4,  // that is done: it erases its data, and joins as a spare
+};
+
+/// A node without a post is a replica of the first shard.
+struct NodePost {
+    ShardId shard = first_shard;  // 0: a spare
+    Duty duty = Duty::replica;
+    NodeId relieves{};  // the replica whose place it is to take; 0: none
+    friend bool operator==(const NodePost&, const NodePost&) = default;
+};
+
+enum class ShardStage : std::uint8_t { planned = 0, live = 1, abandoned = 2 };
+
+struct ShardEntry {
+    ShardStage stage = ShardStage::live;
+    ShardEpoch epoch{};
+    ShardId parent{};                // 0: it begins empty
+    std::vector<NodeId> founders{};  // its first voters, sorted
+    std::vector<OwnedName> names{};  // that an operator wants to depart; none: the parent chooses
+    friend bool operator==(const ShardEntry&, const ShardEntry&) = default;
+};
+
+struct ScaleSettings {
+    std::int64_t replicas = 0;            // 3 or 5; 0: every node holds a copy
+    std::int64_t heal_after = 600;        // s of silence
+    std::int64_t rezone_after = 3'600;    // s for which a lost zone must be well again
+    std::int64_t split_at_disk = 60;      // percent; 0: never
+    std::int64_t split_at_load = 70;      // percent of the leader's time; 0: never
+    std::int64_t split_load_for = 300;    // s
+    std::int64_t copy_rate = 52'428'800;  // bytes a second to each incoming node
+    friend bool operator==(const ScaleSettings&, const ScaleSettings&) = default;
+};
+
+struct ShardLayout {
+    ScaleSettings settings{};
+    std::map<NodeId, NodePost> posts{};
+    std::map<ShardId, ShardEntry> shards{};  // the first has no entry until it is repaired
+    std::vector<Namespace> closing{};        // to be deleted: nothing can be created in them
+    friend bool operator==(const ShardLayout&, const ShardLayout&) = default;
+};
+
+/// The small parts of the directory, which always travel whole.
+struct DirectoryHead {
+    LogIndex version{};  // see directory_version; 0: there is no directory yet
+    FormatVersion format{};
+    std::string secret{};  // as in FoundCluster
+    std::vector<NodeEntry> nodes{};
+    std::uint64_t next_node_number = 0;
+    ShardLayout layout{};
+    RotationState rotation{};
+    AuditLimits audit_limits{};
+};
+
+/// The whole directory, as every node keeps it on disk.
+struct DirectoryCopy {
+    DirectoryHead head{};
+    Owners owners{};
+    TenantsView tenants{};
+};
+
+/// Turns the copy of version `from` into that of `head.version`, between nodes and in a log.
+struct DirectoryChange {
+    LogIndex from{};  // 0: it is complete, and replaces any older copy
+    DirectoryHead head{};
+    Owners owners{};        // new or raised
+    TenantsView tenants{};  // with only the namespaces and keys that are new or changed
+    std::vector<Namespace> dropped_namespaces{};
+    std::vector<std::string> dropped_keys{};
+};
+
+// A split, as the parent's and the child's states have it.
+
+enum class SplitStage : std::uint8_t {
+    frozen = 1,     // undecided: nothing touches the departing names
+    cancelled = 2,  // they thawed; another attempt may follow
+    finished = 3,   // they are the child's; both sides still store everything
+    trimmed = 4,    // this side has deleted what it does not own
+};
+
+struct SplitRecord {
+    SplitStage stage = SplitStage::frozen;
+    ShardId child{};
+    std::vector<NodeId> nodes{};
+    std::vector<OwnedName> names{};
+    LogIndex index{};                   // of the entry with BeginSplit
+    std::uint64_t term = 0, chain = 0;  // of that entry; known once it is finished
+    Stamp stamp{};                      // of that entry
+};
+
+// What nodes and leaders report.
+
+struct ReplicaReport {
+    NodeView view{};
+    std::int64_t silent_ms = 0;  // counted from when the reporter began to lead
+    bool is_incoming = false;
+    unsigned copied_percent = 0;  // of an incoming node
+};
+
+/// What a shard's leader knows. It is made after a majority has confirmed the leader.
+struct ShardReport {
+    ShardId shard{};
+    ShardEpoch epoch{};
+    NodeId leader{};
+    std::uint64_t term = 0, commit = 0;
+    LogIndex adopted{};                     // the version of the directory in its state
+    std::vector<ReplicaReport> members{};   // of a configuration that is committed
+    std::optional<SplitRecord> split{};     // the latest
+    std::vector<Namespace> still_in_use{};  // of ShardLayout::closing
+    std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
+    unsigned busy_percent = 0;       // of the last ten seconds
+    bool can_split = false;          // something could depart, and something stay
+    bool has_stale_secrets = false;  // under the old root key of the adopted rotation
+    bool is_recovering = false;
+};
+
+/// Each node sends it to the first shard's leader once a second.
+struct NodeReport {
+    NodeEntry self{};
+    FormatVersion knows{};
+    LogIndex version{};  // of its copy
+    std::uint64_t disk_bytes = 0, used_bytes = 0;
+    std::optional<ShardReport> shard{};  // if it leads one
+};
+
+// Commands.
+
+/// For those that only the leader of the same shard proposes.
+inline Traits leader_traits() {
+    return Traits(shard_format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
+                  {}, no_payload, Role::cluster_operator);
+}
+
+/// For those that any node may ask for. No API has them.
+inline Traits node_traits() {
+    return Traits(shard_format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
+                  {}, no_payload, Role::cluster_operator);
+}
+
+/// `cmq cluster set`, in the first shard. What is not given stays.
+struct SetScale {
+    std::optional<std::int64_t> replicas{}, heal_after{}, rezone_after{};
+    std::optional<std::int64_t> split_at_disk{}, split_at_load{}, split_load_for{}, copy_rate{};
+    Traits traits() const {
+        return Traits(shard_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
+
+/// The only command that changes posts and shards, in the first shard. Refused with
+/// change_under_way unless the layout and the nodes are unchanged since version `seen`.
+struct ChangeLayout {
+    LogIndex seen{};
+    std::map<NodeId, NodePost> posts{};
+    std::map<ShardId, ShardEntry> shards{};
+    Owners owners{};                   // to merge
+    std::vector<NodeId> dropped{};     // leave the directory for good
+    std::vector<Namespace> deleted{};  // closed, and empty in every shard
+    std::vector<Namespace> reopened{};
+    Traits traits() const { return leader_traits(); }
+};
+
+/// A long change takes several commands; only the last one puts its head in force.
+struct AdoptDirectory {
+    DirectoryChange change{};
+    bool is_last = true;
+    Traits traits() const { return leader_traits(); }
+};
+
+/// Freezes `names`. It is alone in its entry. A name that is the rest of a namespace takes all
+/// along that this shard owns of the namespace.
+struct BeginSplit {
+    ShardId child{};
+    std::vector<NodeId> nodes{};
+    std::vector<OwnedName> names{};
+    Traits traits() const { return leader_traits(); }
+};
+
+/// The first decision on the split that began at `index` holds.
+struct DecideSplit {
+    LogIndex index{};
+    bool finishes = false;
+    std::uint64_t term = 0, chain = 0;  // of that entry
+    Traits traits() const { return leader_traits(); }
+};
+
+/// The first command of a shard's own log: this state is now that of `shard`. No leader proposes
+/// it: each founder appends it (engine/core/fork.h).
+struct BecomeShard {
+    ShardId shard{};
+    Traits traits() const { return leader_traits(); }
+};
+
+/// Deletes what this shard stores and does not own.
+struct TrimShard {
+    ShardId child{};  // of the split
+    Traits traits() const { return leader_traits(); }
+};
+
+/// Appended by a repair: the shard serves nothing until EndRecovery.
+struct BeginEpoch {
+    ShardEpoch epoch{};
+    Traits traits() const { return leader_traits(); }
+};
+
+/// Merges what the others own. An undecided split counts as finished if `owners` has its child.
+struct EndRecovery {
+    Owners owners{};
+    Traits traits() const { return leader_traits(); }
+};
+
+inline constexpr std::int64_t backup_pause_seconds = 20;
+
+/// For a backup: outboxes neither deliver nor remove, and no split begins, for
+/// backup_pause_seconds. Refused while a split is frozen, or finished and not trimmed.
+struct PauseShard {
+    std::uint64_t token = 0;  // random, the same in all shards
+    bool ends = false;
+    Traits traits() const { return node_traits(); }
+};
+
+// Outboxes.
+
+/// What a message keeps on its way to another shard, beside its body.
+struct OutboxMessage {
+    std::uint64_t position = 0;  // its id within the outbox
+    std::uint64_t id = 0;        // that clients see
+    std::uint16_t copy = 0;      // as in Delivery
+    std::string origin_queue{};  // these four as in Origin; empty: it is no dead letter
+    Stamp origin_born{};         // wall time
+    std::uint32_t origin_receives = 0;
+    std::string origin_reason{};
+};
+
+/// Puts messages of an outbox into their target, and skips those that it has taken before. All have
+/// the same properties. The answer is Moved: `next` is the first position not taken.
+struct DeliverOutbox {
+    std::string_view queue{};
+    std::uint64_t outbox = 0;  // its queue id
+    std::vector<OutboxMessage> messages{};
+    std::vector<std::string_view> bodies{};
+    std::string_view block{};  // their properties, as they lie in the log
+    bool ends = false;         // the outbox is gone: its position may be forgotten in time
+    Traits traits() const {
+        return Traits(shard_format, Repetition::harmless, Issuer::client, Cost::free,
+                      Effect::enqueues, queue, {&bodies, block}, Role::cluster_operator);
+    }
+};
+
+/// Removes the messages below position `next`, which the target has.
+struct ConfirmOutbox {
+    std::uint64_t outbox = 0;
+    std::uint64_t next = 0;
+    bool is_target_missing = false;  // then those go that the link would drop within a shard
+    Traits traits() const { return leader_traits(); }
+};
+
+// Queries and requests, with their answers.
+
+/// The first messages of an outbox. The answer is Peeked, in which `sequence` is the position.
+struct ReadOutbox {
+    std::uint64_t outbox = 0;
+};
+
+struct OutboxView {
+    std::uint64_t id = 0;
+    Namespace space{};
+    std::string source{}, target{};
+    std::uint64_t waiting = 0;
+    bool is_orphan = false;  // its source is gone
+};
+
+/// A name that could depart, for choose_departure.
+struct NameLoad {
+    OwnedName name{};
+    std::uint64_t stored_bytes = 0;
+    std::uint64_t recent_messages = 0;
+    std::vector<OwnedName> links{};  // its targets
+};
+
+/// `cmq cluster add-shard` and `cmq cluster split`. The first shard's leader answers with
+/// ShardPlan.
+struct PlanShard {
+    ShardId parent{};  // 0: an empty shard
+    std::vector<OwnedName> names{};
+    bool is_dry_run = false;
+};
+
+struct ShardPlan {
+    ShardId shard{};
+    std::vector<NodeId> nodes{};
+    std::vector<NameLoad> departing{};  // as things stand
+    std::uint64_t bytes_to_copy = 0;
+};
+
+/// Asks a shard's leader for ShardState.
+struct DescribeShard {
+    bool with_names = false;
+};
+
+struct ShardState {
+    ShardReport report{};
+    Owners owners{};                // only `with_names`
+    std::vector<NameLoad> loads{};  // the same
+};
+
+}  // namespace cmq::broker

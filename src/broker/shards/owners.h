@@ -1,0 +1,32 @@
+// broker/shards/owners.h: which shard a name belongs to, and which names should depart. Pure.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "broker/command.h"
+#include "broker/shards.h"
+
+namespace cmq::broker {
+
+/// `space` may be of any Kind: a subscription counts as its topic, an outbox as its source.
+OwnedName owned_name(Namespace space, std::string_view name);
+
+/// The name whose owner must serve the request; nothing: it is not about a name.
+std::optional<OwnedName> owned_name_of(const Command& command);
+std::optional<OwnedName> owned_name_of(const Query& query);
+
+ShardId owner_of(const Owners& owners, const OwnedName& name);
+
+/// The shards that own any part of a customer's namespace, rising.
+std::vector<ShardId> owners_of(const Owners& owners, Namespace space);
+
+/// Keeps the higher shard for each name. Returns whether `owners` changed.
+bool merge_owners(Owners& owners, const Owners& others);
+
+/// Chooses about half of the load: whole namespaces first, then sets of linked names. It cuts a
+/// link only if one such set dominates. Returns none if the shard cannot be divided.
+std::vector<NameLoad> choose_departure(const std::vector<NameLoad>& loads);
+
+}  // namespace cmq::broker

@@ -1,0 +1,44 @@
+// broker/shards/shard_view.h: what a state says about its shard. State::shard returns it.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "broker/reply.h"
+#include "broker/shards.h"
+
+namespace cmq::broker {
+
+struct Core;
+
+/// Reads the state as it is at each call, and must not outlive it.
+class ShardView {
+public:
+    explicit ShardView(Core& core) : core_(&core) {}
+
+    ShardId id() const;
+    ShardEpoch epoch() const;
+    LogIndex version() const;  // of the directory
+    const ShardLayout& layout() const;
+    const Owners& owners() const;
+    const std::optional<SplitRecord>& split() const;
+    bool is_recovering() const;
+    std::optional<std::uint64_t> pause() const;  // the token of the PauseShard in force
+
+    /// Returns `moved` or `moving` unless this shard serves the name now.
+    std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
+
+    /// The outboxes that are served here, and have messages or are orphans.
+    std::vector<OutboxView> busy_outboxes() const;
+
+    // These look at every key or every queue.
+    DirectoryCopy directory() const;
+    std::vector<NameLoad> loads() const;
+    void add_to(ShardReport& report) const;  // all that the state knows
+
+private:
+    Core* core_;
+};
+
+}  // namespace cmq::broker
