@@ -1,0 +1,34 @@
+// cluster/shards/shard_map.h: where a node sends a request first, and what it learns from the
+// answers. Pure; the router guards it with a mutex. It may be stale: that costs a hop, because the
+// shard that is asked checks the owner itself.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "broker/shards.h"
+#include "cluster/shards/surroundings.h"
+
+namespace cmq::cluster {
+
+class ShardMap {
+public:
+    void learn(SharedDirectory directory);
+    void learn_owner(const broker::OwnedName& name, ShardId shard);
+    void learn_leader(ShardId shard, NodeId leader);  // ignored unless it has a post there
+
+    bool has_several_shards() const;  // planned ones count
+    ShardId shard_of(const broker::OwnedName& name) const;
+    std::vector<ShardId> shards_of(broker::Namespace space) const;
+    std::vector<ShardId> live_shards() const;
+
+    /// The leader as far as known; if that is `tried`, the shard's nodes in turn. 0: none is known.
+    NodeId node_to_ask(ShardId shard, NodeId tried);
+
+private:
+    SharedDirectory directory_{};
+    broker::Owners owners_{};  // those of the directory, and what answers said
+    std::map<ShardId, NodeId> leaders_{};
+};
+
+}  // namespace cmq::cluster

@@ -1,0 +1,39 @@
+// cluster/shards/steward.h: decides which node serves which shard. Pure: the directory and the
+// reports go in, one change of the layout comes out. Each shard's leader then brings its members in
+// line with the layout, as far as that is safe (engine/members/membership.h).
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "base/clock.h"
+#include "broker/reply.h"
+#include "broker/shards.h"
+
+namespace cmq::cluster {
+
+struct HeardReport {
+    broker::NodeReport report{};
+    Steady at{};
+    Steady well_since{};                 // it has reported without a gap since then
+    std::optional<Steady> busy_since{};  // its shard has been above ScaleSettings::split_at_load
+};
+
+/// The latest of each node, since this node began to lead the first shard.
+using Reports = std::map<NodeId, HeardReport>;
+
+/// Records what shards report (splits, epochs, removals, closed namespaces), then heals, then
+/// spreads over zones, then sheds surplus replicas. Nothing: all is as it should be, or must wait.
+std::optional<broker::ChangeLayout> next_layout(const broker::DirectoryCopy& directory,
+                                                const Reports& reports, Steady now);
+
+/// Chooses the spares and the number of a new shard. The refusal says what is lacking.
+tl::expected<broker::ChangeLayout, broker::Refusal> plan_shard(
+    const broker::DirectoryCopy& directory, const Reports& reports, const broker::PlanShard& wish,
+    Steady now);
+
+/// The shard that should split by itself now, if that leaves a spare.
+std::optional<ShardId> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
+                                    Steady now);
+
+}  // namespace cmq::cluster
