@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -50,6 +51,54 @@ enum class Catching : std::uint8_t { nothing, state, bodies, log };
 /// The result of the last comparison of a node's state with the others' (engine/members/digests.h).
 enum class DigestMatch : std::uint8_t { unknown, matches, differs };
 
+// Shards (broker/shards.h). Values of these enumerations are part of the format.
+
+inline constexpr ShardId first_shard{1};
+
+/// An incarnation serves one shard at most, and never goes back to an earlier duty.
+enum class Duty : std::uint8_t {
+    spare = 0,
+    incoming = 1,  // copies the parent of its shard, which is only planned
+    replica = 2,   // also a node that makes a backup
+    leaving = 3,   // its shard's leader is to remove it
+    released = 4,  // that is done: it erases its data, and joins as a spare
+};
+
+enum class ShardStage : std::uint8_t { planned = 0, live = 1, abandoned = 2 };
+
+enum class SplitStage : std::uint8_t {
+    frozen = 1,     // undecided: nothing touches the departing names
+    cancelled = 2,  // they thawed; another attempt may follow
+    finished = 3,   // they are the child's; both sides still store everything
+    trimmed = 4,    // this side has deleted what it does not own
+};
+
+struct ScaleSettings {
+    std::int64_t replicas = 0;            // 3 or 5; 0: every node holds a copy
+    std::int64_t heal_after = 600;        // s of silence
+    std::int64_t rezone_after = 3'600;    // s for which a lost zone must be well again
+    std::int64_t split_at_disk = 60;      // percent; 0: never
+    std::int64_t split_at_load = 70;      // percent of the leader's time; 0: never
+    std::int64_t split_load_for = 300;    // s
+    std::int64_t copy_rate = 52'428'800;  // bytes a second to each incoming node
+    friend bool operator==(const ScaleSettings&, const ScaleSettings&) = default;
+};
+
+/// A shard in a ClusterView. The fields from `leader` on are from its leader's latest report.
+struct ShardSummary {
+    ShardId id{};
+    ShardStage stage = ShardStage::live;
+    ShardEpoch epoch{};
+    ShardId parent{};  // 0: it began empty
+    NodeId leader{};   // 0: no leader has reported lately
+    std::uint64_t term = 0, commit = 0, copies_in_sync = 0;
+    std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
+    unsigned busy_percent = 0;
+    unsigned disk_percent = 0;          // of its fullest replica
+    std::optional<SplitStage> split{};  // of its latest split
+    bool is_recovering = false;
+};
+
 struct NodeView {
     NodeId id;
     std::string address;   // of its listener for other nodes
@@ -63,7 +112,9 @@ struct NodeView {
     unsigned percent = 0;  // of the state: received so far
     FormatVersion knows;   // the newest that its program knows; 0: it did not say yet
     DigestMatch digest = DigestMatch::unknown;
-    std::string name{};  // as in NodeEntry
+    std::string name{};           // as in NodeEntry
+    ShardId shard = first_shard;  // 0: a spare
+    Duty duty = Duty::replica;
 };
 struct ClusterView {
     std::vector<NodeView> nodes;  // by id
@@ -71,7 +122,9 @@ struct ClusterView {
     NodeId leader;  // 0: none is known
     std::uint64_t term = 0;
     std::uint64_t commit = 0;
-    FormatVersion format;  // in force
+    FormatVersion format;                // in force
+    std::vector<ShardSummary> shards{};  // by id; none while `settings.replicas` is 0
+    ScaleSettings settings{};
 };
 struct JoinToken {
     std::string text;

@@ -59,6 +59,18 @@ enum Tag : std::uint8_t {
     tag_record_call = 61,
     tag_advance_rotation = 70,
     tag_reseal = 71,
+    tag_set_scale = 80,
+    tag_change_layout = 81,
+    tag_adopt_directory = 82,
+    tag_begin_split = 83,
+    tag_decide_split = 84,
+    tag_become_shard = 85,
+    tag_trim_shard = 86,
+    tag_begin_epoch = 87,
+    tag_end_recovery = 88,
+    tag_pause_shard = 89,
+    tag_deliver_outbox = 90,
+    tag_confirm_outbox = 91,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -239,7 +251,10 @@ struct PutFields {
 
     Encoder& tag(Tag value) const { return out.u8(value); }
     void fields(Tag value, const auto& command) const { FieldWriter{tag(value)}.put(command); }
-    void operator()(const CreateNamespace& command) const { fields(tag_create_namespace, command); }
+    void operator()(const CreateNamespace& command) const {
+        fields(tag_create_namespace, command);
+        if (command.home != ShardId{}) out.varint(command.home.value);
+    }
     void operator()(const SetNamespace& command) const { fields(tag_set_namespace, command); }
     void operator()(const DeleteNamespace& command) const { fields(tag_delete_namespace, command); }
     void operator()(const CreateKey& command) const { fields(tag_create_key, command); }
@@ -251,6 +266,22 @@ struct PutFields {
     void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
     void operator()(const SetAuditRetention& set) const { fields(tag_set_audit_retention, set); }
     void operator()(const RecordCall& command) const { fields(tag_record_call, command); }
+    void operator()(const SetScale& command) const { fields(tag_set_scale, command); }
+    void operator()(const ChangeLayout& command) const { fields(tag_change_layout, command); }
+    void operator()(const AdoptDirectory& command) const { fields(tag_adopt_directory, command); }
+    void operator()(const BeginSplit& command) const { fields(tag_begin_split, command); }
+    void operator()(const DecideSplit& command) const { fields(tag_decide_split, command); }
+    void operator()(const BecomeShard& command) const { fields(tag_become_shard, command); }
+    void operator()(const TrimShard& command) const { fields(tag_trim_shard, command); }
+    void operator()(const BeginEpoch& command) const { fields(tag_begin_epoch, command); }
+    void operator()(const EndRecovery& command) const { fields(tag_end_recovery, command); }
+    void operator()(const PauseShard& command) const { fields(tag_pause_shard, command); }
+    void operator()(const ConfirmOutbox& command) const { fields(tag_confirm_outbox, command); }
+    void operator()(const DeliverOutbox& command) const {
+        FieldWriter{tag(tag_deliver_outbox).text(command.queue).varint(command.outbox)}.put(
+            command.messages);
+        put(out.text(command.block).u8(command.ends), command.bodies);
+    }
 };
 
 struct Put : PutFields {
@@ -310,6 +341,7 @@ struct Put : PutFields {
         tag(tag_add_node).text(add.token).zigzag(milliseconds_of(add.token_expires));
         out.text(add.peer_address).text(add.endpoint).text(add.zone).varint(add.replaces.value);
         out.varint(add.knows.value).text(add.key);
+        if (version >= shard_format) out.varint(add.copies.value);
     }
     void operator()(const SetTime& set) const {
         tag(tag_set_time).zigzag(milliseconds_of(set.now)).zigzag(milliseconds_of(set.wall));
@@ -514,7 +546,7 @@ Action get_selected(Decoder& in) {
     return command;
 }
 
-Action get_add_node(Decoder& in) {
+Action get_add_node(Decoder& in, FormatVersion version) {
     AddNode add;
     add.token = in.text();
     add.token_expires = stamp_of(in.zigzag());
@@ -524,6 +556,7 @@ Action get_add_node(Decoder& in) {
     add.replaces.value = in.varint();
     add.knows.value = in.varint();
     add.key = in.text();
+    if (version >= shard_format) add.copies.value = in.varint();
     return add;
 }
 
@@ -688,11 +721,61 @@ Action get_fields(Decoder& in) {
     return command;
 }
 
-/// Commands that are new in `tenant_format`.
-Result<Action> get_tenant_action(Decoder& in, unsigned tag) {
+Result<Action> get_deliver_outbox(Decoder& in) {
+    DeliverOutbox command;
+    command.queue = in.text();
+    command.outbox = in.varint();
+    FieldReader{in}.get(command.messages);
+    command.block = in.text();
+    CMQ_TRY(decode_properties(command.block));
+    command.ends = in.u8() != 0;
+    command.bodies = get_texts(in);
+    return Action{std::move(command)};
+}
+
+/// Commands that are new in `shard_format`.
+Result<Action> get_shard_action(Decoder& in, unsigned tag) {
+    switch (tag) {
+        case tag_set_scale:
+            return get_fields<SetScale>(in);
+        case tag_change_layout:
+            return get_fields<ChangeLayout>(in);
+        case tag_adopt_directory:
+            return get_fields<AdoptDirectory>(in);
+        case tag_begin_split:
+            return get_fields<BeginSplit>(in);
+        case tag_decide_split:
+            return get_fields<DecideSplit>(in);
+        case tag_become_shard:
+            return get_fields<BecomeShard>(in);
+        case tag_trim_shard:
+            return get_fields<TrimShard>(in);
+        case tag_begin_epoch:
+            return get_fields<BeginEpoch>(in);
+        case tag_end_recovery:
+            return get_fields<EndRecovery>(in);
+        case tag_pause_shard:
+            return get_fields<PauseShard>(in);
+        case tag_deliver_outbox:
+            return get_deliver_outbox(in);
+        case tag_confirm_outbox:
+            return get_fields<ConfirmOutbox>(in);
+    }
+    return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
+}
+
+Action get_create_namespace(Decoder& in, FormatVersion version) {
+    CreateNamespace command;
+    FieldReader{in}.get(command);
+    if (version >= shard_format) command.home.value = in.varint();
+    return command;
+}
+
+/// Commands that are new in `tenant_format`, or later.
+Result<Action> get_tenant_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
         case tag_create_namespace:
-            return get_fields<CreateNamespace>(in);
+            return get_create_namespace(in, version);
         case tag_set_namespace:
             return get_fields<SetNamespace>(in);
         case tag_delete_namespace:
@@ -716,7 +799,7 @@ Result<Action> get_tenant_action(Decoder& in, unsigned tag) {
         case tag_record_call:
             return get_fields<RecordCall>(in);
     }
-    return fail(Code::corrupt, "command: unknown tag " + std::to_string(tag));
+    return get_shard_action(in, tag);
 }
 
 /// Commands that are new in version 3, or later.
@@ -757,7 +840,7 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_skip_numbers:
             return Action{SkipNumbers{stamp_of(in.zigzag())}};
     }
-    return get_tenant_action(in, tag);
+    return get_tenant_action(in, tag, version);
 }
 
 Result<Action> get_action(Decoder& in, FormatVersion version) {
@@ -788,7 +871,7 @@ Result<Action> get_action(Decoder& in, FormatVersion version) {
         case tag_tick:
             return Action{Tick{}};
         case tag_add_node:
-            return get_add_node(in);
+            return get_add_node(in, version);
         case tag_set_node:
             return get_set_node(in, version);
         case tag_drop_node:
@@ -845,6 +928,7 @@ Command with_bodies(Command command, std::size_t first, std::size_t count) {
         publish->dedup_id = {};
         publish->has_envelope &= count == 2;
     }
+    if (auto* deliver = std::get_if<DeliverOutbox>(&command.action)) deliver->messages.clear();
     return command;
 }
 

@@ -19,6 +19,7 @@
 #include "broker/limits.h"
 #include "broker/node_id.h"
 #include "broker/rotation.h"
+#include "broker/shards.h"
 #include "broker/tenant_commands.h"
 #include "broker/traits.h"
 
@@ -594,10 +595,12 @@ struct AddNode {
     NodeId replaces;                      // 0: nobody; else it gets that node's next incarnation
     FormatVersion knows = oldest_format;  // the newest version of its program; refused if too old
     std::string_view key = {};            // the digest of its public key; empty: cannot ask again
+    ShardId copies{};  // it makes a backup of that shard; 0: an ordinary node. Since version 15
 
     Traits traits() const {
-        return Traits(oldest_format, Repetition::harmful, Issuer::internal, Cost::control,
-                      Effect::other, {}, no_payload, Role::cluster_operator);
+        const auto format = copies == ShardId{} ? oldest_format : shard_format;
+        return Traits(format, Repetition::harmful, Issuer::internal, Cost::control, Effect::other,
+                      {}, no_payload, Role::cluster_operator);
     }
 };
 /// Sets the addresses of a node. The first of all founds the directory.
@@ -664,7 +667,9 @@ using Action =
           Settle, CancelMessage, MoveMessages, AddSchedule, RemoveSchedule, RunSchedule, MoveClock,
           EndTransactions, SkipNumbers, RepairQueryLimits, DeleteSelected, RedriveSelected,
           CreateNamespace, SetNamespace, DeleteNamespace, CreateKey, SetKey, RotateKey, DeleteKey,
-          DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal>;
+          DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal, SetScale,
+          ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
+          EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox>;
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);
@@ -769,12 +774,15 @@ struct Describe {
 using Question =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-                 FindMessages, ListNamespaces, ListKeys, ListAudit>;
+                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox>;
 
 struct Query {
     Namespace space;
     Question question;
     std::string_view key{};  // the caller's. Nodes do not send it: the leader's router sets it
+    /// The shards that are asked for their parts of one list. A shard answers `moved` if it knows
+    /// another owner of the namespace. None: it gives its part without that check.
+    std::vector<ShardId> asked{};
 };
 
 }  // namespace cmq::broker

@@ -59,7 +59,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{14};
+inline constexpr FormatVersion latest_format{15};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};

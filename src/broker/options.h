@@ -12,11 +12,13 @@ namespace cmq::broker {
 /// A fault put in on purpose: tests show that they would notice it.
 enum class Planted : std::uint8_t {
     none,
-    single_rewind,  // a second rewind forgets the first (D7)
-    short_rewind,   // a rewind leaves out its first 64 messages
-    long_rewind,    // a rewind brings back all that is kept
-    jumps_age,      // a jump of the clock ages messages at once, and for good (D8)
-    lost_limit,     // a start forgets how often producers are asked about a transaction
+    single_rewind,            // a second rewind forgets the first (D7)
+    short_rewind,             // a rewind leaves out its first 64 messages
+    long_rewind,              // a rewind brings back all that is kept
+    jumps_age,                // a jump of the clock ages messages at once, and for good (D8)
+    lost_limit,               // a start forgets how often producers are asked about a transaction
+    frozen_timers_run,        // ticks go on in queues that are frozen for a split
+    outbox_forgets_position,  // the target of an outbox takes a repeated batch again
 };
 
 struct Options {

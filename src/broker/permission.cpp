@@ -47,6 +47,7 @@ Demand demand_for(const Watch& watch) { return {Verb::receive, watch.queue}; }
 Demand demand_for(const ListNodes&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListNamespaces&) { return {any_key}; }
 Demand demand_for(const ListAudit&) { return {Role::admin}; }
+Demand demand_for(const ReadOutbox&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListKeys&) { return {any_key}; }
 
 }  // namespace

@@ -97,14 +97,22 @@ enum class Reason : std::uint8_t {
     key_exists,
     too_many_keys,  // field: the limit
     rotation,       // of the cluster secrets cannot go on; field: why
+    // About shards. The first two never reach a client, and nothing was done.
+    moved,      // the name belongs to Refusal::shard
+    moving,     // the name is frozen for a split, or its shard is not serving yet
+    no_spares,  // field: how many are needed, or empty
+    shard_missing,
+    cannot_split,       // field: why
+    shard_unavailable,  // field: which
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::rotation;
+inline constexpr auto last_reason = Reason::shard_unavailable;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;
     std::string field;  // the parameter at fault, as on the wire; with disk_low the cause
     NodeId leader{};    // with not_leader: the present leader, if it is known; else 0
+    ShardId shard{};    // with moved
 };
 
 /// Where a body lies: entry of the log, and the position of the body in that entry, from 0.
@@ -381,7 +389,7 @@ using Reply =
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
-                 KeyChanged, KeysDeclared, AuditPage, Rotated>;
+                 KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan>;
 using Outcome = tl::expected<Reply, Refusal>;
 
 /// A body as it lies in a log entry; keeps that entry's bytes alive.

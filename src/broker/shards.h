@@ -22,7 +22,6 @@
 
 namespace cmq::broker {
 
-inline constexpr ShardId first_shard{1};
 inline constexpr ShardId shard_max{1'023};  // numbers are never reused
 inline constexpr int shard_shift = 53;      // in ids of messages and queues
 
@@ -47,16 +46,7 @@ struct OwnedName {
 /// later one. Names pass only to higher numbers, so of two entries the higher one counts.
 using Owners = std::map<OwnedName, ShardId>;
 
-// The directory. Values of enumerations are part of the format.
-
-/// An incarnation serves one shard at most, and never goes back to an earlier duty.
-enum class Duty : std::uint8_t {
-    spare = 0,
-    incoming = 1,  // copies the parent of its shard, which is only planned
-    replica = 2,   // also a node that makes a backup
-    leaving = 3,   // its shard's leader is to remove it
-    released = 4,  // that is done: it erases its data, and joins as a spare
-};
+// The directory.
 
 /// A node without a post is a replica of the first shard.
 struct NodePost {
@@ -66,8 +56,6 @@ struct NodePost {
     friend bool operator==(const NodePost&, const NodePost&) = default;
 };
 
-enum class ShardStage : std::uint8_t { planned = 0, live = 1, abandoned = 2 };
-
 struct ShardEntry {
     ShardStage stage = ShardStage::live;
     ShardEpoch epoch{};
@@ -75,17 +63,6 @@ struct ShardEntry {
     std::vector<NodeId> founders{};  // its first voters, sorted
     std::vector<OwnedName> names{};  // that an operator wants to depart; none: the parent chooses
     friend bool operator==(const ShardEntry&, const ShardEntry&) = default;
-};
-
-struct ScaleSettings {
-    std::int64_t replicas = 0;            // 3 or 5; 0: every node holds a copy
-    std::int64_t heal_after = 600;        // s of silence
-    std::int64_t rezone_after = 3'600;    // s for which a lost zone must be well again
-    std::int64_t split_at_disk = 60;      // percent; 0: never
-    std::int64_t split_at_load = 70;      // percent of the leader's time; 0: never
-    std::int64_t split_load_for = 300;    // s
-    std::int64_t copy_rate = 52'428'800;  // bytes a second to each incoming node
-    friend bool operator==(const ScaleSettings&, const ScaleSettings&) = default;
 };
 
 struct ShardLayout {
@@ -126,13 +103,6 @@ struct DirectoryChange {
 };
 
 // A split, as the parent's and the child's states have it.
-
-enum class SplitStage : std::uint8_t {
-    frozen = 1,     // undecided: nothing touches the departing names
-    cancelled = 2,  // they thawed; another attempt may follow
-    finished = 3,   // they are the child's; both sides still store everything
-    trimmed = 4,    // this side has deleted what it does not own
-};
 
 struct SplitRecord {
     SplitStage stage = SplitStage::frozen;

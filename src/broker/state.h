@@ -51,6 +51,9 @@ enum class Table : std::uint8_t {
     tenant = 15,  // deleted keys, files of keys, and the keys that made links
     audit = 16,
     rotation = 17,
+    shard = 18,  // what the state knows of its own shard, and the layout
+    owner = 19,
+    outbox = 20,
 };
 
 struct Key {
@@ -80,6 +83,8 @@ public:
 /// row is read.
 /// errors  exists: the version is newer (broker/format_version.h); corrupt.
 Status check_format(Rows& rows, FormatVersion newest);
+
+class ShardView;  // broker/shards/shard_view.h
 
 /// Used by one thread at a time.
 class State {
@@ -136,10 +141,11 @@ public:
     void watch(QueueId queue, std::optional<std::uint64_t> from);
     std::map<QueueId, QueueChanges> take_changes();
 
-    /// Subscriptions whose messages must be pushed to an endpoint. The second returns those that
-    /// changed since its last call, including those that ended or are no longer pushed.
-    std::vector<PushTarget> push_targets() const;
-    std::vector<PushTarget> take_push_changes();
+    /// Subscriptions whose messages must be pushed to an endpoint. Without `all` it returns those
+    /// that changed since the last call, including those that ended or are no longer pushed.
+    std::vector<PushTarget> take_push_changes(bool all = false);
+
+    ShardView shard() const;
 
     std::string_view secret() const;  // of the cluster; empty before the first command
 
@@ -152,6 +158,8 @@ public:
         std::uint64_t nodes = 0;             // rises whenever the directory may have changed
         std::uint64_t next_node_number = 0;  // 0 before the directory is founded
         LogIndex tenants{};                  // TenantsView::as_of
+        LogIndex directory{};                // ShardView::version
+        std::uint64_t outboxes = 0;          // rises whenever an outbox may have become busy
     };
     Revisions revisions() const;
 

@@ -21,10 +21,12 @@ namespace cmq::broker {
 struct CreateNamespace {
     std::string name{};
     Quotas quotas{};
+    ShardId home{};  // 0: the shard with the fewest namespaces. Since version 15
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Role::cluster_operator);
+        const auto format = home == ShardId{} ? tenant_format : shard_format;
+        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other, {},
+                      no_payload, Role::cluster_operator);
     }
 };
 struct SetNamespace {

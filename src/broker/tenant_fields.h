@@ -1,7 +1,7 @@
-// broker/tenant_fields.h: namespaces, keys and their commands as bytes.
+// broker/tenant_fields.h: namespaces, keys, shards and their commands as bytes.
 //
 // `members` lists the fields of a struct in the order in which they are encoded: in the log, in
-// rows, and between nodes (cluster/route/call_codec.h). That order is part of `tenant_format`.
+// rows, and between nodes (cluster/route/call_codec.h). That order is part of the format.
 #pragma once
 
 #include <concepts>
@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "broker/rotation.h"
+#include "broker/shards.h"
 #include "broker/tenant_commands.h"
 
 namespace cmq::broker {
@@ -92,12 +93,102 @@ auto members(MaybeConst<Rotated> auto& v) {
     return std::tie(v.phase, v.root_key, v.authorities, v.nodes, v.lacking);
 }
 
+// Since `shard_format`.
+auto members(MaybeConst<NodeEntry> auto& v) {
+    return std::tie(v.node, v.peer_address, v.endpoint, v.zone, v.key, v.name);
+}
+auto members(MaybeConst<NodeView> auto& v) {
+    return std::tie(v.id, v.address, v.endpoint, v.zone, v.role, v.state, v.lag, v.in_sync,
+                    v.catching, v.percent, v.knows, v.digest, v.name, v.shard, v.duty);
+}
+auto members(MaybeConst<TenantsView> auto& v) {
+    return std::tie(v.as_of, v.namespaces, v.keys, v.imported, v.deleted);
+}
+auto members(MaybeConst<OwnedName> auto& v) { return std::tie(v.space, v.name); }
+auto members(MaybeConst<NodePost> auto& v) { return std::tie(v.shard, v.duty, v.relieves); }
+auto members(MaybeConst<ShardEntry> auto& v) {
+    return std::tie(v.stage, v.epoch, v.parent, v.founders, v.names);
+}
+auto members(MaybeConst<ScaleSettings> auto& v) {
+    return std::tie(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
+                    v.split_load_for, v.copy_rate);
+}
+auto members(MaybeConst<ShardLayout> auto& v) {
+    return std::tie(v.settings, v.posts, v.shards, v.closing);
+}
+auto members(MaybeConst<DirectoryHead> auto& v) {
+    return std::tie(v.version, v.format, v.secret, v.nodes, v.next_node_number, v.layout,
+                    v.rotation, v.audit_limits);
+}
+auto members(MaybeConst<DirectoryCopy> auto& v) { return std::tie(v.head, v.owners, v.tenants); }
+auto members(MaybeConst<DirectoryChange> auto& v) {
+    return std::tie(v.from, v.head, v.owners, v.tenants, v.dropped_namespaces, v.dropped_keys);
+}
+auto members(MaybeConst<SplitRecord> auto& v) {
+    return std::tie(v.stage, v.child, v.nodes, v.names, v.index, v.term, v.chain, v.stamp);
+}
+
+auto members(MaybeConst<ReplicaReport> auto& v) {
+    return std::tie(v.view, v.silent_ms, v.is_incoming, v.copied_percent);
+}
+auto members(MaybeConst<ShardReport> auto& v) {
+    return std::tie(v.shard, v.epoch, v.leader, v.term, v.commit, v.adopted, v.members, v.split,
+                    v.still_in_use, v.queues, v.messages, v.stored_bytes, v.outbox_messages,
+                    v.busy_percent, v.can_split, v.has_stale_secrets, v.is_recovering);
+}
+auto members(MaybeConst<NodeReport> auto& v) {
+    return std::tie(v.self, v.knows, v.version, v.disk_bytes, v.used_bytes, v.shard);
+}
+auto members(MaybeConst<ShardSummary> auto& v) {
+    return std::tie(v.id, v.stage, v.epoch, v.parent, v.leader, v.term, v.commit, v.copies_in_sync,
+                    v.queues, v.messages, v.stored_bytes, v.outbox_messages, v.busy_percent,
+                    v.disk_percent, v.split, v.is_recovering);
+}
+
+auto members(MaybeConst<SetScale> auto& v) {
+    return std::tie(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
+                    v.split_load_for, v.copy_rate);
+}
+auto members(MaybeConst<ChangeLayout> auto& v) {
+    return std::tie(v.seen, v.posts, v.shards, v.owners, v.dropped, v.deleted, v.reopened);
+}
+auto members(MaybeConst<AdoptDirectory> auto& v) { return std::tie(v.change, v.is_last); }
+auto members(MaybeConst<BeginSplit> auto& v) { return std::tie(v.child, v.nodes, v.names); }
+auto members(MaybeConst<DecideSplit> auto& v) {
+    return std::tie(v.index, v.finishes, v.term, v.chain);
+}
+auto members(MaybeConst<BecomeShard> auto& v) { return std::tie(v.shard); }
+auto members(MaybeConst<TrimShard> auto& v) { return std::tie(v.child); }
+auto members(MaybeConst<BeginEpoch> auto& v) { return std::tie(v.epoch); }
+auto members(MaybeConst<EndRecovery> auto& v) { return std::tie(v.owners); }
+auto members(MaybeConst<PauseShard> auto& v) { return std::tie(v.token, v.ends); }
+auto members(MaybeConst<OutboxMessage> auto& v) {
+    return std::tie(v.position, v.id, v.copy, v.origin_queue, v.origin_born, v.origin_receives,
+                    v.origin_reason);
+}
+auto members(MaybeConst<ConfirmOutbox> auto& v) {
+    return std::tie(v.outbox, v.next, v.is_target_missing);
+}
+
+auto members(MaybeConst<ReadOutbox> auto& v) { return std::tie(v.outbox); }
+auto members(MaybeConst<NameLoad> auto& v) {
+    return std::tie(v.name, v.stored_bytes, v.recent_messages, v.links);
+}
+auto members(MaybeConst<PlanShard> auto& v) { return std::tie(v.parent, v.names, v.is_dry_run); }
+auto members(MaybeConst<ShardPlan> auto& v) {
+    return std::tie(v.shard, v.nodes, v.departing, v.bytes_to_copy);
+}
+auto members(MaybeConst<DescribeShard> auto& v) { return std::tie(v.with_names); }
+auto members(MaybeConst<ShardState> auto& v) { return std::tie(v.report, v.owners, v.loads); }
+
 /// Encodes numbers, texts, containers, and structs that have `members`.
 struct FieldWriter {
     Encoder& out;
 
     void put(bool truth) const { out.u8(truth ? 1 : 0); }
     void put(std::uint64_t number) const { out.varint(number); }
+    void put(std::uint32_t number) const { out.varint(number); }
+    void put(std::uint16_t number) const { out.varint(number); }
     void put(std::int64_t number) const { out.zigzag(number); }
     void put(const std::string& text) const { out.text(text); }
     void put(Stamp time) const { out.zigzag(milliseconds_of(time)); }
@@ -115,8 +206,8 @@ struct FieldWriter {
         out.varint(list.size());
         for (const auto& each : list) put(each);
     }
-    template <class T>
-    void put(const std::map<std::string, T>& named) const {
+    template <class Name, class T>
+    void put(const std::map<Name, T>& named) const {
         out.varint(named.size());
         for (const auto& [name, each] : named) {
             put(name);
@@ -139,6 +230,8 @@ struct FieldReader {
 
     void get(bool& truth) const { truth = in.u8() != 0; }
     void get(std::uint64_t& number) const { number = in.varint(); }
+    void get(std::uint32_t& number) const { number = static_cast<std::uint32_t>(in.varint()); }
+    void get(std::uint16_t& number) const { number = static_cast<std::uint16_t>(in.varint()); }
     void get(std::int64_t& number) const { number = in.zigzag(); }
     void get(std::string& text) const { text = in.text(); }
     void get(Stamp& time) const { time = stamp_of(in.zigzag()); }
@@ -154,10 +247,13 @@ struct FieldReader {
     void get(std::vector<T>& list) const {
         for (auto left = in.varint(); left > 0 && in.ok(); --left) get(list.emplace_back());
     }
-    template <class T>
-    void get(std::map<std::string, T>& named) const {
-        for (auto left = in.varint(); left > 0 && in.ok(); --left)
-            get(named[std::string(in.text())]);
+    template <class Name, class T>
+    void get(std::map<Name, T>& named) const {
+        for (auto left = in.varint(); left > 0 && in.ok(); --left) {
+            Name name{};
+            get(name);
+            get(named[std::move(name)]);
+        }
     }
     template <class T>
     void get(T& value) const {

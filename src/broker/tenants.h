@@ -57,6 +57,7 @@ struct NamespaceView {
     Stamp created{};
     Quotas quotas{};
     Usage usage{};
+    std::vector<ShardId> shards{};  // that own parts of it, rising; none: there is only one shard
 };
 struct NamespaceList {
     std::uint64_t total = 0;

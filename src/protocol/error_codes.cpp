@@ -115,6 +115,12 @@ constexpr std::array reason_rows{
     ReasonRow{key_exists, 4460, 11121, "a key with this id exists already"},
     ReasonRow{too_many_keys, 4450, 11122, "number of keys has reached the limit"},
     ReasonRow{rotation, 4460, 11140, "the cluster secrets cannot be rotated now"},
+    ReasonRow{moved, 6000, 10092, "no leader, try again"},
+    ReasonRow{moving, 6000, 10092, "no leader, try again"},
+    ReasonRow{no_spares, 4460, 11150, "there are not enough spare nodes"},
+    ReasonRow{shard_missing, 4440, 11151, "shard does not exist"},
+    ReasonRow{cannot_split, 4460, 11152, "the shard cannot be split now"},
+    ReasonRow{shard_unavailable, 6000, 11153, "a shard is unavailable, try again"},
 };
 
 constexpr const ReasonRow* row_of(broker::Reason reason) {
@@ -274,7 +280,8 @@ WireError wire_error(const broker::Refusal& refusal) {
             .append(quota_behind(refusal.reason));
     const bool explains = refusal.reason == rotation || refusal.reason == watch_gap ||
                           refusal.reason == namespace_in_use || refusal.reason == too_many_keys ||
-                          refusal.reason == not_permitted;
+                          refusal.reason == not_permitted || refusal.reason == no_spares ||
+                          refusal.reason == cannot_split || refusal.reason == shard_unavailable;
     if (explains && !refusal.field.empty()) text += ": " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.module, std::move(text)};

@@ -9,7 +9,7 @@
 namespace cmq::broker {
 namespace {
 
-constexpr std::uint8_t directory_version = 1;
+constexpr std::uint8_t node_row_version = 1;
 constexpr FormatVersion with_key{2};  // a member
 
 // Kinds of rows in the table, by Key::major.
@@ -19,7 +19,7 @@ constexpr std::uint64_t head_part = 0, member_part = 1, token_part = 2;
 
 std::string Directory::Head::encoded() const {
     std::string bytes;
-    Encoder(bytes).u8(directory_version).varint(next_number).varint(next_token);
+    Encoder(bytes).u8(node_row_version).varint(next_number).varint(next_token);
     return bytes;
 }
 
@@ -28,13 +28,13 @@ bool Directory::Head::decode(std::string_view bytes) {
     const auto found = in.u8();
     next_number = in.varint();
     next_token = in.varint();
-    return found == directory_version && in.done() && next_number > 1;
+    return found == node_row_version && in.done() && next_number > 1;
 }
 
 std::string Directory::Member::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    auto version = entry.key.empty() ? FormatVersion{directory_version} : with_key;
+    auto version = entry.key.empty() ? FormatVersion{node_row_version} : with_key;
     if (!entry.name.empty()) version = tenant_format;
     out.u8(byte_of(version)).varint(next_incarnation);
     out.text(entry.peer_address).text(entry.endpoint).text(entry.zone);
@@ -60,7 +60,7 @@ bool Directory::Member::decode(std::string_view bytes) {
 std::string Directory::Token::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(directory_version).text(use.token).zigzag(milliseconds_of(use.expires));
+    out.u8(node_row_version).text(use.token).zigzag(milliseconds_of(use.expires));
     out.varint(use.node.value).text(use.key);
     return bytes;
 }
@@ -72,7 +72,7 @@ bool Directory::Token::decode(std::string_view bytes) {
     use.expires = stamp_of(in.zigzag());
     use.node.value = in.varint();
     use.key = in.text();
-    return found == directory_version && in.done();
+    return found == node_row_version && in.done();
 }
 
 std::vector<NodeEntry> Directory::nodes() const {

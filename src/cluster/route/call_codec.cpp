@@ -116,12 +116,13 @@ auto members(is<broker::Peeked::Item> auto& r) {
 auto members(is<broker::Peeked> auto& r) { return std::tie(r.items, r.next); }
 auto members(is<broker::Watched> auto& r) { return std::tie(r.page, r.cursor, r.end); }
 auto members(is<broker::RewindPeeked> auto& r) { return std::tie(r.to, r.count); }
-auto members(is<broker::NodeEntry> auto& r) {
+/// Those of the first version, where broker/tenant_fields.h lists all.
+auto first_members(is<broker::NodeEntry> auto& r) {
     return std::tie(r.node, r.peer_address, r.endpoint, r.zone, r.key);
 }
 auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
 auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
-auto members(is<broker::NodeView> auto& r) {
+auto first_members(is<broker::NodeView> auto& r) {
     return std::tie(r.id, r.address, r.endpoint, r.zone, r.role, r.state, r.lag, r.in_sync,
                     r.catching, r.percent, r.knows);
 }
@@ -165,6 +166,7 @@ public:
         out_.varint(list.size());
         for (const auto& each : list) put(each);
     }
+    void put(const broker::Owners& owners) { broker::FieldWriter{out_}.put(owners); }
     template <class T>
     void put(const std::optional<T>& value) {
         out_.u8(value ? 1 : 0);
@@ -213,13 +215,34 @@ public:
         if (version_ >= amazon_answers) put(item.copy);
     }
     void put(const broker::NodeEntry& entry) {
-        put_members(entry);
+        put_each(first_members(entry));
         if (version_ >= tenant_answers) out_.text(entry.name);
     }
     void put(const broker::NodeView& view) {
-        put_members(view);
+        put_each(first_members(view));
         if (version_ >= digest_answers) put(view.digest);
         if (version_ >= tenant_answers) out_.text(view.name);
+        if (version_ >= shard_answers) put_each(std::tie(view.shard, view.duty));
+    }
+    void put(const broker::ClusterView& view) {
+        put_members(view);
+        if (version_ >= shard_answers) put_each(std::tie(view.shards, view.settings));
+    }
+    void put(const broker::NamespaceView& view) {
+        put_members(view);
+        if (version_ >= shard_answers) put(view.shards);
+    }
+    void put(const broker::Refusal& refusal) {
+        put_members(refusal);
+        if (version_ >= shard_answers) put(refusal.shard);
+    }
+    void put(const broker::Query& query) {
+        put_members(query);
+        if (!query.asked.empty()) put(query.asked);
+    }
+    void put(const engine::AddNode& add) {
+        put_members(add);
+        if (add.copies != ShardId{}) put(add.copies);
     }
     void put(const broker::Attributes& attributes) {
         encode_fixed(attributes, broker::oldest_format, broker::topic_format, out_);
@@ -247,8 +270,9 @@ public:
     void put(const T& all) { put_members(all); }
 
 private:
-    void put_members(const auto& all) {
-        std::apply([&](const auto&... each) { (put(each), ...); }, members(all));
+    void put_members(const auto& all) { put_each(members(all)); }
+    void put_each(const auto& tied) {
+        std::apply([&](const auto&... each) { (put(each), ...); }, tied);
     }
 
     Encoder out_;
@@ -289,6 +313,7 @@ public:
     void get(std::vector<T>& list) {
         for (auto left = in_.varint(); left > 0 && is_good(); --left) get(list.emplace_back());
     }
+    void get(broker::Owners& owners) { broker::FieldReader{in_}.get(owners); }
     template <class T>
     void get(std::optional<T>& value) {
         if (in_.u8() != 0) get(value.emplace());
@@ -342,13 +367,38 @@ public:
         if (version_ >= amazon_answers) get(item.copy);
     }
     void get(broker::NodeEntry& entry) {
-        get_members(entry);
+        get_each(first_members(entry));
         if (version_ >= tenant_answers) entry.name = in_.text();
     }
     void get(broker::NodeView& view) {
-        get_members(view);
+        get_each(first_members(view));
         if (version_ >= digest_answers) get(view.digest);
         if (version_ >= tenant_answers) view.name = in_.text();
+        if (version_ >= shard_answers) get_each(std::tie(view.shard, view.duty));
+    }
+    void get(broker::ClusterView& view) {
+        get_members(view);
+        if (version_ >= shard_answers) get_each(std::tie(view.shards, view.settings));
+    }
+    void get(broker::NamespaceView& view) {
+        get_members(view);
+        if (version_ >= shard_answers) get(view.shards);
+    }
+    void get(broker::Refusal& refusal) {
+        get_members(refusal);
+        if (version_ >= shard_answers) get(refusal.shard);
+    }
+    void get(broker::Query& query) {
+        get_members(query);
+        if (in_.left() == 0) return;
+        get(query.asked);
+        is_good_ &= !query.asked.empty();
+    }
+    void get(engine::AddNode& add) {
+        get_members(add);
+        if (in_.left() == 0) return;
+        get(add.copies);
+        is_good_ &= add.copies != ShardId{};
     }
     void get(broker::Attributes& attributes) {
         decode_fixed(attributes, broker::oldest_format, broker::topic_format, in_);
@@ -380,8 +430,9 @@ public:
     void get(T& all) { get_members(all); }
 
 private:
-    void get_members(auto& all) {
-        std::apply([&](auto&... each) { (get(each), ...); }, members(all));
+    void get_members(auto& all) { get_each(members(all)); }
+    void get_each(const auto& tied) {
+        std::apply([&](auto&... each) { (get(each), ...); }, tied);
     }
 
     Decoder in_;

@@ -21,6 +21,10 @@
 //         the view of a queue counts the messages that wait for a retry
 //     11  which copy of a published message it is; the salt of message ids
 //     12  the view of a node has its name
+//     13  shards: in a refusal, and in the views of nodes, namespaces and the cluster
+//
+// An older leader must be able to read a call. So a member that only shards use ends the call, and
+// is left out unless it is set.
 #pragma once
 
 #include <algorithm>
@@ -37,8 +41,8 @@ namespace cmq::cluster {
 
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
-inline constexpr AnswerVersion tenant_answers{12};
-inline constexpr AnswerVersion newest_answers = tenant_answers;
+inline constexpr AnswerVersion tenant_answers{12}, shard_answers{13};
+inline constexpr AnswerVersion newest_answers = shard_answers;
 
 struct WaitingCall {
     Call call;

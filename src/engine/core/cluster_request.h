@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "broker/cluster.h"
+#include "broker/shards.h"
 
 namespace cmq::engine {
 
@@ -19,11 +20,14 @@ struct AddNode {
     broker::NodeId replaces;  // 0: nobody; else the node that leaves once the new one is in sync
     broker::FormatVersion knows = broker::oldest_format;  // the newest that its program knows
     std::string key = {};  // the digest of its public key; with the same one it may ask again
+    ShardId copies{};      // it makes a backup of that shard; 0: an ordinary node
 };
 
-/// DescribeCluster is answered with broker::ClusterView, the others with Done when the change is
-/// committed (TransferLead: when another leads).
-using ClusterRequest = std::variant<broker::DescribeCluster, AddNode, broker::RemoveNode,
-                                    broker::TransferLead, broker::DrainNode>;
+/// DescribeCluster is answered with broker::ClusterView, DescribeShard with broker::ShardState,
+/// PlanShard with broker::ShardPlan, the others with Done when the change is committed
+/// (TransferLead: when another leads).
+using ClusterRequest =
+    std::variant<broker::DescribeCluster, AddNode, broker::RemoveNode, broker::TransferLead,
+                 broker::DrainNode, broker::DescribeShard, broker::PlanShard>;
 
 }  // namespace cmq::engine

@@ -249,7 +249,7 @@ TEST_SUITE("unit/broker") {
                 std::uint32_t slot = 0;
                 REQUIRE(state.apply({space, Publish{"news", {}, {}, {"x"}}}, now,
                                     LogIndex{damaged.news.index + 1}, slot));
-                (void)state.push_targets();
+                (void)state.take_push_changes(true);
                 for (const auto& each : all) {
                     CAPTURE(each.name);
                     const bool is_queued = each.protocol == Protocol::queue;

@@ -144,7 +144,7 @@ TEST_SUITE("unit/node") {
         CHECK(site.shown().secret == longest);
         CHECK(site.shown().attributes.basic_auth == "me:hunter");
 
-        auto target = site.state->push_targets().at(0);
+        auto target = site.state->take_push_changes(true).at(0);
         target.space = Namespace{2};
         auth::open_secrets(site.keys, target);
         CHECK(is_sealed(target.secret));

@@ -89,7 +89,7 @@ TEST_SUITE("unit/push") {
         World world;
         world.subscribe();
         for (const auto* body : {"1", "2"}) world.publish(body);
-        world.push.hear({true, world.state->push_targets()});
+        world.push.hear({true, world.state->take_push_changes(true)});
         (void)world.state->take_push_changes();
         while (world.attempts.empty()) {
             world.serve_parked();
@@ -101,7 +101,7 @@ TEST_SUITE("unit/push") {
         world.tasks.clear();
         world.push.hear({true, {}});
         CHECK(world.show().queue.in_flight == 2);
-        world.push.hear({true, world.state->push_targets()});
+        world.push.hear({true, world.state->take_push_changes(true)});
         world.live(1s);
         CHECK(world.pushed() == Bodies{"1", "1", "2"});
         CHECK(world.show().queue.in_flight + world.show().queue.ready == 0);
