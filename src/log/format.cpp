@@ -55,12 +55,28 @@ raft::HardState hard_in(Decoder& in) {
     return hard;
 }
 
+void put(Encoder& out, const std::vector<raft::NodeId>& nodes) {
+    out.varint(nodes.size());
+    for (const auto node : nodes) out.varint(node.value);
+}
+
+std::vector<raft::NodeId> nodes_in(Decoder& in) {
+    std::vector<raft::NodeId> nodes;
+    for (auto left = count_in(in); left > 0 && in.ok(); --left) nodes.push_back({in.varint()});
+    return nodes;
+}
+
+/// A configuration that is not plain begins with a list of the node 0, which no voters can be.
 void put(Encoder& out, const raft::Base& base) {
+    const auto& configuration = base.configuration;
     out.varint(base.index.value).varint(base.term.value).u64(base.chain);
-    for (const auto* nodes : {&base.configuration.voters, &base.configuration.learners}) {
-        out.varint(nodes->size());
-        for (const auto node : *nodes) out.varint(node.value);
+    if (!raft::is_plain(configuration)) {
+        put(out, std::vector{raft::NodeId{}});
+        put(out, configuration.incoming);
+        out.varint(configuration.shard.value).varint(configuration.epoch.value);
     }
+    put(out, configuration.voters);
+    put(out, configuration.learners);
 }
 
 raft::Base base_in(Decoder& in) {
@@ -68,8 +84,15 @@ raft::Base base_in(Decoder& in) {
     base.index.value = in.varint();
     base.term.value = in.varint();
     base.chain = in.u64();
-    for (auto* nodes : {&base.configuration.voters, &base.configuration.learners})
-        for (auto left = count_in(in); left > 0 && in.ok(); --left) nodes->push_back({in.varint()});
+    auto& configuration = base.configuration;
+    configuration.voters = nodes_in(in);
+    if (configuration.voters == std::vector{raft::NodeId{}}) {
+        configuration.incoming = nodes_in(in);
+        configuration.shard.value = in.varint();
+        configuration.epoch.value = in.varint();
+        configuration.voters = nodes_in(in);
+    }
+    configuration.learners = nodes_in(in);
     return base;
 }
 

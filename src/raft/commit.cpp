@@ -61,7 +61,8 @@ void commit_to(Step& step, Index index) {
 /// Entries that are not on disk yet stay in memory: they could not be read back for followers.
 void forget_old_entries(State& state) {
     const auto& members = state.configuration();
-    const bool alone = members.voters.size() + members.learners.size() <= 1;
+    const bool alone =
+        members.voters.size() + members.learners.size() + members.incoming.size() <= 1;
     const auto budget = alone ? 0 : state.options.recent_bytes;
     const auto last = std::min(state.commit, state.durable);
     while (state.recent_bytes > budget && state.log.floor() < last) {

@@ -70,6 +70,7 @@ constexpr std::uint64_t terms_ahead_max = std::uint64_t{1} << 32;
 void on(Step& step, const Received& received) {
     const auto& message = received.message;
     if (message.to != step.state.self || message.from == step.state.self) return;
+    if (is_fenced(step.state)) return;
     if (message.term.value > step.state.hard.term.value + terms_ahead_max) return;
     if (message.term > step.state.hard.term && !is_pre_vote(message)) {
         if (disturbs(step, message)) return;
@@ -174,7 +175,7 @@ std::optional<Steady> next_wake(const State& state) {
     if (!state.damaged.empty()) return {};
     if (!state.started || state.commit < state.committed) return Steady::min();
     if (state.role == Role::leader) {
-        if (state.leading.peers.empty()) return {};
+        if (state.leading.peers.empty() && state.leading.incoming.empty()) return {};
         return state.leading.heartbeat_at;
     }
     const bool vote_on_its_way = state.role == Role::candidate && !state.standing.asked;

@@ -15,7 +15,7 @@
 //
 // Files: election.cpp (terms and votes), follower.cpp (appends received), leader.cpp (appends
 // sent), replies.cpp (replies to appends), commit.cpp, reads.cpp, handover.cpp, membership.cpp,
-// snapshot.cpp, copies.cpp (D9).
+// snapshot.cpp, copies.cpp (D9), fork.cpp (logs that divide).
 // Source: Ongaro, "Consensus: Bridging Theory and Practice" (2014); chapters are cited as [n.n].
 #pragma once
 
@@ -87,8 +87,21 @@ struct SnapshotSent {
 struct Complete {
     bool complete = true;
 };
+/// Incoming nodes may get the entries up to here. A node begins to lead with 0.
+struct Feed {
+    Index up_to;
+};
+/// This node's log is committed up to its end, and goes on as that of another group: with these
+/// entries, of which the last is the configuration. Allowed only for a node that is no member, and
+/// has all of its log on disk.
+struct Fork {
+    std::vector<Entry> entries;
+};
+/// This node takes nothing more from any leader until it forks, not even after a restart. Allowed
+/// only for a node that is no member.
+struct Fence {};
 using Input = std::variant<Tick, Propose, Persisted, Received, Loaded, Read, Change, Transfer,
-                           StandBack, Leave, Installed, SnapshotSent, Complete>;
+                           StandBack, Leave, Installed, SnapshotSent, Complete, Feed, Fork, Fence>;
 
 /// Asks for the entries after `previous` from the log on disk, for a follower.
 struct Load {
@@ -125,7 +138,8 @@ Output step(State& state, const Input& input, Steady now);
 /// Whether this node may propose: it leads, the no-op of its term is committed [6.4], and it is not
 /// handing over leadership [3.10].
 bool leads(const State& state);
-NodeId leader(const State& state);  // 0: unknown
+NodeId leader(const State& state);   // 0: unknown
+bool is_fenced(const State& state);  // see Fence
 
 /// Entries up to here are committed, and on as many disks as Options::copies demands: their
 /// proposers may be answered (D9). Never falls while this node leads; 0 while it does not.
@@ -150,8 +164,9 @@ std::vector<NodeId> successors(const State& state, Steady now);
 std::optional<Steady> next_wake(const State& state);
 
 /// Whether the configuration may change to `to`. It may add, remove, promote or demote one node; a
-/// new voter must be a learner that keeps up [4.2.1]. The last change and the no-op of this term
-/// must be committed. errors  unavailable: not now; invalid: never.
+/// new voter must be a learner that keeps up [4.2.1]. Or it changes only the incoming nodes. The
+/// last change and the no-op of this term must be committed.
+/// errors  unavailable: not now; invalid: never.
 Status may_change(const State& state, const Configuration& to);
 /// The configuration in force at `index`, which must not be below the base.
 const Configuration& configuration_at(const State& state, Index index);
@@ -170,7 +185,8 @@ struct GroupStatus {
     NodeId leader;
     Term term;
     Index commit, last, durable, secured;
-    std::vector<PeerStatus> peers;  // this node first; the others only if it leads
+    std::vector<PeerStatus> peers;       // this node first; the others only if it leads
+    std::vector<PeerStatus> incoming{};  // only if it leads
 };
 GroupStatus status(const State& state, Steady now);
 

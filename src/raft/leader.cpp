@@ -20,14 +20,24 @@ bool may_send(const State& state, const Peer& peer) {
     return false;
 }
 
-std::vector<Entry> entries_from(const State& state, Index first) {
+/// The last entry that the peer may get.
+Index last_for(const State& state, const Peer& peer) {
+    const auto last = state.log.last();
+    return peer.is_incoming ? std::min(last, state.leading.feed_limit) : last;
+}
+
+Index commit_for(const State& state, const Peer& peer) {
+    return std::min(state.commit, last_for(state, peer));
+}
+
+std::vector<Entry> entries_between(const State& state, Index first, Index last) {
     std::vector<Entry> entries;
     std::size_t bytes = 0;
-    for (const auto* entry = state.log.find(first); entry; entry = state.log.find(first)) {
+    for (auto index = first; index <= last; index = next(index)) {
+        const auto* entry = state.log.find(index);
         bytes += weight_of(*entry);
         if (!entries.empty() && bytes > state.options.append_bytes_max) break;
         entries.push_back(*entry);
-        first = next(first);
     }
     return entries;
 }
@@ -44,7 +54,8 @@ void ship(Step& step, Peer& peer, Term previous_term, std::vector<Entry> entries
     }
     peer.asked = true;
     send(step, peer.id, state.hard.term,
-         Append{before, previous_term, std::move(entries), state.commit, state.leading.round});
+         Append{before, previous_term, std::move(entries), commit_for(state, peer),
+                state.leading.round});
 }
 
 /// The term of the entry before `peer.next`. Below the base, only the appends in flight tell it.
@@ -56,10 +67,11 @@ std::optional<Term> term_before_next(const State& state, const Peer& peer) {
 
 /// The entries before the first one that is uncommitted or was replaced in our log. The disk may
 /// return replaced entries: an older file still has them, and the new ones are in the active file.
-std::vector<Entry> still_ours(const State& state, const std::vector<Entry>& entries) {
+std::vector<Entry> still_ours(const State& state, const Peer& peer,
+                              const std::vector<Entry>& entries) {
     const auto replaced = std::ranges::find_if(entries, [&](const Entry& entry) {
         const auto ours = state.log.term_at(entry.index);
-        return entry.index > state.commit || (ours && *ours != entry.term);
+        return entry.index > commit_for(state, peer) || (ours && *ours != entry.term);
     });
     return {entries.begin(), replaced};
 }
@@ -102,7 +114,8 @@ void stop_leading(Step& step) {
 void lead_on(Step& step) {
     auto& state = step.state;
     auto& leading = state.leading;
-    if (leading.peers.empty() || step.now < leading.heartbeat_at) return;
+    const bool is_alone = leading.peers.empty() && leading.incoming.empty();
+    if (is_alone || step.now < leading.heartbeat_at) return;
     if (!has_quorum(step)) return become_follower(step, state.hard.term, NodeId{});
     leading.heartbeat_at = step.now + state.options.heartbeat;
     if (leading.handover && step.now >= leading.handover->until) leading.handover.reset();
@@ -123,6 +136,7 @@ void broadcast(Step& step) {
     auto& leading = step.state.leading;
     ++leading.round;
     for (auto& peer : leading.peers) heartbeat(step, peer);
+    for (auto& peer : leading.incoming) heartbeat(step, peer);
     confirm_reads(step);
 }
 
@@ -134,17 +148,18 @@ void heartbeat(Step& step, Peer& peer) {
     const auto before = known ? previous(peer.next) : Index{};
     const auto term = known.value_or(Term{});
     send(step, peer.id, state.hard.term,
-         Append{before, term, {}, state.commit, state.leading.round});
+         Append{before, term, {}, commit_for(state, peer), state.leading.round});
     if (!known) peer.asked = false;
     feed(step, peer);
 }
 
 void feed(Step& step, Peer& peer) {
     const auto& state = step.state;
-    while (peer.next <= state.log.last() && may_send(state, peer)) {
+    const auto last = last_for(state, peer);
+    while (peer.next <= last && may_send(state, peer)) {
         const auto before = previous(peer.next);
         if (state.log.find(peer.next)) {
-            ship(step, peer, *state.log.term_at(before), entries_from(state, peer.next));
+            ship(step, peer, *state.log.term_at(before), entries_between(state, peer.next, last));
             continue;
         }
         peer.loading = true;
@@ -161,7 +176,7 @@ void on(Step& step, const Loaded& loaded) {
     if (!peer || !std::exchange(peer->loading, false)) return;
     if (loaded.previous != previous(peer->next)) return feed(step, *peer);
     if (loaded.gone) return ask_snapshot(step, *peer);
-    auto entries = still_ours(step.state, loaded.entries);
+    auto entries = still_ours(step.state, *peer, loaded.entries);
     if (entries.empty()) return;  // the next heartbeat asks again
     CMQ_CHECK(entries.front().index == peer->next);
     if (may_send(step.state, *peer)) ship(step, *peer, loaded.previous_term, std::move(entries));
@@ -171,11 +186,15 @@ void on(Step& step, const Loaded& loaded) {
 Peer* find_peer(State& state, NodeId node) {
     for (auto& peer : state.leading.peers)
         if (peer.id == node) return &peer;
+    for (auto& peer : state.leading.incoming)
+        if (peer.id == node) return &peer;
     return nullptr;
 }
 
 const Peer* find_peer(const State& state, NodeId node) {
     for (const auto& peer : state.leading.peers)
+        if (peer.id == node) return &peer;
+    for (const auto& peer : state.leading.incoming)
         if (peer.id == node) return &peer;
     return nullptr;
 }

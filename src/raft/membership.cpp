@@ -25,6 +25,12 @@ std::vector<NodeId> all_of(const Configuration& a, const Configuration& b) {
 /// Majorities before and after one step have a node in common; those of two steps may not [4.1].
 Status check_single_step(const State& state, const Configuration& to) {
     const auto& from = state.configuration();
+    if (to.shard != from.shard || to.epoch != from.epoch)
+        return fail(Code::invalid, "a group keeps its shard and its epoch");
+    if (to.incoming != from.incoming) {
+        if (to.voters == from.voters && to.learners == from.learners) return {};
+        return fail(Code::invalid, "incoming nodes and members change separately");
+    }
     NodeId changed;
     for (const auto node : all_of(from, to)) {
         if (part_of(from, node) == part_of(to, node)) continue;
@@ -52,6 +58,22 @@ Status check_settled(const State& state) {
         !planted(state, Planted::two_changes_at_once))
         return fail(Code::unavailable, "the last change is not committed yet, try again");
     return {};
+}
+
+/// The peers for `nodes`. Those that remain keep their state.
+std::vector<Peer> peers_for(const State& state, const std::vector<NodeId>& nodes, Steady now) {
+    std::vector<Peer> peers;
+    for (const auto node : nodes) {
+        if (node == state.self) continue;
+        const auto* known = find_peer(state, node);
+        auto& peer = peers.emplace_back(known ? *known : Peer{});
+        peer.is_incoming = is_incoming(state.configuration(), node);
+        if (known) continue;
+        peer.id = node;
+        peer.next = next(state.log.last());
+        peer.heard = now;
+    }
+    return peers;
 }
 
 }  // namespace
@@ -82,20 +104,10 @@ void roll_back_configurations(State& state, Index from) {
     while (all.size() > 1 && all.back().first >= from) all.pop_back();
 }
 
-/// Rebuilds the list of peers. Those that remain keep their state.
 void update_peers(State& state, Steady now) {
-    std::vector<Peer> peers;
     const auto& configuration = state.configuration();
-    for (const auto node : all_of(configuration, configuration)) {
-        if (node == state.self) continue;
-        const auto* known = find_peer(state, node);
-        auto& peer = peers.emplace_back(known ? *known : Peer{});
-        if (known) continue;
-        peer.id = node;
-        peer.next = next(state.log.last());
-        peer.heard = now;
-    }
-    state.leading.peers = std::move(peers);
+    state.leading.peers = peers_for(state, all_of(configuration, configuration), now);
+    state.leading.incoming = peers_for(state, configuration.incoming, now);
 }
 
 const Configuration& configuration_at(const State& state, Index index) {

@@ -86,13 +86,18 @@ void on(Step& step, const Installed& installed);
 void on(Step& step, const SnapshotSent& sent);
 void ask_snapshot(Step& step, Peer& peer);
 
+// fork.cpp
+void on(Step& step, const Feed& feeding);
+void on(Step& step, const Fork& fork);
+void on(Step& step, const Fence&);
+
 // copies.cpp
 void judge_copies(Step& step);             // at each heartbeat
 void review_copy(Step& step, Peer& peer);  // at each reply of `peer`
 void advance_secured(State& state);
 bool keeps_up(const Peer& peer);
 
-// A leader's record of another node; null if there is none.
+// A leader's record of another node, member or incoming; null if there is none.
 Peer* find_peer(State& state, NodeId node);
 const Peer* find_peer(const State& state, NodeId node);
 

@@ -42,6 +42,7 @@ struct Peer {
     std::uint64_t round = 0;  // the latest that it repeated
     bool complete = false;    // see AppendReply
     bool stands_back = false;
+    bool is_incoming = false;  // see Configuration
 
     Copy copy = Copy::out;
     Steady keeps_up_since = Steady::max();  // max: it does not keep up

@@ -71,6 +71,7 @@ void on(Step& step, const Message& message, const AppendReply& reply) {
     note_hearing(*peer, reply, step.now);
     reply.accepted ? accepted(state, *peer, reply) : refused(state, *peer, reply);
     feed(step, *peer);
+    if (peer->is_incoming) return;
     review_copy(step, *peer);
     confirm_reads(step);
     advance_commit(step);  // this node may stop leading here

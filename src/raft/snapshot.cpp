@@ -37,7 +37,7 @@ void weigh_recent(State& state) {
 void on(Step& step, const Installed& installed) {
     auto& state = step.state;
     const auto& base = installed.base;
-    if (installed.term < state.hard.term || state.role == Role::leader) return;
+    if (installed.term < state.hard.term || state.role == Role::leader || is_fenced(state)) return;
     if (installed.term > state.hard.term) become_follower(step, installed.term, installed.from);
     if (base.index <= state.committed && !planted(state, Planted::snapshot_goes_back)) return;
     const auto chain = state.log.chain_at(base.index);

@@ -90,6 +90,8 @@ struct Leading {
     Peer own;  // our own disk, judged as a copy like those of the peers; only that part is used
     bool outpaced = false;  // as of the last heartbeat
     Index secured;
+    std::vector<Peer> incoming{};  // get entries like `peers`, and count for nothing
+    Index feed_limit{};            // the last entry that they may get
 };
 
 struct State {

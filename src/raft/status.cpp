@@ -17,6 +17,11 @@ GroupStatus status(const State& state, Steady now) {
                                peer.copy == Peer::Copy::in, peer.complete,
                                now - peer.heard < state.options.election});
     }
+    for (const auto& peer : state.leading.incoming) {
+        group.incoming.push_back({peer.id, peer.match, false, false,
+                                  peer.complete && !peer.snapshot_asked,
+                                  now - peer.heard < state.options.election});
+    }
     return group;
 }
 

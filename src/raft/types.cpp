@@ -7,7 +7,7 @@
 namespace cmq::raft {
 namespace {
 
-constexpr std::uint8_t configuration_version = 1;
+constexpr std::uint8_t plain_version = 1, sharded_version = 2;
 
 void put(Encoder& out, const std::vector<NodeId>& nodes) {
     out.varint(nodes.size());
@@ -39,40 +39,66 @@ bool is_member(const Configuration& configuration, NodeId node) {
            std::ranges::find(configuration.learners, node) != configuration.learners.end();
 }
 
+bool is_incoming(const Configuration& configuration, NodeId node) {
+    return std::ranges::find(configuration.incoming, node) != configuration.incoming.end();
+}
+
+bool is_plain(const Configuration& configuration) {
+    return configuration.incoming.empty() && configuration.shard == ShardId{1} &&
+           configuration.epoch == ShardEpoch{};
+}
+
 std::size_t majority_of(const Configuration& configuration) {
     return configuration.voters.size() / 2 + 1;
 }
 
 Status check(const Configuration& configuration) {
-    const auto& [voters, learners] = configuration;
+    const auto& [voters, learners, incoming, shard, epoch] = configuration;
     if (voters.empty()) return fail(Code::invalid, "a group needs a voter");
     if (voters.size() > voters_max) return fail(Code::invalid, "too many voters");
-    if (voters.size() + learners.size() > members_max) return fail(Code::invalid, "too many nodes");
+    if (voters.size() + learners.size() + incoming.size() > members_max)
+        return fail(Code::invalid, "too many nodes");
     if (!rising(voters) || !rising(learners))
         return fail(Code::invalid, "voters and learners are given in rising order");
     if (is_member(configuration, NodeId{})) return fail(Code::invalid, "no node has the number 0");
     for (const auto learner : learners)
         if (is_voter(configuration, learner))
             return fail(Code::invalid, "a node is voter or learner, not both");
+    if (!rising(incoming)) return fail(Code::invalid, "incoming nodes are given in rising order");
+    for (const auto node : incoming)
+        if (node == NodeId{} || is_member(configuration, node))
+            return fail(Code::invalid, "an incoming node has a number, and is no member");
+    if (shard == ShardId{}) return fail(Code::invalid, "no shard has the number 0");
     return {};
 }
 
 std::string encode(const Configuration& configuration) {
     std::string payload;
     Encoder out(payload);
-    out.u8(configuration_version);
+    out.u8(is_plain(configuration) ? plain_version : sharded_version);
     put(out, configuration.voters);
     put(out, configuration.learners);
+    if (is_plain(configuration)) return payload;
+    put(out, configuration.incoming);
+    out.varint(configuration.shard.value).varint(configuration.epoch.value);
     return payload;
 }
 
 Result<Configuration> decode_configuration(std::string_view payload) {
     Decoder in(payload);
-    if (in.u8() != configuration_version)
+    const auto version = in.u8();
+    if (version != plain_version && version != sharded_version)
         return fail(Code::corrupt, "configuration: written by another version");
     Configuration configuration;
     configuration.voters = nodes_in(in);
     configuration.learners = nodes_in(in);
+    if (version == sharded_version) {
+        configuration.incoming = nodes_in(in);
+        configuration.shard.value = in.varint();
+        configuration.epoch.value = in.varint();
+        if (is_plain(configuration))
+            return fail(Code::corrupt, "configuration: written by another version");
+    }
     if (!in.done()) return fail(Code::corrupt, "configuration: does not end where it should");
     if (const auto good = check(configuration); !good)
         return fail(Code::corrupt, "configuration: " + good.error().message);

@@ -46,16 +46,25 @@ struct HardState {
 struct Configuration {
     std::vector<NodeId> voters;
     std::vector<NodeId> learners;
+    /// Nodes that copy the log to found another shard with it. They are no members: they never
+    /// vote, lead or count as copies, and get entries only as far as raft::Feed allows.
+    std::vector<NodeId> incoming{};
+    ShardId shard{1};
+    ShardEpoch epoch{};
     friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 inline constexpr std::size_t voters_max = 9;
-inline constexpr std::size_t members_max = 64;  // voters and learners
+inline constexpr std::size_t members_max = 64;  // voters, learners and incoming nodes
 
 bool is_voter(const Configuration& configuration, NodeId node);
 bool is_member(const Configuration& configuration, NodeId node);
+bool is_incoming(const Configuration& configuration, NodeId node);
 std::size_t majority_of(const Configuration& configuration);
+/// Whether it has nothing but voters and learners, so that releases without shards can read it.
+bool is_plain(const Configuration& configuration);
 
 /// The payload of a Kind::configuration entry: u8 version | count, voters | count, learners.
+/// Unless it is plain, the version is 2, and these follow: count, incoming | shard | epoch.
 std::string encode(const Configuration& configuration);
 /// errors  corrupt: not what `encode` wrote, or not sorted, or more than members_max.
 Result<Configuration> decode_configuration(std::string_view payload);
