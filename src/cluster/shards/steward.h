@@ -5,6 +5,7 @@
 
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "base/clock.h"
 #include "broker/reply.h"
@@ -21,6 +22,21 @@ struct HeardReport {
 
 /// The latest of each node, since this node began to lead the first shard.
 using Reports = std::map<NodeId, HeardReport>;
+
+/// An older report is not acted on.
+inline constexpr std::chrono::seconds report_lifetime{5};
+
+/// Returns the recent report of each shard that has a leader. They point into `reports`.
+std::map<ShardId, const broker::ShardReport*> leader_reports(const broker::DirectoryCopy& directory,
+                                                             const Reports& reports, Steady now);
+
+/// Returns the spares that have reported recently, by id. They point into `directory`.
+std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& directory,
+                                                   const Reports& reports, Steady now);
+
+/// Whether a node is taking the place of another in `shard` or is leaving it, or the shard has too
+/// few or too many replicas.
+bool is_healing(const broker::DirectoryCopy& directory, ShardId shard);
 
 /// Records what shards report (splits, epochs, removals, closed namespaces), then heals, then
 /// spreads over zones, then sheds surplus replicas. Nothing: all is as it should be, or must wait.

@@ -12,7 +12,7 @@
 namespace cmq::engine {
 
 /// A new node whose token was checked. Answered with broker::NodeAdded once the directory has it
-/// and it is a learner of the group.
+/// and, unless nodes have posts (broker/shards.h), it is a learner of the group.
 struct AddNode {
     std::string token;  // its id, 16 bytes
     Stamp token_expires;

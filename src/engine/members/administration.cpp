@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "broker/shards/shard_view.h"
+#include "engine/members/posts.h"
 
 namespace cmq::engine {
 namespace {
@@ -25,6 +27,29 @@ std::string text_of(const std::vector<raft::NodeId>& nodes) {
 
 broker::SetNode command_for(const broker::NodeEntry& row) {
     return {row.node, row.peer_address, row.endpoint, row.zone, row.key, row.name};
+}
+
+/// A founder is needed until its shard is live or abandoned. A replica of another shard leaves that
+/// one first; the request then comes to the first shard with `force`.
+bool must_stay_listed(const broker::ShardView& shard, const broker::RemoveNode& remove) {
+    const auto& layout = shard.layout();
+    const auto post = post_of(layout, remove.node);
+    if (post.duty == broker::Duty::replica) return post.shard != shard.id() && !remove.force;
+    const auto entry = layout.shards.find(post.shard);
+    return post.duty == broker::Duty::incoming && entry != layout.shards.end() &&
+           entry->second.parent != ShardId{};
+}
+
+/// Nothing joins or leaves while the state may be behind the configuration: a new shard's first
+/// leader has its parent's state until it has applied the fork.
+Postings present_postings(const GroupContext& group, const raft::State& raft,
+                          const std::vector<Member>& members) {
+    const auto shard = group.state.shard();
+    const bool is_current = group.applied.index >= raft.leading.term_start &&
+                            !shard.is_recovering() &&
+                            knows_epoch(shard.layout(), shard.id(), shard.epoch());
+    if (!is_current) return {};
+    return postings_of(shard.layout(), group.state.nodes(), shard.id(), members);
 }
 
 }  // namespace
@@ -58,10 +83,12 @@ void Administration::begin(const broker::DescribeCluster&, const Continuation& d
 }
 
 void Administration::begin(const AddNode& add, const Continuation& done) {
-    const broker::AddNode row{add.token, add.token_expires, add.peer_address, add.endpoint,
-                              add.zone,  add.replaces,      add.knows,        add.key};
+    const broker::AddNode row{add.token,    add.token_expires, add.peer_address,
+                              add.endpoint, add.zone,          add.replaces,
+                              add.knows,    add.key,           add.copies};
     const auto added = [this, done](broker::Answer answer) {
-        if (!answer.outcome) return done(std::move(answer));
+        const bool has_post = group_.state.shard().layout().settings.replicas != 0;
+        if (!answer.outcome || has_post) return done(std::move(answer));
         const auto node = std::get<broker::NodeAdded>(*answer.outcome).node;
         const auto changed = [done, answer](const broker::Answer& change) {
             done(change.outcome ? answer : change);
@@ -76,6 +103,8 @@ void Administration::begin(const broker::RemoveNode& remove, const Continuation&
     const auto cluster = cluster_view();
     if (std::ranges::find(cluster.nodes, remove.node, &broker::NodeView::id) == cluster.nodes.end())
         return commands_.refuse(done, broker::Reason::node_missing);
+    if (must_stay_listed(group_.state.shard(), remove))
+        return commands_.refuse(done, broker::Reason::change_under_way);
     if (!remove.force && broker::would_leave_one_zone(cluster, remove.node))
         return commands_.refuse(done, broker::Reason::one_zone);
     membership_.ask(
@@ -192,6 +221,9 @@ GroupView Administration::group_view() const {
         member->is_copier = node.endpoint == copier_endpoint;
         member->zone = node.zone;
     }
+    if (group_.state.shard().layout().settings.replicas == 0) return view;
+    view.directory.clear();
+    view.postings = present_postings(group_, raft, view.members);
     return view;
 }
 
@@ -213,7 +245,10 @@ void Administration::make(const raft::Change& change) {
 
 void Administration::make(const raft::Transfer& transfer) { consensus_.step(transfer); }
 
+/// Only the first shard writes the directory: whoever asked another one goes on to it.
 void Administration::make(Forget forget) {
+    if (group_.state.shard().id() != broker::first_shard)
+        return make(Settled{std::move(forget.done), {}});
     const broker::DropNode drop{forget.node};
     commands_.enqueue(broker::Command{{}, drop}, Origin{std::move(forget.done), {}, 0});
 }
@@ -245,6 +280,9 @@ broker::NodeView Administration::view_of(const broker::NodeEntry& node,
     view.zone = node.zone;
     view.name = node.name;
     const auto id = node.node;
+    const auto post = post_of(group_.state.shard().layout(), id);
+    view.shard = post.shard;
+    view.duty = post.duty;
     const bool is_self = id == consensus_.raft().self;
     if (const auto knows = group_.formats.known_by(id)) view.knows = *knows;
     if (is_self) view.knows = group_.options.newest_format;

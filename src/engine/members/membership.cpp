@@ -143,6 +143,7 @@ std::optional<Move> Membership::next(const GroupView& view) {
     if (!lets_lead() && !is_certain(view)) return {};
     auto move = serve(view);
     const auto leaving = this->leaving(view);
+    if (!move) move = take_in(view);
     if (!move) move = change_votes(view, leaving);
     if (!move) move = let_go(view, leaving);
     if (move) look_at_ = {};
@@ -180,6 +181,7 @@ std::optional<Move> Membership::serve_removal(const GroupView& view) {
     const auto* node = find(view, request.node);
     if (!node) {
         Forget forget{request.node, std::move(requests_.front().done)};
+        if (view.postings) removed_[forget.node] = view.now;
         requests_.pop_front();
         return forget;
     }
@@ -198,6 +200,19 @@ std::optional<Move> Membership::serve_removal(const GroupView& view) {
         leads ? broker::Reason::no_successor : broker::Reason::change_under_way, {}});
 }
 
+/// A node that was removed on request keeps its post until the directory drops it. If that does not
+/// follow, it becomes a member again.
+std::optional<Move> Membership::take_in(const GroupView& view) {
+    if (!view.postings) return {};
+    std::erase_if(removed_,
+                  [&](const auto& removal) { return view.now - removal.second >= unfinished_max; });
+    for (const auto node : view.postings->joining) {
+        auto wanted = with_learner(configuration_of(view), node);
+        if (!removed_.contains(node) && raft::check(wanted)) return raft::Change{std::move(wanted)};
+    }
+    return {};
+}
+
 Settled Membership::settle(std::optional<broker::Refusal> refusal) {
     Settled settled{std::move(requests_.front().done), std::move(refusal)};
     requests_.pop_front();
@@ -209,13 +224,16 @@ Settled Membership::settle(std::optional<broker::Refusal> refusal) {
 Nodes Membership::leaving(const GroupView& view) const {
     Nodes all;
     for (const auto& member : view.members) {
-        const bool removed = !requests_.empty() && requests_.front().node == member.id &&
-                             requests_.front().kind == Request::Kind::remove &&
-                             missing_without(view, member).empty();
+        const bool is_asked = !requests_.empty() && requests_.front().node == member.id &&
+                              requests_.front().kind == Request::Kind::remove;
+        const bool is_posted = view.postings && contains(view.postings->leaving, member.id);
+        const bool removed = (is_asked || is_posted) && missing_without(view, member).empty();
         const bool replaced = std::ranges::any_of(view.members, [&](const Member& other) {
             return succeeds(other.id, member.id) && is_well(other);
         });
-        const bool abandoned = member.is_copier && member.silent >= copier_patience;
+        // With posts it would be added again, so it leaves the directory first.
+        const bool abandoned =
+            !view.postings && member.is_copier && member.silent >= copier_patience;
         if (removed || replaced || abandoned) all.push_back(member.id);
     }
     return all;

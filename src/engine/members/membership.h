@@ -75,12 +75,19 @@ struct Member {
 };
 bool is_well(const Member& member);
 
+/// How a shard's members differ from what its layout says (engine/members/posts.h).
+struct Postings {
+    std::vector<raft::NodeId> joining{}, leaving{};
+};
+
 struct GroupView {
     raft::NodeId leader;  // whose view it is
     std::vector<Member> members;
     std::vector<raft::NodeId> directory;
     bool all_vote = false;
     Steady now;
+    /// Set once nodes have posts. Then `directory` is empty: the first shard's leader tidies it.
+    std::optional<Postings> postings{};
 };
 
 /// Removes a node that is no longer a member from the directory. Then `done` is answered.
@@ -130,6 +137,7 @@ private:
 
     std::optional<Move> serve(const GroupView& view);
     std::optional<Move> serve_removal(const GroupView& view);
+    std::optional<Move> take_in(const GroupView& view);
     Settled settle(std::optional<broker::Refusal> refusal);
     bool is_certain(const GroupView& view);
     Nodes leaving(const GroupView& view) const;
@@ -142,6 +150,7 @@ private:
     raft::NodeId successor_;  // that is to lead, until successor_until_
     Steady successor_until_;
     std::map<raft::NodeId, Steady> left_over_;  // only in the directory, since then
+    std::map<raft::NodeId, Steady> removed_;    // on request, at that time
     Steady look_at_;
     Steady hand_over_at_;
     std::chrono::seconds hand_over_pause_{0};
