@@ -247,7 +247,7 @@ analyse: $(libraries).cflags
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp
+fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp | $(libraries).cflags

@@ -3,12 +3,15 @@
 //
 //     every node                  reports, and keeps its copy of the directory
 //     each shard's leader         adopts that copy; runs the Courier, and a Recovery
-//     the first shard's leader    collects the reports, and runs the Steward
+//     the first shard's leader    runs the Coordinator, which collects the reports
+//
+// It does nothing until its own state has a copy, or the first shard's leader asks for a report.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "cluster/shards/steward.h"
 #include "cluster/shards/surroundings.h"
@@ -33,6 +36,15 @@ public:
 
     const SharedDirectory& directory() const;  // the newest; it never goes back
     const Reports& reports() const;            // empty unless this node leads the first shard
+    std::vector<NodeId> awaited() const;       // see Recovery
+
+    /// What this node has heard in answer to its reports.
+    struct Contact {
+        bool reaches_leader = false;  // of any shard, lately
+        bool misses_first = false;    // the first shard's leader has not answered for seconds
+        bool is_replicated = false;   // see ReportAnswer; it stays true
+    };
+    Contact contact() const;
 
 private:
     struct Parts;

@@ -18,6 +18,8 @@ struct HeardReport {
     Steady at{};
     Steady well_since{};                 // it has reported without a gap since then
     std::optional<Steady> busy_since{};  // its shard has been above ScaleSettings::split_at_load
+    std::optional<Steady>
+        trimmed_since{};  // it has reported its latest split as trimmed since then
 };
 
 /// The latest of each node, since this node began to lead the first shard.

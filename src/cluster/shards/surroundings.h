@@ -30,6 +30,7 @@ struct ReportAnswer {
     NodeId leader{};  // of the first shard, as far as the answering node knows
     std::optional<broker::DirectoryChange> change{};  // any node that has a newer copy gives it
     std::map<ShardId, NodeId> leaders{};              // hints for routing
+    bool is_replicated = false;  // a majority of the first shard's replicas is in sync
 };
 
 /// From a repaired shard. A node that answers has recorded `epoch`, and refuses orders to fork from
@@ -46,8 +47,9 @@ struct CensusAnswer {
     broker::DirectoryChange directory{};  // complete
 };
 
-using ShardCall = std::variant<broker::NodeReport, DirectoryNews, Census>;
-using ShardAnswer = std::variant<ReportAnswer, CensusAnswer>;
+/// Only a leader answers DescribeShard, with ShardState. New alternatives go last.
+using ShardCall = std::variant<broker::NodeReport, DirectoryNews, Census, broker::DescribeShard>;
+using ShardAnswer = std::variant<ReportAnswer, CensusAnswer, broker::ShardState>;
 
 std::string encode(const ShardCall& call);
 std::string encode(const ShardAnswer& answer);
@@ -89,6 +91,9 @@ public:
     virtual void found_shard(engine::ForkOrder order) = 0;  // on this node's empty log
     /// This node is released: it gets a new incarnation, erases its data, and goes on as a spare.
     virtual void renew() = 0;
+    /// Makes this incoming node ignore epochs of its parent before `repaired`, unless it has
+    /// forked. `local` is current when `done` is called with true; false: it could not be done now.
+    virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };
 
 }  // namespace cmq::cluster
