@@ -280,7 +280,8 @@ struct PutFields {
     void operator()(const DeliverOutbox& command) const {
         FieldWriter{tag(tag_deliver_outbox).text(command.queue).varint(command.outbox)}.put(
             command.messages);
-        put(out.text(command.block).u8(command.ends), command.bodies);
+        out.text(command.block).u8(command.ends).varint(command.after).text(command.source);
+        put(out.u8(static_cast<std::uint8_t>(command.intake)), command.bodies);
     }
 };
 
@@ -729,6 +730,9 @@ Result<Action> get_deliver_outbox(Decoder& in) {
     command.block = in.text();
     CMQ_TRY(decode_properties(command.block));
     command.ends = in.u8() != 0;
+    command.after = in.varint();
+    command.source = in.text();
+    command.intake = static_cast<Intake>(in.u8());
     command.bodies = get_texts(in);
     return Action{std::move(command)};
 }

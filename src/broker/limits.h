@@ -84,7 +84,10 @@ inline constexpr std::size_t webhook_header_bytes_max = 8'192;  // all lines tog
 inline constexpr std::size_t basic_auth_bytes_max = 1'024;
 inline constexpr std::size_t content_type_bytes_max = 256;
 inline constexpr std::size_t stream_source_bytes_max = 200;
-inline constexpr std::size_t streams_max = 1'000;      // per queue; long silent ones do not count
+inline constexpr std::size_t streams_max = 1'000;  // per queue; long silent ones do not count
+/// In the outbox of a subscription or schedule. Further ones wait under the subscription's limits.
+inline constexpr std::int64_t outbox_backlog_max = 10'000;
+inline constexpr std::size_t outbox_read_max = 512;    // messages that are delivered at once
 inline constexpr std::size_t failure_bytes_max = 200;  // kept of what an endpoint answered
 inline constexpr std::size_t reason_bytes_max = 128;   // why a consumer failed with a message
 inline constexpr std::size_t selected_max = 100;       // messages that one request names by id

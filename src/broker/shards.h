@@ -258,18 +258,29 @@ struct OutboxMessage {
     std::string origin_reason{};
 };
 
+/// Which of its rules a target applies. A dead letter always counts as moved.
+enum class Intake : std::uint8_t {
+    moved = 0,        // it only needs room
+    new_message = 1,  // published or scheduled: the target's delay and size limit apply
+    envelope = 2,     // the same, but the size of what it wraps is not known
+};
+
 /// Puts messages of an outbox into their target, and skips those that it has taken before. All have
-/// the same properties. The answer is Moved: `next` is the first position not taken.
+/// the same properties. The answer is Moved: `next` is the first position not taken. A refusal by
+/// the state means that the target has all earlier messages, and does not take the first of these.
 struct DeliverOutbox {
     std::string_view queue{};
     std::uint64_t outbox = 0;  // its queue id
     std::vector<OutboxMessage> messages{};
     std::vector<std::string_view> bodies{};
-    std::string_view block{};  // their properties, as they lie in the log
-    bool ends = false;         // the outbox is gone: its position may be forgotten in time
+    std::string_view block{};   // their properties, as they lie in the log
+    bool ends = false;          // the outbox is gone: its position may be forgotten in time
+    std::uint64_t after = 0;    // nothing is taken unless this position was; 0: none is needed
+    std::string_view source{};  // its name, for the trace
+    Intake intake = Intake::moved;
     Traits traits() const {
         return Traits(shard_format, Repetition::harmless, Issuer::client, Cost::free,
-                      Effect::enqueues, queue, {&bodies, block}, Role::cluster_operator);
+                      Effect::uses_ids, queue, {&bodies, block}, Role::cluster_operator);
     }
 };
 
@@ -278,7 +289,14 @@ struct ConfirmOutbox {
     std::uint64_t outbox = 0;
     std::uint64_t next = 0;
     bool is_target_missing = false;  // then those go that the link would drop within a shard
-    Traits traits() const { return leader_traits(); }
+    bool is_target_full = false;
+    std::uint64_t last_read = 0;  // the target was missing after this position had been read
+    std::string refusal{};        // why the message at `next` will never be taken; empty: it may
+    Traits traits() const {
+        auto its = leader_traits();
+        its.effect = Effect::uses_ids;
+        return its;
+    }
 };
 
 // Queries and requests, with their answers.
@@ -290,10 +308,11 @@ struct ReadOutbox {
 
 struct OutboxView {
     std::uint64_t id = 0;
-    Namespace space{};
+    Namespace space{};  // of the target
     std::string source{}, target{};
     std::uint64_t waiting = 0;
     bool is_orphan = false;  // its source is gone
+    Intake intake = Intake::moved;
 };
 
 /// A name that could depart, for choose_departure.

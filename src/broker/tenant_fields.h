@@ -167,7 +167,8 @@ auto members(MaybeConst<OutboxMessage> auto& v) {
                     v.origin_reason);
 }
 auto members(MaybeConst<ConfirmOutbox> auto& v) {
-    return std::tie(v.outbox, v.next, v.is_target_missing);
+    return std::tie(v.outbox, v.next, v.is_target_missing, v.is_target_full, v.last_read,
+                    v.refusal);
 }
 
 auto members(MaybeConst<ReadOutbox> auto& v) { return std::tie(v.outbox); }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
@@ -56,7 +57,8 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         finish(core.store, queue, held, Fate::gone);
         return true;
     }
-    auto* to = core.find(space_of(queue.space, Kind::queue), queue.attributes.dead_letters);
+    const auto& target = queue.attributes.dead_letters;
+    auto* to = way_to(core, queue, space_of(queue.space, Kind::queue), target);
     if (!to || !takes(*to, group_of(core.store, queue, held.sequence()))) return false;
     const bool was_full = !has_room(queue, 1);
     ++core.dead_letters;
@@ -64,7 +66,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         core.topics.count_dead_letter(*subscription);
         core.wake(queue);  // It may have held up others.
     }
-    core.track(queue, held.stored.id, Happening::dead, "to ", to->name, ": ", why);
+    core.track(queue, held.stored.id, Happening::dead, "to ", target, ": ", why);
     Origin origin{queue.name, held.stored.born, held.receives};
     if (held.reason)
         origin.reason = *held.reason;
@@ -132,6 +134,13 @@ Queue* way_back(Core& core, const Queue& queue, const Origin& origin, const Righ
     return permits(rights, Verb::send, origin.queue) ? source_of(core, queue, origin) : nullptr;
 }
 
+/// Redrives a message. In an outbox it keeps its origin, as it returns if the target is missing.
+void redrive_to(Core& core, Queue& queue, Held& held, Queue& to,
+                const std::shared_ptr<const Origin>& origin) {
+    core.track(queue, held.stored.id, Happening::redriven, "to ", destination_of(to));
+    core.move(queue, held, to, core.clock, is_outbox(to) ? origin : nullptr);
+}
+
 bool is_selection(const std::vector<Selected>& messages) {
     return !messages.empty() && messages.size() <= selected_max;
 }
@@ -161,7 +170,7 @@ bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now) {
 
 Queue* source_of(Core& core, const Queue& queue, const Origin& origin) {
     const auto kind = is_queue_name(origin.queue) ? Kind::queue : Kind::subscription;
-    return core.find(space_of(queue.space, kind), origin.queue);
+    return way_to(core, queue, space_of(queue.space, kind), origin.queue);
 }
 
 void Core::set_attributes(Queue& queue, const Attributes& attributes) {
@@ -188,7 +197,7 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     const auto member = block.member(sequence);
     const auto size = static_cast<std::uint32_t>(block.bytes_of(block.bit(sequence)));
     const std::size_t sizes = format >= tenant_format ? 1 : 0;
-    track(to, held.stored.id, Happening::arrived, "from ", from.name);
+    track(to, held.stored.id, Happening::arrived, "from ", destination_of(from));
     put(*this, to,
         {1,
          {held.stored.body, id, now},
@@ -369,7 +378,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     if (kind_of(context.space) == Kind::subscription && core.format < jobs_format)
         return refuse(Reason::format_too_old);
     const auto queues = space_of(context.space, Kind::queue);
-    auto* chosen = command.to.empty() ? nullptr : core.find(queues, command.to);
+    auto* chosen = command.to.empty() ? nullptr : way_to(core, queue, queues, command.to);
     if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
     if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
     const bool was_full = !has_room(queue, 1);
@@ -387,7 +396,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         auto* to = chosen || !origin ? chosen : way_back(core, queue, *origin, rights);
         const auto group = group_of(core.store, queue, sequence);
         if (to && !takes(*to, group)) {
-            moved.full = to->name;
+            moved.full = destination_of(*to);
             break;
         }
         // A message stays while earlier ones of its group are left.
@@ -397,8 +406,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
         if (!to) ++moved.left_alone;
         if (!held) continue;
-        core.track(queue, held->stored.id, Happening::redriven, "to ", to->name);
-        core.move(queue, *held, *to, context.now);
+        redrive_to(core, queue, *held, *to, origin);
         ++moved.count;
     }
     if (next_block(queue, sequence / block_messages) && sequence < queue.next)
@@ -445,11 +453,10 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
             continue;
         }
         if (!takes(*to, group_of(core.store, queue, sequence))) {
-            moved.full = to->name;
+            moved.full = destination_of(*to);
             break;
         }
-        core.track(queue, selected.id, Happening::redriven, "to ", to->name);
-        core.move(queue, take_selected(core.store, queue, selected), *to, context.now);
+        redrive_to(core, queue, take_selected(core.store, queue, selected), *to, origin);
         ++moved.count;
     }
     after_removal(core, queue, was_full);

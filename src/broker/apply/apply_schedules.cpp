@@ -3,13 +3,35 @@
 #include <chrono>
 #include <utility>
 
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/apply/quotas.h"
 #include "broker/attributes.h"
 #include "broker/limits.h"
 #include "broker/quotas.h"
 
 namespace cmq::broker {
+namespace {
+
+/// Sends the message of a run. The rules of a queue in another shard apply when it arrives there.
+Outcome send_run(Core& core, const Context& context, const ScheduleView& schedule,
+                 const std::vector<std::string_view>& bodies) {
+    auto* way = way_to(core, schedule);
+    if (way == nullptr || !is_outbox(*way))
+        return on(core, context, Send{schedule.queue, 0, {}, bodies});
+    if (bodies.size() != 1) return refuse(Reason::batch_size, "msgBody");
+    const auto size = stored_size(bodies.front(), {});
+    if (!has_room(*way, 1)) return refuse(Reason::queue_full);
+    if (!quota_allows_bytes(core, schedule.space, size))
+        return refuse(Reason::queue_full, std::string(quota_field));
+    Arrival arrival{1, {BodyAt{context.index, context.slot}, core.next_id(1), context.now}};
+    arrival.sizes = {&size, 1};
+    put(core, *way, arrival);
+    return Done{};
+}
+
+}  // namespace
 
 Outcome on(Core& core, const Context& context, const AddSchedule& command) {
     if (!is_plain_name(command.name)) return refuse(Reason::out_of_range, "scheduleName");
@@ -19,11 +41,12 @@ Outcome on(Core& core, const Context& context, const AddSchedule& command) {
     if (std::ranges::count_if(core.schedules.all(), is_own) >= schedules_max)
         return refuse(Reason::too_many_schedules);
     const auto queue = core.look_up(context.space, command.queue);
-    if (!queue) return tl::unexpected(queue.error());
+    if (!queue && !may_exist(core, context.space, command.queue))
+        return tl::unexpected(queue.error());
     if (command.body.empty()) return refuse(Reason::body_empty, "msgBody");
     if (command.body.size() > schedule_body_bytes_max)
         return refuse(Reason::body_too_large, "msgBody");
-    if (core.format >= content_format) {
+    if (queue && core.format >= content_format) {
         const auto& attributes = (*queue)->attributes;
         if (std::ssize(command.body) > attributes.max_message_bytes)
             return refuse(Reason::body_too_large, "msgBody");
@@ -50,6 +73,7 @@ Outcome on(Core& core, const Context& context, const RemoveSchedule& command) {
         return tl::unexpected(std::move(*refusal));
     core.tenants.drop_link(schedule->view.id);
     core.schedules.remove(*schedule);
+    core.shards.outboxes.note_change();
     return Done{};
 }
 
@@ -89,7 +113,7 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command) {
     }
     const Context of_owner{view.space, context.now, context.index, context.slot};
     const auto asked = std::exchange(core.tracing.caller, "schedule " + view.name);
-    const auto sent = on(core, of_owner, Send{view.queue, 0, {}, command.bodies});
+    const auto sent = send_run(core, of_owner, view, command.bodies);
     core.tracing.caller = asked;
     view.failure = sent ? "" : failure_of_run(core, sent.error());
     ++(sent ? view.runs : view.missed);

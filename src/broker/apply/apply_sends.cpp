@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
@@ -346,15 +347,15 @@ std::optional<Refusal> check(const Properties& properties, FilterType type) {
 /// subscription has a redrive policy whose queue has room, and is dropped otherwise.
 void give_up_on(Core& core, Subscription& subscription, Arrival message, const std::string& why) {
     const auto& waiting = core.waiting_for(subscription);
-    auto* to =
-        core.find(space_of(waiting.space, Kind::queue), subscription.attributes.redrive_queue);
+    const auto& redrive_queue = subscription.attributes.redrive_queue;
+    auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), redrive_queue);
     if (!to || !takes(*to, message.grouping)) {
         core.track(waiting, message.first.id, Happening::dropped, why);
         return core.topics.count_dropped(subscription, 1);
     }
     ++core.dead_letters;
     core.topics.count_dead_letter(subscription);
-    core.track(waiting, message.first.id, Happening::dead, "to ", to->name, ": ", why);
+    core.track(waiting, message.first.id, Happening::dead, "to ", redrive_queue, ": ", why);
     core.track(*to, message.first.id, Happening::arrived, "from ", waiting.name);
     message.origin = std::make_shared<const Origin>(
         Origin{waiting.name, message.first.born, 0, why.substr(0, reason_bytes_max)});
@@ -399,7 +400,8 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
         core.track(waiting, message.first.id, Happening::waits);
         return append_waiting(core, subscription, message, bytes);
     }
-    auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
+    auto* target =
+        way_to(core, waiting, space_of(waiting.space, Kind::queue), subscription.address);
     if (const auto why = why_undeliverable(core, subscription, target, publish, bytes);
         !why.empty())
         return give_up_on(core, subscription, message, why);
@@ -408,10 +410,9 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
         if (target->attributes.trace)
             core.track(*target, message.first.id, Happening::arrived, "from ", waiting.name);
         else
-            core.track(waiting, message.first.id, Happening::moved, "to ", target->name);
-        count_delivered(core, waiting);
-        const bool may_wait = may_hold(core.store, target->tally.delayed, 1);
-        return put_later(core, *target, message, seconds(may_wait ? target->attributes.delay : 0));
+            core.track(waiting, message.first.id, Happening::moved, "to ", subscription.address);
+        if (!is_outbox(*target)) count_delivered(core, waiting);
+        return put_with_delay(core, *target, message);
     }
     if (!target)
         core.track(waiting, message.first.id, Happening::waits, "there is no queue ",
@@ -518,6 +519,11 @@ void put(Core& core, Queue& queue, const Arrival& arrival) {
     foresee(queue, arrival.first.born);
     core.wake(queue);
     core.reschedule(queue);
+}
+
+void put_with_delay(Core& core, Queue& queue, const Arrival& arrival) {
+    const bool may_wait = may_hold(core.store, queue.tally.delayed, 1);
+    put_later(core, queue, arrival, seconds(may_wait ? queue.attributes.delay : 0));
 }
 
 bool exceeds_quota(Core& core, const Command& command) {

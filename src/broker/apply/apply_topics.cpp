@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/confirmation.h"
@@ -95,7 +96,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const Endpoint& to) {
         return Refusal{Reason::out_of_range, "secret"};
     const bool is_web = to.protocol != Protocol::pull && to.protocol != Protocol::queue;
     if (is_web && !parse_url(to.address)) return Refusal{Reason::out_of_range, "endpoint"};
-    if (to.protocol != Protocol::queue || core.find(space_of(space, Kind::queue), to.address))
+    if (to.protocol != Protocol::queue || may_exist(core, space_of(space, Kind::queue), to.address))
         return std::nullopt;
     return Refusal{Reason::queue_missing, "endpoint"};
 }
@@ -151,7 +152,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
                        "deadLetterQueueName is not for a subscription that delivers to a queue: "
                        "set it on that queue"};
     if (attributes.sns_rules && to == present) return std::nullopt;  // It may have been deleted.
-    if (core.find(space_of(space, Kind::queue), to)) return std::nullopt;
+    if (may_exist(core, space_of(space, Kind::queue), to)) return std::nullopt;
     return Refusal{Reason::dead_letters, "there is no queue \"" + to + "\" to take them"};
 }
 
@@ -220,20 +221,23 @@ void move_now(Core& core, Subscription& subscription) {
 /// consumers.
 std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Stamp now,
                      std::int64_t budget) {
-    auto* target = core.find(space_of(waiting.space, Kind::queue), subscription.address);
+    auto* target =
+        way_to(core, waiting, space_of(waiting.space, Kind::queue), subscription.address);
     if (target) core.fire_due(*target, now);
-    core.topics.note(subscription,
-                     !target                          ? "the queue does not exist"
-                     : !takes(*target, {Group::none}) ? "the queue is full"
-                                                      : "",
-                     now);
+    const bool is_remote = target && is_outbox(*target);  // ConfirmOutbox then notes and counts.
+    if (!is_remote)
+        core.topics.note(subscription,
+                         !target                          ? "the queue does not exist"
+                         : !takes(*target, {Group::none}) ? "the queue is full"
+                                                          : "",
+                         now);
     for (; target && budget > 0 && takes(*target, {Group::none}); --budget) {
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
         if (!target->attributes.trace)  // else the track of `target` says it
-            core.track(waiting, message->stored.id, Happening::moved, "to ", target->name);
+            core.track(waiting, message->stored.id, Happening::moved, "to ", subscription.address);
         core.move(waiting, *message, *target, now);
-        count_delivered(core, waiting);
+        if (!is_remote) count_delivered(core, waiting);
     }
     const bool goes_on = budget == 0 && target;
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
@@ -250,7 +254,7 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
     const bool is_final = settle.retry_after < 0;
     const auto& target = waiting.attributes.dead_letters;
     const bool is_target_deleted = subscription.attributes.sns_rules && !target.empty() &&
-                                   !core.find(space_of(waiting.space, Kind::queue), target);
+                                   !may_exist(core, space_of(waiting.space, Kind::queue), target);
     const bool is_dropped =
         is_target_deleted ? is_final || is_spent(waiting, held) : is_final && target.empty();
     core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,

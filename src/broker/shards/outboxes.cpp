@@ -1,0 +1,100 @@
+#include "broker/shards/outboxes.h"
+
+#include "base/bytes.h"
+#include "base/hash.h"
+
+namespace cmq::broker {
+
+std::string OutboxName::text() const {
+    std::string name{'>', static_cast<char>(kind), ':'};
+    return name.append(source).append(">").append(target);
+}
+
+std::optional<OutboxName> parse_outbox_name(Namespace space, std::string_view name) {
+    constexpr std::size_t head = 3;
+    if (kind_of(space) != Kind::subscription || name.size() < head || name[0] != '>' ||
+        name[2] != ':' || std::string_view("qtn").find(name[1]) == std::string_view::npos)
+        return std::nullopt;
+    const auto arrow = name.find('>', head);
+    if (arrow == std::string_view::npos) return std::nullopt;
+    return OutboxName{static_cast<OutboxSource>(name[1]), name.substr(head, arrow - head),
+                      name.substr(arrow + 1)};
+}
+
+std::string OutboxPosition::encoded() const {
+    std::string bytes;
+    Encoder out(bytes);
+    out.u8(byte_of(shard_format)).varint(space.value).text(target).varint(last);
+    out.zigzag(milliseconds_of(used)).u8(has_ended ? 1 : 0);
+    return bytes;
+}
+
+bool OutboxPosition::decode(std::string_view bytes) {
+    Decoder in(bytes);
+    const auto version = in.u8();
+    space.value = in.varint();
+    target = in.text();
+    last = in.varint();
+    used = stamp_of(in.zigzag());
+    has_ended = in.u8() != 0;
+    return can_read_row(version, shard_format) && in.done();
+}
+
+void Outboxes::add(Namespace space, const std::string& name, QueueId id) {
+    index_.emplace(std::pair(space, name), id);
+    ++revision_;
+}
+
+void Outboxes::remove(Namespace space, const std::string& name) {
+    index_.erase({space, name});
+    ++revision_;
+}
+
+std::uint64_t Outboxes::last_taken(std::uint64_t outbox) const {
+    const auto found = positions_.find(outbox);
+    return found == positions_.end() ? 0 : found->second.last;
+}
+
+void Outboxes::advance(std::uint64_t outbox, Namespace space, std::string_view target,
+                       std::uint64_t to, Stamp now) {
+    const auto [at, is_new] = positions_.try_emplace(outbox, Key{outbox, 0});
+    auto& position = at->second;
+    is_new ? flush_.add(position) : flush_.touch(position);
+    position.space = space;
+    position.target = target;
+    position.last = to;
+    position.used = now;
+    position.has_ended = false;
+}
+
+void Outboxes::mark_ended(std::uint64_t outbox, Stamp now) {
+    const auto found = positions_.find(outbox);
+    if (found == positions_.end()) return;
+    flush_.touch(found->second);
+    found->second.used = now;
+    found->second.has_ended = true;
+}
+
+void Outboxes::forget(std::uint64_t outbox) {
+    flush_.forget(positions_.at(outbox));
+    positions_.erase(outbox);
+}
+
+Status Outboxes::load(Rows& rows) {
+    for (const auto& row : rows.scan(Table::outbox)) {
+        auto& position = positions_.try_emplace(row.key.major, row.key).first->second;
+        if (!row.value || !position.decode(*row.value))
+            return fail(Code::corrupt, "the row of outbox " + std::to_string(row.key.major) +
+                                           " is not what was written");
+        flush_.loaded(position);
+    }
+    return {};
+}
+
+std::uint64_t Outboxes::hash(std::uint64_t seed) const {
+    for (const auto& [outbox, position] : positions_)
+        seed = xxh3(position.encoded(), seed + outbox);
+    return seed;
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,83 @@
+// broker/shards/outboxes.h: the outboxes of a shard, and how far it has taken those of others.
+//
+// An outbox is a queue in the space of subscriptions. It holds the messages of one source on their
+// way to one target, and its name says which:
+//
+//     >q:QUEUE>TARGET     >t:TOPIC.SUBSCRIPTION>TARGET     >n:SCHEDULE>TARGET
+//
+// A target is a queue, or a subscription to which a dead letter returns. Outboxes are found only
+// through this index, so no client can name one. broker/apply/apply_outboxes.h has their rules.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/rows/flush.h"
+#include "broker/shards.h"
+
+namespace cmq::broker {
+
+enum class OutboxSource : char { queue = 'q', subscription = 't', schedule = 'n' };
+
+struct OutboxName {
+    OutboxSource kind = OutboxSource::queue;
+    std::string_view source{}, target{};
+
+    std::string text() const;
+};
+
+/// The result points into `name`. Returns nothing unless `name` is that of an outbox.
+std::optional<OutboxName> parse_outbox_name(Namespace space, std::string_view name);
+
+/// What a target has taken from one outbox. The key is the outbox's id.
+class OutboxPosition final : public Record {
+public:
+    explicit OutboxPosition(Key key_) : Record(Table::outbox, key_) {}
+
+    std::string encoded() const override;
+    bool decode(std::string_view bytes);
+
+    Namespace space{};  // of the target
+    std::string target{};
+    std::uint64_t last = 0;  // the position of the last message taken
+    Stamp used{};
+    bool has_ended = false;  // the outbox is gone
+};
+
+class Outboxes {
+public:
+    using Index = std::map<std::pair<Namespace, std::string>, QueueId>;
+
+    explicit Outboxes(Flush& flush) : flush_(flush) {}
+
+    // The sending side has no rows of its own: a start derives it from the queues.
+    const Index& all() const { return index_; }
+    void add(Namespace space, const std::string& name, QueueId id);
+    void remove(Namespace space, const std::string& name);
+    /// Call it when an outbox may have become busy or idle.
+    void note_change() { revision_ += index_.empty() ? 0U : 1U; }
+    std::uint64_t revision() const { return revision_; }
+
+    // The receiving side.
+    const std::map<std::uint64_t, OutboxPosition>& positions() const { return positions_; }
+    std::uint64_t last_taken(std::uint64_t outbox) const;  // 0: none
+    void advance(std::uint64_t outbox, Namespace space, std::string_view target, std::uint64_t to,
+                 Stamp now);
+    void mark_ended(std::uint64_t outbox, Stamp now);
+    void forget(std::uint64_t outbox);
+
+    Status load(Rows& rows);
+    std::uint64_t hash(std::uint64_t seed) const;  // `seed` if there are no positions
+
+private:
+    Flush& flush_;
+    Index index_;
+    std::uint64_t revision_ = 0;
+    std::map<std::uint64_t, OutboxPosition> positions_;
+};
+
+}  // namespace cmq::broker

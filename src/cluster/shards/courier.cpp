@@ -1,0 +1,243 @@
+#include "cluster/shards/courier.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace cmq::cluster {
+namespace {
+
+constexpr std::size_t rounds_at_once_max = 16;
+constexpr std::size_t batches_max = 64;  // of one round
+constexpr std::size_t batch_body_bytes_max = 262'144;
+
+// The pause after a round that moved nothing doubles. Each attempt is a log entry at the target,
+// so an outbox that is stuck for long tries less often.
+constexpr std::chrono::milliseconds first_retry_pause{2}, retry_pause_max{1'000};
+constexpr std::chrono::milliseconds stuck_retry_pause{10'000};
+constexpr unsigned stuck_after_rounds = 70;
+
+/// One read of an outbox, its delivery, and the confirmation.
+struct OutboxRound {
+    broker::OutboxView outbox{};
+    broker::Answer page{};  // The batches point into it.
+    std::size_t unanswered = 0;
+    broker::ConfirmOutbox confirmation{};
+
+    const std::vector<broker::Peeked::Item>& items() const {
+        return std::get<broker::Peeked>(*page.outcome).items;
+    }
+};
+using SharedRound = std::shared_ptr<OutboxRound>;
+
+broker::OutboxMessage outbox_message_of(const broker::Peeked::Item& item) {
+    broker::OutboxMessage message{item.sequence.value, item.id.value, item.copy};
+    if (!item.origin) return message;
+    message.origin_queue = item.origin->queue;
+    message.origin_born = item.origin->born;
+    message.origin_receives = item.origin->receives;
+    message.origin_reason = item.origin->reason;
+    return message;
+}
+
+broker::DeliverOutbox empty_batch_of(const broker::OutboxView& outbox) {
+    broker::DeliverOutbox batch;
+    batch.queue = outbox.target;
+    batch.outbox = outbox.id;
+    batch.source = outbox.source;
+    batch.intake = outbox.intake;
+    return batch;
+}
+
+/// Divides the page into runs of messages with the same properties, up to a damaged body.
+std::vector<broker::DeliverOutbox> batches_of(const OutboxRound& round) {
+    std::vector<broker::DeliverOutbox> batches;
+    const auto& items = round.items();
+    std::size_t bytes = 0;
+    for (std::size_t at = 0; at < items.size(); ++at) {
+        const auto& body = round.page.bodies.at(at);
+        if (body.is_damaged()) break;
+        bytes += body.text.size();
+        if (at == 0 || batches.back().block != body.properties || bytes > batch_body_bytes_max) {
+            if (batches.size() == batches_max) break;
+            batches.push_back(empty_batch_of(round.outbox));
+            batches.back().block = body.properties;
+            batches.back().after = at == 0 ? 0 : items[at - 1].sequence.value;
+            bytes = body.text.size();
+        }
+        batches.back().messages.push_back(outbox_message_of(items[at]));
+        batches.back().bodies.push_back(body.text);
+    }
+    return batches;
+}
+
+/// Adds the answer to the batch that begins at position `first`. Answers come in any order, and
+/// the one that has come furthest counts.
+void note_answer(broker::ConfirmOutbox& confirmation, std::uint64_t first,
+                 const broker::Outcome& outcome) {
+    using broker::Reason;
+    if (outcome) {
+        const auto next = std::get<broker::Moved>(*outcome).next.value_or(0);
+        if (next > confirmation.next) confirmation = {confirmation.outbox, next};
+        return;
+    }
+    // The target's state refuses a batch only if it has all earlier messages, and not the first.
+    const auto& refusal = outcome.error();
+    broker::ConfirmOutbox refused{confirmation.outbox, first};
+    refused.is_target_missing =
+        refusal.reason == Reason::queue_missing || refusal.reason == Reason::subscription_missing;
+    refused.is_target_full = refusal.reason == Reason::queue_full;
+    if (refusal.reason == Reason::body_too_large || refusal.reason == Reason::delay_out_of_range)
+        refused.refusal = refusal.field;
+    const bool is_from_state =
+        refused.is_target_missing || refused.is_target_full || !refused.refusal.empty();
+    if (is_from_state && first >= confirmation.next) confirmation = std::move(refused);
+}
+
+}  // namespace
+
+struct Courier::Parts {
+    explicit Parts(Surroundings& given) : surroundings(given) {}
+
+    struct Schedule {
+        Steady due{};
+        bool is_under_way = false;
+        unsigned idle_rounds = 0;    // in a row
+        std::uint64_t first = 0;     // the position at which the last round began
+        bool is_known_full = false;  // the last confirmation said so
+    };
+
+    void advance();
+    void read(const SharedRound& round);
+    void deliver(const SharedRound& round);
+    void end_orphan(const SharedRound& round);
+    void confirm(const SharedRound& round);
+    void finish(const OutboxRound& round, bool has_moved);
+
+    Surroundings& surroundings;
+    std::map<std::uint64_t, Schedule> schedules;  // by outbox
+    std::size_t under_way = 0;
+};
+
+/// The outboxes that have been due for longest go first, so that busy ones starve nobody.
+void Courier::Parts::advance() {
+    const auto& local = surroundings.local();
+    std::map<std::uint64_t, const broker::OutboxView*> busy;
+    if (local.leads)
+        for (const auto& outbox : local.outboxes) busy.emplace(outbox.id, &outbox);
+    std::erase_if(schedules, [&busy](const auto& entry) {
+        return !entry.second.is_under_way && !busy.contains(entry.first);
+    });
+    const auto now = surroundings.now();
+    std::vector<std::pair<Steady, std::uint64_t>> due;
+    for (const auto& entry : busy) {
+        const auto& schedule = schedules.try_emplace(entry.first, Schedule{now}).first->second;
+        if (!schedule.is_under_way && schedule.due <= now)
+            due.emplace_back(schedule.due, entry.first);
+    }
+    std::ranges::sort(due);
+    for (const auto& entry : due) {
+        if (under_way == rounds_at_once_max) return;
+        ++under_way;
+        schedules.at(entry.second).is_under_way = true;
+        const auto round = std::make_shared<OutboxRound>();
+        round->outbox = *busy.at(entry.second);
+        round->confirmation.outbox = entry.second;
+        read(round);
+    }
+}
+
+void Courier::Parts::read(const SharedRound& round) {
+    const broker::Query query{round->outbox.space, broker::ReadOutbox{round->outbox.id}};
+    surroundings.submit(engine::Look{query, nullptr}, [this, round](broker::Answer answer) {
+        round->page = std::move(answer);
+        if (!round->page.outcome) return finish(*round, false);
+        if (!round->items().empty()) return deliver(round);
+        if (round->outbox.is_orphan && round->outbox.waiting == 0) return end_orphan(round);
+        finish(*round, false);
+    });
+}
+
+/// All batches go out at once. Each names the message before it, so none can overtake another.
+void Courier::Parts::deliver(const SharedRound& round) {
+    auto batches = batches_of(*round);
+    if (batches.empty()) {
+        round->confirmation.next = round->items().front().sequence.value;
+        round->confirmation.refusal = "its body is damaged on every node";
+        return confirm(round);
+    }
+    round->unanswered = batches.size();
+    for (auto& batch : batches) {
+        const auto first = batch.messages.front().position;
+        surroundings.route({round->outbox.space, std::move(batch)}, round,
+                           [this, round, first](const broker::Answer& answer) {
+                               note_answer(round->confirmation, first, answer.outcome);
+                               if (--round->unanswered == 0) confirm(round);
+                           });
+    }
+}
+
+void Courier::Parts::end_orphan(const SharedRound& round) {
+    auto notice = empty_batch_of(round->outbox);
+    notice.ends = true;
+    surroundings.route({round->outbox.space, std::move(notice)}, round,
+                       [this, round](const broker::Answer& answer) {
+                           if (!answer.outcome) return finish(*round, false);
+                           confirm(round);
+                       });
+}
+
+/// Writes nothing to the log if the confirmation would change nothing.
+void Courier::Parts::confirm(const SharedRound& round) {
+    auto& confirmation = round->confirmation;
+    if (!round->items().empty()) confirmation.last_read = round->items().back().sequence.value;
+    auto& schedule = schedules.at(round->outbox.id);
+    const auto first = round->items().empty() ? 0 : round->items().front().sequence.value;
+    // A missing target lets the source drop messages, which only the next read shows.
+    const bool has_moved = confirmation.next > first || !confirmation.refusal.empty() ||
+                           (confirmation.is_target_missing && first != schedule.first);
+    schedule.first = first;
+    const bool is_news = confirmation.is_target_full && !schedule.is_known_full;
+    if (first != 0 && !has_moved && !is_news && !confirmation.is_target_missing)
+        return finish(*round, false);
+    const broker::Command command{round->outbox.space, confirmation};
+    surroundings.submit(engine::request_of(command, std::nullopt),
+                        [this, round, has_moved](const broker::Answer& answer) {
+                            const bool is_done = answer.outcome.has_value();
+                            schedules.at(round->outbox.id).is_known_full =
+                                is_done && round->confirmation.is_target_full;
+                            finish(*round, is_done && has_moved);
+                        });
+}
+
+void Courier::Parts::finish(const OutboxRound& round, bool has_moved) {
+    auto& schedule = schedules.at(round.outbox.id);
+    --under_way;
+    schedule.is_under_way = false;
+    schedule.due = surroundings.now();
+    if (has_moved) {
+        schedule.idle_rounds = 0;
+        return;
+    }
+    const auto doubled = first_retry_pause * (1 << std::min(schedule.idle_rounds, 10U));
+    const bool is_stuck = ++schedule.idle_rounds > stuck_after_rounds;
+    schedule.due += is_stuck ? stuck_retry_pause : std::min(doubled, retry_pause_max);
+}
+
+Courier::Courier(Surroundings& surroundings) : parts_(std::make_unique<Parts>(surroundings)) {}
+Courier::~Courier() = default;
+
+void Courier::advance() { parts_->advance(); }
+
+std::optional<Steady> Courier::next_wake() const {
+    std::optional<Steady> wake;
+    if (parts_->under_way == rounds_at_once_max) return wake;
+    for (const auto& [outbox, schedule] : parts_->schedules)
+        if (!schedule.is_under_way) wake = std::min(wake.value_or(Steady::max()), schedule.due);
+    return wake;
+}
+
+}  // namespace cmq::cluster
