@@ -10,6 +10,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "broker/cluster.h"
 #include "broker/reply.h"
 
 namespace cmq::client {
@@ -209,13 +210,15 @@ struct ClusterNode {
     std::string address;   // for other nodes
     std::string endpoint;  // for clients
     std::string zone;      // may be empty
-    std::string role;      // leader, voter, learner
+    std::string role;      // leader, voter, learner, spare
     std::string state;     // up, down, catching up
     std::uint64_t lag = 0;
     bool in_sync = false;
     std::string progress;             // while it is not in sync: "state 40%", "bodies", "log"
     std::uint64_t newest_format = 0;  // that its release knows; 0: not known yet
     std::string digest{};             // matches, differs; empty: not compared yet
+    std::uint64_t shard = 1;          // 0: a spare
+    std::string duty = "replica";     // spare, incoming, replica, leaving, released
 };
 struct ClusterReplica {
     std::string id;
@@ -230,11 +233,40 @@ struct ClusterGroup {
     std::uint64_t commit = 0;
     std::vector<ClusterReplica> replicas;
 };
+/// The fields from `leader` on are from its leader's latest report.
+struct ClusterShard {
+    std::uint64_t id = 0;
+    std::string stage{};  // planned, live, abandoned
+    std::uint64_t epoch = 0;
+    std::uint64_t parent = 0;  // 0: it began empty
+    std::string leader{};      // "0": none has reported lately
+    std::uint64_t copies_in_sync = 0;
+    std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
+    std::uint64_t busy_percent = 0, disk_percent = 0;
+    std::string split{};  // its latest: frozen, cancelled, finished, trimmed; empty: none
+    bool is_recovering = false;
+};
 struct ClusterDetails {
     std::vector<ClusterNode> nodes;
     std::uint64_t copies_in_sync = 0;
     std::vector<ClusterGroup> groups;
-    std::uint64_t format_version = 0;  // in force
+    std::uint64_t format_version = 0;    // in force
+    std::vector<ClusterShard> shards{};  // none while `settings.replicas` is 0
+    broker::ScaleSettings settings{};
+};
+
+/// A queue, a topic, or all of a namespace that is not listed by itself.
+struct ShardName {
+    std::string kind{};  // namespace, queue, topic
+    std::uint64_t namespace_id = 0;
+    std::string name{};  // empty for a namespace
+    std::uint64_t stored_bytes = 0, recent_messages = 0;
+};
+struct PlannedShard {
+    std::uint64_t shard = 0;
+    std::vector<std::string> nodes{};
+    std::vector<ShardName> departing{};
+    std::uint64_t bytes_to_copy = 0;  // to each node
 };
 
 /// What became of a removal.

@@ -53,8 +53,8 @@ std::vector<std::string> Nodes::words(Number node, int ready) const {
     return words;
 }
 
-Number Nodes::add() {
-    nodes_.push_back({});
+Number Nodes::add(Place place) {
+    nodes_.push_back({std::move(place), {}, {}, {}, {}, {}});
     start(count() - 1);
     return count() - 1;
 }

@@ -1,0 +1,150 @@
+// support/shards.h: a cluster of real nodes with `replicas` set, so that it has shards and spares.
+//
+// It builds on chaos::Nodes, which not every test program links; hence it is all in this header.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/node_id.h"
+#include "tests/chaos/nodes.h"
+#include "tests/support/good.h"
+#include "tests/support/process.h"
+
+namespace cmq::support {
+
+class Shards {
+public:
+    using Words = std::vector<std::string>;
+
+    /// Starts `count` nodes, at least three, in the zones a, b, c, a, ... The first three are shard
+    /// 1, and the others spares. `settings` are more options of `cmq cluster set`; unless they say
+    /// otherwise, nothing splits by itself. Every node runs like `model`.
+    explicit Shards(std::size_t count, const Words& settings = {}, chaos::Place model = {})
+        : model_(std::move(model)),
+          nodes_(std::vector{place_in("a"), place_in("b"), place_in("c")}) {
+        Words words{"cluster", "set", "--replicas", "3"};
+        words.insert(words.end(), settings.begin(), settings.end());
+        for (const auto* option : {"--split-at-disk", "--split-at-load"})
+            if (std::ranges::count(settings, std::string(option)) == 0)
+                words.insert(words.end(), {option, "0"});
+        good(cmq(words));
+        while (nodes_.count() < count) join();
+        await_settled();
+    }
+
+    chaos::Nodes& nodes() { return nodes_; }
+    const chaos::Nodes& nodes() const { return nodes_; }
+
+    /// Starts one more node, by default in the next zone. Shard 1 and node 0 must be up.
+    chaos::Number join(const std::string& zone = {}) {
+        const std::string next(1, static_cast<char>('a' + nodes_.count() % 3));
+        return nodes_.add(place_in(zone.empty() ? next : zone));
+    }
+
+    /// Runs `cmq` with these words, as a client of all nodes.
+    Outcome cmq(Words words, const std::string& input = {}) const {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, {.environment = nodes_.environment()}, input);
+    }
+
+    /// The same, as a client of one node.
+    Outcome cmq_at(chaos::Number node, Words words, const std::string& input = {}) const {
+        auto environment = nodes_.environment();
+        environment["CMQ_ENDPOINT"] = nodes_.broker({node}).endpoints;
+        words.insert(words.begin(), cmq_binary());
+        return run(words, {.environment = environment}, input);
+    }
+
+    /// Founds an empty shard on three spares, and returns its number once it is settled.
+    std::uint64_t add_shard() const { return grow({"cluster", "add-shard"}); }
+
+    /// Runs `cmq cluster split` with these words, such as {"1", "--queue", "orders"}. Returns the
+    /// number of the new shard once it is settled.
+    std::uint64_t split(Words words = {}) const {
+        words.insert(words.begin(), {"cluster", "split"});
+        return grow(words);
+    }
+
+    /// Returns the nodes that are up and have a copy of `shard`; with 0, the spares. A node that
+    /// has renewed its incarnation is recognised by its number.
+    std::vector<chaos::Number> nodes_of(std::uint64_t shard) const {
+        std::vector<chaos::Number> found;
+        for (const auto& shown : status().nodes)
+            if (shown.shard == shard && shown.state != "down" &&
+                (shown.duty == "replica" || shown.duty == "spare"))
+                found.push_back(number_of(shown));
+        std::ranges::sort(found);
+        return found;
+    }
+
+    chaos::Number spare() const { return nodes_of(0).at(0); }
+
+    /// Waits until the shard has a leader.
+    chaos::Number leader_of(std::uint64_t shard) const {
+        std::optional<chaos::Number> leader;
+        nodes_.await("leader of shard " + std::to_string(shard), [&] {
+            for (const auto& shown : status().nodes)
+                if (shown.shard == shard && shown.role == "leader") leader = number_of(shown);
+            return leader.has_value();
+        });
+        return leader.value_or(0);
+    }
+
+    /// Waits until some node answers.
+    client::ClusterDetails status() const {
+        std::optional<client::ClusterDetails> answer;
+        nodes_.await("status", [&] { return (answer = nodes_.status()).has_value(); });
+        return answer.value_or(client::ClusterDetails{});
+    }
+
+    /// Waits until every listed node is up, and a spare or a replica in sync; and every shard has a
+    /// leader, its replicas, and no split under way.
+    void await_settled() const {
+        nodes_.await("settled cluster", [this] { return is_settled(status()); });
+    }
+
+    static bool is_settled(const client::ClusterDetails& cluster) {
+        const auto is_node_settled = [](const client::ClusterNode& node) {
+            return node.state == "up" &&
+                   (node.duty == "spare" || (node.duty == "replica" && node.in_sync));
+        };
+        const auto is_shard_settled = [&](const client::ClusterShard& shard) {
+            return shard.stage == "abandoned" ||
+                   (shard.stage == "live" && shard.split != "frozen" && shard.split != "finished" &&
+                    std::cmp_equal(shard.copies_in_sync, cluster.settings.replicas));
+        };
+        return !cluster.shards.empty() && std::ranges::all_of(cluster.nodes, is_node_settled) &&
+               std::ranges::all_of(cluster.shards, is_shard_settled);
+    }
+
+private:
+    chaos::Place place_in(const std::string& zone) const {
+        auto place = model_;
+        place.options.insert(place.options.end(), {"--zone", zone});
+        return place;
+    }
+
+    chaos::Number number_of(const client::ClusterNode& shown) const {
+        for (chaos::Number node = 0; node < nodes_.count(); ++node)
+            if (broker::number_of(NodeId{std::stoull(nodes_.id(node))}) == shown.number)
+                return node;
+        throw std::runtime_error("the cluster lists an unknown node: " + shown.id);
+    }
+
+    std::uint64_t grow(const Words& words) const {
+        good(cmq(words));
+        await_settled();
+        return status().shards.back().id;
+    }
+
+    chaos::Place model_;
+    chaos::Nodes nodes_;
+};
+
+}  // namespace cmq::support
