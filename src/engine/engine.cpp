@@ -128,6 +128,7 @@ Status Engine::Parts::open() {
     ports.directory = options.on_directory;
     ports.push = options.on_push;
     ports.tenants = options.on_tenants;
+    ports.shard = options.on_shard;
     ports.stops = [this] { return stopping.load(); };
     ports.tidied = [this] {
         next_look = Steady{};  // there may be more room
@@ -328,6 +329,11 @@ void Engine::look_at_secrets(std::optional<std::string> root_key,
                              std::function<void(std::optional<broker::SecretsView>)> done) {
     parts_->bring({first_group, LookAtSecrets{std::move(root_key), std::move(done)}});
 }
+void Engine::look_at_shard(std::function<void(std::optional<ShardNews>)> done,
+                           ShardLabel repaired) {
+    parts_->bring({first_group, LookAtShard{std::move(done), repaired}});
+}
+void Engine::fork(ForkOrder order) { parts_->bring({first_group, FoundShard{std::move(order)}}); }
 bool Engine::keeps_track() const { return parts_->keeps_track; }
 
 void Engine::met(broker::FormatVersion format) { parts_->bring({first_group, MetFormat{format}}); }

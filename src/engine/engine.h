@@ -48,6 +48,9 @@ struct Options {
     /// Runs a task on the calling thread once that has read all requests that are ready, so that
     /// they share a turn. The task must not run after the engine is destroyed.
     std::function<void(std::function<void()>)> defer = [](const auto& task) { task(); };
+    /// Takes news of this node's shard, at the start and after each change. Called in the group's
+    /// turn, must not block.
+    std::function<void(ShardNews)> on_shard = {};
 };
 
 class Engine {
@@ -78,6 +81,14 @@ public:
     /// snapshot.
     void look_at_secrets(std::optional<std::string> root_key,
                          std::function<void(std::optional<broker::SecretsView>)> done);
+    /// Passes the news of this node's shard to `done`, on any thread, after Options::on_shard has
+    /// them; nothing while it installs a snapshot or stops. With `repaired`, the label of a shard
+    /// after a repair: a node that has not forked from an earlier epoch of it by then never will by
+    /// that epoch's order.
+    void look_at_shard(std::function<void(std::optional<ShardNews>)> done,
+                       ShardLabel repaired = {});
+    /// Founds a shard without a parent. Does nothing unless this node's log is empty.
+    void fork(ForkOrder order);
     /// Whether a queue or topic keeps a track of its messages. Commands then name their caller.
     bool keeps_track() const;
 

@@ -69,7 +69,13 @@ Group::Group(GroupOptions options, const Clock& clock, NodeContext& node, broker
       receives_(context_, consensus_, commands_, bodies_),
       watches_(context_, consensus_, commands_, bodies_),
       snapshots_(context_, consensus_),
-      administration_(context_, consensus_, commands_, snapshots_) {
+      administration_(context_, consensus_, commands_, snapshots_),
+      splits_(context_, consensus_, commands_),
+      founder_(context_, consensus_),
+      shard_watch_(context_, consensus_, commands_, founder_,
+                   [this](const broker::NodeEntry& row, const raft::GroupStatus& status) {
+                       return administration_.view_of(row, status);
+                   }) {
     const auto& log = consensus_.raft().log;
     for (auto index = raft::next(context_.applied.index); index <= log.last(); ++index.value)
         context_.flushes.log_grew(log.find(index)->payload->size());  // or restarts delay flushes
@@ -90,6 +96,7 @@ Consensus::Outcomes Group::outcomes() {
 
 void Group::handle(Event event) {
     if (installing_) return drop(std::move(event));
+    shard_watch_.turn_begins();
     const Overloaded cases{
         [this](Submit& one) { submit(std::move(one)); },
         [this](const Cancel& one) {  // gone: nobody to answer
@@ -102,6 +109,8 @@ void Group::handle(Event event) {
             one.done(context_.state.overview(one.most, context_.time.now()));
         },
         [this](const LookAtSecrets& one) { one.done(context_.state.secrets(one.root_key)); },
+        [this](LookAtShard& one) { shard_watch_.look(std::move(one)); },
+        [this](const FoundShard& one) { founder_.found(one.order); },
         [this](const GiveBack& one) { receives_.give_back(one); },
         [this](FromPeer& one) { receive(std::move(one)); },
         [this](const MetFormat& one) {
@@ -137,6 +146,7 @@ void Group::handle(Event event) {
 /// comes last, as it depends on what is left to write.
 void Group::advance() {
     if (installing_) return;
+    shard_watch_.turn_begins();
     consensus_.tick();
     commands_.tell_time();
     context_.time.say_if_off();
@@ -149,6 +159,8 @@ void Group::advance() {
         }
     }
     administration_.advance();
+    splits_.advance();
+    founder_.advance();
     commands_.give_up_hopeless();
     receives_.expire();
     watches_.expire();
@@ -156,6 +168,7 @@ void Group::advance() {
     receives_.join_commit();
     commands_.propose();
     flush();
+    shard_watch_.advance();
 }
 
 std::optional<Steady> Group::wake_at() const {
@@ -168,6 +181,7 @@ std::optional<Steady> Group::wake_at() const {
     sooner(receives_.next_deadline());
     sooner(watches_.next_deadline());
     sooner(administration_.next_wake());
+    sooner(splits_.next_wake());
     sooner(raft::next_wake(consensus_.raft()));
     sooner(context_.flushes.next_wake(context_.state, context_.disk.is_low(), now));
     if (!context_.stops) sooner(bodies_.next_fetch());
@@ -220,25 +234,31 @@ void Group::serve(Submit event) {
     if (const auto reason = event.permit ? event.permit->objection() : std::nullopt)
         return commands_.refuse(done, *reason);
     std::visit(
-        Overloaded{
-            [&](Proposal& one) {
-                one.permit = event.permit;
-                receives_.expect(one);
-                commands_.submit(std::move(one), std::move(done));
-            },
-            [&](Look& one) {
-                one.permit = event.permit;
-                if (std::holds_alternative<broker::Watch>(one.query.question))
-                    return watches_.submit(std::move(one), std::move(done));
-                const bool counts = std::holds_alternative<broker::CountQueues>(one.query.question);
-                if (counts) done = receives_.counting(std::move(done));
-                commands_.submit(std::move(one), std::move(done));
-            },
-            [&](Poll& one) {
-                one.permit = event.permit;
-                receives_.submit(std::move(one), event.ticket, std::move(done));
-            },
-            [&](ClusterRequest& one) { administration_.submit(std::move(one), std::move(done)); }},
+        Overloaded{[&](Proposal& one) {
+                       one.permit = event.permit;
+                       if (auto refusal = splits_.objection_to(one.command); refusal && done)
+                           return done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
+                       receives_.expect(one);
+                       commands_.submit(std::move(one), std::move(done));
+                   },
+                   [&](Look& one) {
+                       one.permit = event.permit;
+                       if (std::holds_alternative<broker::Watch>(one.query.question))
+                           return watches_.submit(std::move(one), std::move(done));
+                       const bool counts =
+                           std::holds_alternative<broker::CountQueues>(one.query.question);
+                       if (counts) done = receives_.counting(std::move(done));
+                       commands_.submit(std::move(one), std::move(done));
+                   },
+                   [&](Poll& one) {
+                       one.permit = event.permit;
+                       receives_.submit(std::move(one), event.ticket, std::move(done));
+                   },
+                   [&](ClusterRequest& one) {
+                       if (const auto* describe = std::get_if<broker::DescribeShard>(&one))
+                           return shard_watch_.describe(*describe, std::move(done));
+                       administration_.submit(std::move(one), std::move(done));
+                   }},
         event.request);
 }
 
@@ -257,7 +277,8 @@ void Group::answer(Asked event) {
     if (context_.stops) return reply(fail(Code::unavailable, "this node stops"));
     const Overloaded cases{
         [&](SnapshotChunk& one) { take_chunk(from, std::move(one), std::move(reply)); },
-        [&](const BodiesWanted& one) { bodies_.give(one, std::move(reply)); },
+        [&](const BodiesWanted& one) { bodies_.give(from, one, std::move(reply)); },
+        [&](const ForkOrder& one) { founder_.answer(from, one, reply); },
         [&](broker::QueryTrack& one) { find_track(std::move(one), std::move(reply)); },
         [&](const auto& one) { administration_.answer(from, one, reply); }};
     std::visit(cases, event.request);
@@ -275,6 +296,7 @@ void Group::stop() {
     context_.stops = true;
     stop_until_ = context_.now() + stop_patience;
     receives_.stop();
+    context_.pace.end();
     for (const auto& held : commands_.take_held())
         commands_.refuse(held.done, broker::Reason::stopping);
 }
@@ -299,6 +321,7 @@ void Group::apply(const raft::Entry& entry) {
     }
     context_.time.applied();
     administration_.entry_applied();
+    splits_.entry_applied();
     give_track(entry.index);
     for (const auto& record : state.take_audit()) log_audit(record);
     watches_.applied();
@@ -330,6 +353,7 @@ void Group::lose_lead() {
     receives_.lose_lead();
     watches_.drop_all();
     administration_.lose_lead();
+    splits_.lose_lead();
 }
 
 /// Writes the state behind the log (engine/core/write_behind.h). The last flush before a stop makes
@@ -366,7 +390,9 @@ Tidy Group::tidy_after_flush() const {
               .live = live_stripes(),
               .needed_after = snapshots_.needed_after()};
     tidy.thins = context_.formats.in_force() >= broker::remainder_format;
-    if (!consensus_.others().empty()) tidy.keep_log_bytes = context_.options.keep_log_bytes;
+    const bool feeds = !consensus_.raft().configuration().incoming.empty();
+    if (feeds || !consensus_.others().empty())
+        tidy.keep_log_bytes = context_.options.keep_log_bytes;
     return tidy;
 }
 
@@ -384,7 +410,8 @@ void Group::flushed(const Flushed& event) {
 void Group::take_chunk(raft::NodeId from, SnapshotChunk chunk, BulkReply reply) const {
     const auto& raft = consensus_.raft();
     const bool is_wanted = chunk.term >= raft.hard.term && raft.role != raft::Role::leader &&
-                           chunk.base.index > raft.committed;
+                           chunk.base.index > raft.committed && !raft::is_fenced(raft) &&
+                           takes_orders_from(consensus_.label(), chunk.label);
     if (!is_wanted) return reply(fail(Code::invalid, "the snapshot is not wanted here"));
     context_.ports.snapshot(TakeChunk{from, std::move(chunk), std::move(reply)});
 }
@@ -407,6 +434,7 @@ void Group::begin_install(const raft::Output& output) {
     job.commit.bases.emplace_back(context_.options.id, *output.install);
     if (output.hard) job.commit.hard.emplace_back(context_.options.id, *output.hard);
     lose_lead();
+    shard_watch_.end();
     consensus_.confirm_nothing();  // requests that wait for this are held, and refused below
     for (const auto& held : commands_.take_held())
         commands_.refuse(held.done, broker::Reason::not_leader);
@@ -484,6 +512,7 @@ void turn_away(const Event& event, raft::NodeId leader) {
         submit->done(elsewhere);
     if (const auto* look = std::get_if<LookBack>(&event)) look->done(elsewhere);
     if (const auto* look = std::get_if<LookAtSecrets>(&event)) look->done(std::nullopt);
+    if (const auto* look = std::get_if<LookAtShard>(&event)) look->done(std::nullopt);
     if (const auto* look = std::get_if<LookAtQueues>(&event)) look->done({});
     if (const auto* asked = std::get_if<Asked>(&event)) asked->reply(busy);
     if (const auto* came = std::get_if<SnapshotCame>(&event)) came->reply(busy);

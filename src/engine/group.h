@@ -2,6 +2,8 @@
 // and messages for other nodes go out through GroupPorts. It has no thread and does no I/O; the
 // simulator drives it the same way as engine/engine.cpp does.
 //
+//     ShardWatch       tells the node and the directory about this shard
+//     Splits, Founder  the two sides of a split
 //     Administration   members, leadership, formats, the directory of nodes
 //     Receives         receives, long polls among them
 //     Watches          clients that read every message of a queue without receiving it
@@ -20,6 +22,8 @@
 #include "engine/members/administration.h"
 #include "engine/serve/receives.h"
 #include "engine/serve/watches.h"
+#include "engine/split/shard_watch.h"
+#include "engine/split/splits.h"
 
 namespace cmq::engine {
 
@@ -106,6 +110,9 @@ private:
     Watches watches_;
     Snapshots snapshots_;
     Administration administration_;
+    Splits splits_;
+    Founder founder_;
+    ShardWatch shard_watch_;
     std::optional<Installing> installing_;
     bool leaves_ = false;   // Leave came during the installation
     bool leading_ = false;  // as of the last step

@@ -112,6 +112,7 @@ GroupPorts Host::ports_of(raft::Group id, Seat& seat) {
         ports.directory = ports_.directory;
         ports.push = ports_.push;
         ports.tenants = ports_.tenants;
+        ports.shard = ports_.shard;
     }
     ports.track = [this, id, &seat](TrackJob job) { take_track(id, seat, std::move(job)); };
     return ports;

@@ -57,6 +57,7 @@ public:
         std::function<void()> tidied = {};                   // disk space may have been freed
         /// To the rest of the node: the first group's namespaces and keys.
         std::function<void(broker::TenantsView)> tenants = {};
+        std::function<void(ShardNews)> shard = {};  // the same, about its shard
     };
 
     /// errors  corrupt: damage, or a state that is ahead of its log; exists: of a newer version;

@@ -86,9 +86,12 @@ void Bodies::take(MissingFound event) {
 
 /// Returns the node to ask for missing bodies: the leader, or the others in turn while there is
 /// none, because this node may be the only one that can be elected once it has all. 0: nobody.
+/// A node that is not in its configuration may know only the nodes of its shard's parent, which
+/// drop what departed.
 raft::NodeId Bodies::who_has_them() {
     const auto leader = raft::leader(consensus_.raft());
     if (leader != raft::NodeId{} && leader != consensus_.raft().self) return leader;
+    if (consensus_.label().shard == ShardId{}) return {};
     return missing_.next_of(consensus_.others());
 }
 
@@ -114,7 +117,21 @@ void Bodies::written(const std::vector<raft::Entry>& bodies) {
     for (const auto& body : bodies) group_.cache.add_body(body);
 }
 
-void Bodies::give(const BodiesWanted& wanted, BulkReply reply) const {
+void Bodies::give(raft::NodeId to, const BodiesWanted& wanted, BulkReply reply) const {
+    if (!consensus_.feeds(to)) return read_for(wanted, std::move(reply));
+    const BulkReply metered = [sent = group_.pace.meter(to),
+                               reply = std::move(reply)](Result<BulkAnswer> answer) {
+        if (const auto* found = answer ? std::get_if<BodiesFound>(&*answer) : nullptr)
+            for (const auto& entry : found->entries) *sent += entry.payload->size();
+        reply(std::move(answer));
+    };
+    group_.pace.add(to, [this, wanted, metered](bool is_wanted) {
+        if (is_wanted) return read_for(wanted, metered);
+        metered(fail(Code::unavailable, "this node does not lead any more"));
+    });
+}
+
+void Bodies::read_for(const BodiesWanted& wanted, BulkReply reply) const {
     const auto applied = [&](raft::Index index) { return index <= group_.applied.index; };
     if (!std::ranges::all_of(wanted.indexes, applied))
         return reply(fail(Code::unavailable, "this node has not applied them yet"));

@@ -34,9 +34,10 @@ public:
     void take(MissingFound event);
     void written(const std::vector<raft::Entry>& bodies);
     /// Answers another node that lacks bodies.
-    void give(const BodiesWanted& wanted, BulkReply reply) const;
+    void give(raft::NodeId to, const BodiesWanted& wanted, BulkReply reply) const;
 
 private:
+    void read_for(const BodiesWanted& wanted, BulkReply reply) const;
     bool repair(raft::Index index);
     void take_repair(raft::Index index, const Result<BulkAnswer>& answer);
     raft::NodeId who_has_them();

@@ -14,8 +14,14 @@ constexpr unsigned standstills_max = 3;
 }  // namespace
 
 void Snapshots::begin(raft::NodeId to) {
-    all_[to] = {group_.flushes.durable().index, {}, 0, 0};
+    all_[to] = {group_.flushes.durable().index, {}, 0, 0, consensus_.feeds(to)};
+    if (!may_send(to, group_.flushes.durable().index)) return end(to, false);
     group_.ports.snapshot(CopyState{to});
+}
+
+/// An incoming node gets nothing from beyond a split, and nothing once it has been let go.
+bool Snapshots::may_send(raft::NodeId to, raft::Index base) const {
+    return !all_.at(to).is_for_incoming || (consensus_.feeds(to) && base <= group_.feed_limit());
 }
 
 void Snapshots::take(Copied event) {
@@ -25,6 +31,7 @@ void Snapshots::take(Copied event) {
         log::error("snapshot_not_made", {{"detail", event.copy.error().message}});
         return end(event.to, false);
     }
+    if (!may_send(event.to, event.copy->base.index)) return end(event.to, false);
     log::info("snapshot_begins", {{"node", event.to.value},
                                   {"entry", event.copy->base.index.value},
                                   {"bytes", event.copy->size}});
@@ -40,6 +47,10 @@ void Snapshots::take(CopyRead event) {
     const auto& copy = *sending->second.copy;
     SnapshotChunk chunk{consensus_.raft().hard.term, copy.base, copy.size, event.offset,
                         std::move(event.bytes)};
+    // Older releases could not read the label, and know only the first shard.
+    if (const auto label = consensus_.label(); label != ShardLabel{broker::first_shard, {}})
+        chunk.label = label;
+    if (sending->second.is_for_incoming) *group_.pace.meter(to) += chunk.bytes.size();
     group_.ask(to, std::move(chunk),
                [this, to](const Result<BulkAnswer>& answer) { taken(to, answer); });
 }
@@ -59,7 +70,11 @@ void Snapshots::taken(raft::NodeId to, const Result<BulkAnswer>& answer) {
     if (taken->next <= sending.next && ++sending.standstills > standstills_max)
         return end(to, false);
     sending.next = taken->next;
-    group_.ports.snapshot(ReadCopy{to, taken->next});
+    const ReadCopy job{to, taken->next};
+    if (!sending.is_for_incoming) return group_.ports.snapshot(job);
+    group_.pace.add(to, [this, job](bool is_wanted) {
+        if (is_wanted && all_.contains(job.to)) group_.ports.snapshot(job);
+    });
 }
 
 void Snapshots::end(raft::NodeId to, bool ok) {

@@ -32,7 +32,9 @@ private:
         std::optional<SnapshotCopy> copy;
         std::uint64_t next = 0;    // the offset that was asked for last
         unsigned standstills = 0;  // times that it was asked for again
+        bool is_for_incoming = false;
     };
+    bool may_send(raft::NodeId to, raft::Index base) const;
     void taken(raft::NodeId to, const Result<BulkAnswer>& answer);
     void end(raft::NodeId to, bool ok);
 

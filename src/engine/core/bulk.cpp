@@ -17,6 +17,19 @@ void put(Encoder& out, const SnapshotChunk& chunk) {
     out.varint(chunk.base.index.value).varint(chunk.base.term.value).u64(chunk.base.chain);
     out.text(raft::encode(chunk.base.configuration));
     out.varint(chunk.size).varint(chunk.offset).text(chunk.bytes);
+    if (chunk.label.shard != ShardId{})
+        out.varint(chunk.label.shard.value).varint(chunk.label.epoch.value);
+}
+
+/// The secret is not sent: a shard without a parent is founded by each node on its own.
+void put(Encoder& out, const ForkOrder& order) {
+    out.text(raft::encode(first_configuration(order))).varint(order.parent_epoch.value);
+    out.varint(order.index.value).varint(order.term.value).u64(order.chain);
+    out.i64(milliseconds_of(order.stamp));
+}
+
+void put(Encoder& out, const ForkProgress& progress) {
+    out.u8(progress.is_settled ? 2 : progress.has_forked ? 1 : 0);
 }
 
 void put(Encoder& out, const BodiesWanted& wanted) {
@@ -97,7 +110,33 @@ Result<BulkRequest> snapshot_chunk_in(Decoder& in) {
     chunk.size = in.varint();
     chunk.offset = in.varint();
     chunk.bytes = in.text();
+    if (!in.ok() || in.left() == 0) return chunk;
+    chunk.label.shard.value = in.varint();
+    chunk.label.epoch.value = in.varint();
+    if (chunk.label.shard == ShardId{}) return damaged("it does not end where it should");
     return chunk;
+}
+
+Result<BulkRequest> fork_order_in(Decoder& in) {
+    const auto encoded = in.text();
+    if (!in.ok()) return damaged("too short");
+    const auto configuration = CMQ_TRY(raft::decode_configuration(encoded));
+    ForkOrder order;
+    order.shard = configuration.shard;
+    order.voters = configuration.voters;
+    if (configuration != first_configuration(order)) return damaged("a new shard has only voters");
+    order.parent_epoch.value = in.varint();
+    order.index.value = in.varint();
+    order.term.value = in.varint();
+    order.chain = in.u64();
+    order.stamp = stamp_of(in.i64());
+    return order;
+}
+
+Result<BulkAnswer> fork_progress_in(Decoder& in) {
+    const auto stage = in.u8();
+    if (stage > 2) return damaged("an unknown stage of a fork");
+    return ForkProgress{stage >= 1, stage == 2};
 }
 
 Result<BulkRequest> bodies_wanted_in(Decoder& in) {
@@ -224,6 +263,7 @@ Result<BulkRequest> decode_bulk_request(std::string_view bytes) {
     if (head.kind == 4) return whole(in, own_row_in(in));
     if (head.kind == 5) return whole<BulkRequest>(in, BulkRequest{query_track_in(in)});
     if (head.kind == 6) return whole<BulkRequest>(in, BulkRequest{DigestsWanted{}});
+    if (head.kind == 7) return whole(in, fork_order_in(in));
     return damaged("an unknown kind");
 }
 
@@ -238,6 +278,7 @@ Result<BulkAnswer> decode_bulk_answer(std::string_view bytes) {
     if (head.kind == 4) return whole<BulkAnswer>(in, BulkAnswer{RowTaken{}});
     if (head.kind == 5) return whole<BulkAnswer>(in, BulkAnswer{track_found_in(in)});
     if (head.kind == 6) return whole<BulkAnswer>(in, BulkAnswer{digests_found_in(in)});
+    if (head.kind == 7) return whole(in, fork_progress_in(in));
     return damaged("an unknown kind");
 }
 

@@ -15,6 +15,7 @@
 #include "broker/digest.h"
 #include "broker/directory_view.h"
 #include "broker/track.h"
+#include "engine/core/fork.h"
 #include "raft/types.h"
 
 namespace cmq::engine {
@@ -33,6 +34,7 @@ struct SnapshotChunk {
     std::uint64_t size = 0;    // of the whole
     std::uint64_t offset = 0;  // of these bytes in it
     std::string bytes;
+    ShardLabel label{};  // the leader's; none stands for the first shard in its first epoch
 };
 /// Answered with BodiesFound.
 struct BodiesWanted {
@@ -52,9 +54,9 @@ struct OwnRow {
 };
 /// Answered with DigestsFound. Asked only once broker::digest_format is in force.
 struct DigestsWanted {};
-/// QueryTrack is answered with TrackFound.
+/// QueryTrack is answered with TrackFound, ForkOrder with ForkProgress.
 using BulkRequest = std::variant<SnapshotChunk, BodiesWanted, StandBack, DirectoryWanted, OwnRow,
-                                 broker::QueryTrack, DigestsWanted>;
+                                 broker::QueryTrack, DigestsWanted, ForkOrder>;
 
 struct ChunkTaken {
     std::uint64_t next = 0;  // the offset that is wanted next
@@ -73,7 +75,7 @@ struct DigestsFound {
     std::vector<broker::Digest> digests;  // the latest ones, by rising index
 };
 using BulkAnswer = std::variant<ChunkTaken, BodiesFound, StandsBack, DirectoryFound, RowTaken,
-                                broker::TrackFound, DigestsFound>;
+                                broker::TrackFound, DigestsFound, ForkProgress>;
 
 std::string encode(const BulkRequest& request);
 std::string encode(const BulkAnswer& answer);

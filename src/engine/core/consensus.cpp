@@ -20,11 +20,15 @@ Consensus::Consensus(GroupContext& group, raft::Start start, Outcomes outcomes)
     : group_(group), raft_(with(std::move(start), group.options)), outcomes_(std::move(outcomes)) {}
 
 std::vector<raft::NodeId> Consensus::others() const {
-    const auto& [voters, learners] = raft_.configuration();
-    auto all = voters;
+    const auto& learners = raft_.configuration().learners;
+    auto all = raft_.configuration().voters;
     all.insert(all.end(), learners.begin(), learners.end());
     std::erase(all, raft_.self);
     return all;
+}
+
+bool Consensus::feeds(raft::NodeId node) const {
+    return raft_.role == raft::Role::leader && raft::is_incoming(raft_.configuration(), node);
 }
 
 void Consensus::step(const raft::Input& input) {
@@ -44,7 +48,7 @@ void Consensus::hand_out(raft::Output output) {
     for (const auto& entry : output.apply) outcomes_.apply(entry);
     outcomes_.stepped();
     for (const auto& ready : output.reads) confirms_.answer(ready.id, ready.ok);
-    for (const auto& wanted : output.load) load(wanted);
+    for (const auto& wanted : output.load) load_in_turn(wanted);
     for (const auto peer : output.snapshot) outcomes_.send_state(peer);
 }
 
@@ -96,6 +100,7 @@ bool Consensus::listens_to(const FromPeer& event) {
     const auto node = event.message.from;
     if (const auto format = event.note->format; format > group_.options.newest_format)
         return group_.ports.fatal(broker::too_new(format, group_.options.newest_format)), false;
+    if (!listens_to_label(label(), event.note->label, event.message)) return false;
     switch (group_.journals.heard(node, *event.note)) {
         case JournalWatch::Verdict::listen:
             group_.formats.heard(node, event.note->knows);
@@ -122,6 +127,10 @@ JournalNote Consensus::note_for(raft::NodeId to) const {
     auto note = group_.journals.note_for(to);
     note.knows = group_.options.newest_format;
     note.format = group_.formats.in_force();
+    note.label = label();
+    // The label must go along even while the state is older than the configuration.
+    if (!raft::is_plain(raft_.configuration()))
+        note.format = std::max(note.format, broker::shard_format);
     return note;
 }
 
@@ -137,7 +146,21 @@ void Consensus::take(raft::Loaded event) {
         event.entries.push_back(*entry);
     }
     event.gone = event.gone && event.entries.empty();
-    step(event);
+    give(event);
+}
+
+void Consensus::give(const raft::Loaded& loaded) {
+    if (feeds(loaded.peer))
+        for (const auto& entry : loaded.entries)
+            *group_.pace.meter(loaded.peer) += entry.payload->size();
+    step(loaded);
+}
+
+void Consensus::load_in_turn(const raft::Load& wanted) {
+    if (!feeds(wanted.peer)) return load(wanted);
+    group_.pace.add(wanted.peer, [this, wanted](bool is_wanted) {
+        if (is_wanted) load(wanted);
+    });
 }
 
 /// From memory as far as it reaches; else the background worker looks into what is sealed.
@@ -155,7 +178,7 @@ void Consensus::load(const raft::Load& wanted) {
         loaded.entries.push_back(*entry);
     }
     loaded.previous_term = *previous_term;
-    step(loaded);
+    give(loaded);
 }
 
 }  // namespace cmq::engine

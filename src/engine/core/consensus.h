@@ -28,6 +28,9 @@ public:
     const raft::State& raft() const { return raft_; }
     bool leads() const { return raft::leads(raft_); }
     std::vector<raft::NodeId> others() const;  // members of the group, voters first
+    ShardLabel label() const { return label_of(raft_.configuration(), raft_.self); }
+    /// Whether this node leads, and feeds `node` as an incoming one.
+    bool feeds(raft::NodeId node) const;
     unsigned writing() const { return writing_; }
 
     void step(const raft::Input& input);
@@ -49,6 +52,8 @@ private:
     void hand_out(raft::Output output);
     void write(raft::Output& output);
     void load(const raft::Load& wanted);
+    void load_in_turn(const raft::Load& wanted);
+    void give(const raft::Loaded& loaded);
     bool listens_to(const FromPeer& event);
 
     GroupContext& group_;

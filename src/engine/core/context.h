@@ -3,11 +3,14 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
+#include "broker/shards/shard_view.h"
 #include "broker/state.h"
 #include "engine/core/callbacks.h"
+#include "engine/core/copy_pace.h"
 #include "engine/core/disk_space.h"
 #include "engine/core/entry_cache.h"
 #include "engine/core/formats.h"
@@ -26,13 +29,17 @@ inline constexpr std::chrono::seconds bulk_patience{60};
 /// Rules that can be broken on purpose, to prove that the tests would notice. Only tests set this.
 enum class Planted : std::uint8_t {
     none,
-    flush_ahead_of_log,  // the checkpoint may be ahead of this node's log (D5)
-    own_clock_rules,     // stamps follow the leader's clock, not the median of a majority (D8)
-    lost_lead_refuses,   // proposals are reported as refused when leadership is lost
-    polls_begin_anew,    // a receive waits its whole time again at each leader
-    newest_at_once,      // a leader writes the newest version it knows, without asking the others
-    notes_ignored,       // a node whose log lost durable writes goes on (D3b)
-    held_unchecked,      // a new leader serves held requests without checking their keys again
+    flush_ahead_of_log,   // the checkpoint may be ahead of this node's log (D5)
+    own_clock_rules,      // stamps follow the leader's clock, not the median of a majority (D8)
+    lost_lead_refuses,    // proposals are reported as refused when leadership is lost
+    polls_begin_anew,     // a receive waits its whole time again at each leader
+    newest_at_once,       // a leader writes the newest version it knows, without asking the others
+    notes_ignored,        // a node whose log lost durable writes goes on (D3b)
+    held_unchecked,       // a new leader serves held requests without checking their keys again
+    fork_without_finish,  // founders are told to fork while the split is undecided
+    fork_on_restart,      // a founder forks when it starts with a split at the end of its log
+    snapshot_beyond_split,  // founders get snapshots and entries from after the split
+    trim_early,             // the parent trims without waiting for the child
 };
 
 struct GroupOptions {
@@ -94,6 +101,8 @@ struct GroupPorts {
     std::function<void(TrackJob)> track = {};
     /// Takes the namespaces and keys, at the start and after each change. May be left out.
     std::function<void(broker::TenantsView)> tenants = {};
+    /// Takes news of the shard, at the start and after each change. May be left out.
+    std::function<void(ShardNews)> shard = {};
 };
 
 /// What the groups of a node share.
@@ -105,6 +114,7 @@ struct NodeContext {
 
     DiskSpace disk;
     JournalWatch journals;
+    std::map<ShardId, ShardEpoch> repairs{};  // that this node was told of since it started
 };
 
 struct GroupContext {
@@ -119,6 +129,7 @@ struct GroupContext {
           time(clock, start.self, state, options.development),
           disk(node.disk),
           journals(node.journals),
+          repairs(node.repairs),
           formats(options.newest_format, state.format()),
           cache(options.cold_cache_bytes, options.newest_format),
           applied{start.base.index, start.base.term, start.base.chain},
@@ -133,6 +144,12 @@ struct GroupContext {
         ports.ask(to, std::move(request), questions.add(std::move(heard)));
     }
 
+    /// The last entry that incoming nodes may get.
+    raft::Index feed_limit() const {
+        if (options.planted == Planted::snapshot_beyond_split) return applied.index;
+        return engine::feed_limit(applied.index, state.shard().split());
+    }
+
     const GroupOptions options;
     const Clock& clock;
     broker::State& state;
@@ -140,6 +157,7 @@ struct GroupContext {
     Timekeeper time;
     DiskSpace& disk;
     JournalWatch& journals;
+    std::map<ShardId, ShardEpoch>& repairs;
     Formats formats;
     EntryCache cache;
     Position applied;  // the last entry applied
@@ -147,6 +165,7 @@ struct GroupContext {
     Callbacks<Result<BulkAnswer>> questions;  // to other nodes
     GroupFigures figures;                     // counters; Group::figures adds the rest
     bool stops = false;
+    CopyPace pace{};  // of what incoming nodes are sent
 };
 
 }  // namespace cmq::engine

@@ -1,11 +1,12 @@
 // engine/core/fork.h: how a new shard's log begins, and whose messages a node listens to. Pure.
 //
-// Each founder appends the same two entries in one commit: a configuration with the shard and its
-// voters, and a command entry with broker::BecomeShard. A shard without a parent does the same on
-// an empty log.
+// Each founder appends the same two entries in one commit: one with broker::BecomeShard, and a
+// configuration with the shard and its voters. In this order, no voter can lack the command. A
+// shard without a parent does the same on an empty log.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,10 +32,11 @@ struct ForkOrder {
 /// The answer to a ForkOrder.
 struct ForkProgress {
     bool has_forked = false;  // and that is on disk
-    /// This node leads the new shard, has committed an entry of its own, and all replicas are in
-    /// sync.
+    /// The new shard has trimmed: it had a leader, and all of its replicas were in sync.
     bool is_settled = false;
 };
+
+raft::Configuration first_configuration(const ForkOrder& order);
 
 /// The entries after `order.index`. They have the term after `order.term`.
 std::vector<raft::Entry> fork_entries(const ForkOrder& order);
@@ -51,8 +53,24 @@ struct ShardLabel {
     friend bool operator==(const ShardLabel&, const ShardLabel&) = default;
 };
 
+ShardLabel label_of(const raft::Configuration& configuration, raft::NodeId node);
+
 /// A node without a label listens to all, as only one shard ever borrows it. Others listen to their
 /// own label, and to replies without one. A request without one is of the first shard and epoch.
 bool listens_to_label(ShardLabel own, ShardLabel sender, const raft::Message& message);
+/// The same for any request.
+bool takes_orders_from(ShardLabel own, ShardLabel sender);
+
+/// What an engine tells its node about its shard (cluster::LocalShard).
+struct ShardNews {
+    ShardLabel label{};
+    raft::NodeId leader{};  // 0: unknown
+    bool leads = false;
+    bool is_log_empty = false;
+    /// As the state has it. Null while the cluster has no spares, and until a repaired first shard
+    /// has recovered.
+    std::shared_ptr<const broker::DirectoryCopy> directory{};
+    std::vector<broker::OutboxView> outboxes{};  // ShardView::busy_outboxes, while it leads
+};
 
 }  // namespace cmq::engine

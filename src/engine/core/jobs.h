@@ -190,6 +190,15 @@ struct LookAtSecrets {
     std::optional<std::string> root_key{};
     std::function<void(std::optional<broker::SecretsView>)> done{};
 };
+/// See Engine::look_at_shard.
+struct LookAtShard {
+    std::function<void(std::optional<ShardNews>)> done{};
+    ShardLabel repaired{};
+};
+/// See Engine::fork.
+struct FoundShard {
+    ForkOrder order{};
+};
 struct Written {
     std::optional<raft::Persisted> persisted;  // nothing: bodies alone
     std::vector<raft::Entry> bodies;           // those that are on disk now
@@ -277,11 +286,11 @@ struct Answered {
 /// The new state is in place: the group that was replaced can go on.
 struct StateTaken {};
 struct Stop {};
-using Event =
-    std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat, HandOver,
-                 Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead, raft::Loaded, Damaged,
-                 Room, LogWaits, Flushed, NotFlushed, MissingFound, Copied, CopyRead, SnapshotCame,
-                 Asked, Answered, StateTaken, Stop, Recheck, LookAtSecrets>;
+using Event = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
+                           HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
+                           raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed, MissingFound,
+                           Copied, CopyRead, SnapshotCame, Asked, Answered, StateTaken, Stop,
+                           Recheck, LookAtSecrets, LookAtShard, FoundShard>;
 
 struct GroupEvent {
     raft::Group group;

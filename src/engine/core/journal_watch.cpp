@@ -8,6 +8,8 @@ void encode(const JournalNote& note, Encoder& out) {
     out.u8(broker::byte_of(note.knows)).u8(broker::byte_of(note.format));
     out.u64(note.life).varint(note.start.value).varint(note.now.value);
     out.u64(note.your_life).varint(note.yours.value);
+    if (note.format >= broker::shard_format)
+        out.varint(note.label.shard.value).varint(note.label.epoch.value);
 }
 
 JournalNote decode_journal_note(Decoder& in) {
@@ -19,6 +21,9 @@ JournalNote decode_journal_note(Decoder& in) {
     note.now.value = in.varint();
     note.your_life = in.u64();
     note.yours.value = in.varint();
+    if (note.format < broker::shard_format) return note;
+    note.label.shard.value = in.varint();
+    note.label.epoch.value = in.varint();
     return note;
 }
 

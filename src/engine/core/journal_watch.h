@@ -18,6 +18,7 @@
 
 #include "base/bytes.h"
 #include "broker/format_version.h"
+#include "engine/core/fork.h"
 #include "log/format.h"
 #include "raft/types.h"
 
@@ -33,6 +34,7 @@ struct JournalNote {
     log::Journal now;              // durable now
     std::uint64_t your_life = 0;   // the receiver's, as the sender knows it; 0: never heard of it
     log::Journal yours;            // the highest number that the receiver told the sender
+    ShardLabel label{};            // the sender's; sent since broker::shard_format
 };
 void encode(const JournalNote& note, Encoder& out);
 JournalNote decode_journal_note(Decoder& in);

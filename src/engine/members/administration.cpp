@@ -1,6 +1,7 @@
 #include "engine/members/administration.h"
 
 #include <algorithm>
+#include <type_traits>
 
 #include "base/log.h"
 #include "broker/shards/shard_view.h"
@@ -75,7 +76,16 @@ std::optional<Steady> Administration::next_wake() const {
 
 void Administration::submit(ClusterRequest request, Continuation done) {
     if (!consensus_.leads()) return commands_.refuse(done, broker::Reason::not_leader);
-    std::visit([&](const auto& kind) { begin(kind, done); }, request);
+    const auto serve = [&]<class Kind>(const Kind& kind) {
+        // Group describes its shard, and the node plans new ones, unless it has no peers.
+        if constexpr (std::is_same_v<Kind, broker::DescribeShard> ||
+                      std::is_same_v<Kind, broker::PlanShard>) {
+            commands_.refuse(done, broker::Reason::no_spares);
+        } else {
+            begin(kind, done);
+        }
+    };
+    std::visit(serve, request);
 }
 
 void Administration::begin(const broker::DescribeCluster&, const Continuation& done) {
@@ -236,11 +246,15 @@ void Administration::change_members() {
     if (move) std::visit([this](auto& kind) { make(std::move(kind)); }, *move);
 }
 
+/// Membership knows only voters and learners; the rest stays as it is.
 void Administration::make(const raft::Change& change) {
-    if (!raft::may_change(consensus_.raft(), change.configuration)) return;
+    auto wanted = consensus_.raft().configuration();
+    wanted.voters = change.configuration.voters;
+    wanted.learners = change.configuration.learners;
+    if (!raft::may_change(consensus_.raft(), wanted)) return;
     log::info("members_change", {{"voters", text_of(change.configuration.voters)},
                                  {"learners", text_of(change.configuration.learners)}});
-    consensus_.step(change);
+    consensus_.step(raft::Change{std::move(wanted)});
 }
 
 void Administration::make(const raft::Transfer& transfer) { consensus_.step(transfer); }

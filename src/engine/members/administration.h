@@ -55,6 +55,8 @@ public:
     std::optional<Steady> next_wake() const;
     void lose_lead();
 
+    broker::NodeView view_of(const broker::NodeEntry& node, const raft::GroupStatus& status) const;
+
 private:
     void begin(const broker::DescribeCluster&, const Continuation& done);
     void begin(const AddNode& add, const Continuation& done);
@@ -80,7 +82,6 @@ private:
     std::vector<raft::NodeId> stand_ins() const;
     GroupView group_view() const;
     broker::ClusterView cluster_view() const;
-    broker::NodeView view_of(const broker::NodeEntry& node, const raft::GroupStatus& status) const;
 
     GroupContext& group_;
     Consensus& consensus_;

@@ -42,7 +42,8 @@ Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter write
                            std::size_t most) {
     std::size_t count = 0, weight = 0, bytes = 0;
     for (const auto& next : pending_) {
-        if (count > 0 && weight + next.weight > most) break;
+        const bool stands_apart = next.origin.is_alone || pending_.front().origin.is_alone;
+        if (count > 0 && (stands_apart || weight + next.weight > most)) break;
         ++count;
         weight += next.weight;
         bytes += next.command.size() + length_bytes;

@@ -21,6 +21,7 @@ struct Origin {
     std::optional<Waiter> waiter;
     std::uint64_t bytes = 0;         // counted as in flight for a client's proposal; 0: it is none
     const Permit* permit = nullptr;  // of a client's proposal
+    bool is_alone = false;           // it shares its entry with no other command
 };
 
 class Proposals {

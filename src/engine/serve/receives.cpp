@@ -19,6 +19,13 @@ broker::Receive receive_of(const Poll& poll) {
     return {poll.queue, poll.count, poll.visibility_timeout, poll.sqs_rules, poll.attempt};
 }
 
+/// Returns the answer to a receive from a queue that is frozen, or belongs to another shard.
+std::optional<broker::Answer> objection_to(const broker::State& state, const Poll& poll) {
+    auto refusal = state.shard().objection_to(poll.space, poll.queue);
+    if (!refusal) return {};
+    return broker::Answer{tl::unexpected(*std::move(refusal)), {}};
+}
+
 }  // namespace
 
 void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
@@ -29,6 +36,7 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     if (raft::lacks_copies(consensus_.raft())) return refuse(broker::Reason::copies_missing);
     if (broker::version_of(receive_of(poll)) > group_.formats.in_force())
         return refuse(broker::Reason::format_too_old);
+    if (const auto objection = objection_to(state, poll)) return done(*objection);
     const auto queue = state.find(poll.space, poll.queue);
     if (!queue) return refuse(broker::Reason::queue_missing);
     const auto wait = poll.wait.value_or(
@@ -223,6 +231,11 @@ void Receives::wake() {
 
 void Receives::wake(broker::QueueId queue) {
     if (!waiting_.has(queue)) return;
+    if (const auto objection = objection_to(group_.state, waiting_.first(queue).poll)) {
+        for (const auto& waiter : waiting_.take_all(queue))
+            if (waiter.done) waiter.done(*objection);
+        return;
+    }
     if (!group_.state.attributes(queue)) {
         for (auto& waiter : waiting_.take_all(queue))
             commands_.refuse(waiter.done, broker::Reason::queue_missing);
@@ -268,6 +281,8 @@ void Receives::say_empty(Waiter waiter) {
 
 void Receives::say_empty(Waiter waiter, bool led) {
     if (!led || !consensus_.leads()) return commands_.hold(std::move(waiter));
+    if (const auto objection = objection_to(group_.state, waiter.poll))
+        return waiter.done(*objection);
     if (!group_.state.attributes(waiter.queue))
         return commands_.refuse(waiter.done, broker::Reason::queue_missing);
     if (group_.state.ready(waiter.queue) > 0) return enqueue(std::move(waiter));

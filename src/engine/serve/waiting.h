@@ -27,6 +27,7 @@ public:
     void park_again(Waiter waiter);  // it got nothing: before all that came after it
 
     bool has(broker::QueueId queue) const { return queues_.contains(queue); }
+    const Waiter& first(broker::QueueId queue) const { return queues_.at(queue).front(); }
     Waiter take_first(broker::QueueId queue);  // only if has(queue)
     std::optional<Waiter> take(Ticket ticket);
     std::vector<Waiter> take_expired(Steady now);
