@@ -783,6 +783,7 @@ struct Query {
     /// The shards that are asked for their parts of one list. A shard answers `moved` if it knows
     /// another owner of the namespace. None: it gives its part without that check.
     std::vector<ShardId> asked{};
+    bool is_follow_up = false;  // of a client's request that was counted against its rate already
 };
 
 }  // namespace cmq::broker

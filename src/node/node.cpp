@@ -287,7 +287,8 @@ Status Node::Parts::ready() const {
 }
 
 cluster::Router::Options Node::Parts::router_options() {
-    return {neighbours ? &neighbours->links() : nullptr, options.rates,
+    return {neighbours ? &neighbours->links() : nullptr,
+            options.rates,
             [this](const broker::SubscriptionView& to, engine::Continuation done) {
                 pushing->test(to, std::move(done));
             },
@@ -297,7 +298,10 @@ cluster::Router::Options Node::Parts::router_options() {
                     {std::bind_front(&server::HttpApi::on_relayed, api.get()),
                      std::bind_front(&server::JoinApi::on_request, join_api.get())});
             },
-            [this] { return secrets.root_keys(); }};
+            [this] { return secrets.root_keys(); },
+            [this](std::chrono::milliseconds pause, std::function<void()> task) {
+                loops->post_after(pause, std::move(task));
+            }};
 }
 
 /// Clients must not use up the file descriptors that the store needs.

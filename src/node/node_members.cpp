@@ -10,8 +10,9 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
-        return chores.rotation->ask(*wish, done);
-    engine->look_back(std::get<broker::QueryTrack>(call), done);
+        return rotation->ask(*wish, done);
+    router->ask(std::make_shared<cluster::OwnErrand>(
+        clock.steady(), cluster::Call{std::get<broker::QueryTrack>(call)}, done));
 }
 
 Result<cluster::ClusterSecrets> Node::Parts::household() {

@@ -12,7 +12,7 @@ void Router::relay(const Shared& errand, raft::NodeId leader, Steady now) {
     const auto* client = dynamic_cast<const Relayable*>(errand.get());
     if (!client) return end(errand, refused(broker::Reason::not_leader));
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
-    const Past past{waited, errand->routing_->may_be_done()};
+    const Past past{waited, errand->routing_.may_be_done()};
     call_leader(errand, leader, encode(client->signed_request(), past, engine_.format()), now,
                 &Router::on_relay_answer);
 }
@@ -20,7 +20,7 @@ void Router::relay(const Shared& errand, raft::NodeId leader, Steady now) {
 void Router::on_relay_answer(const Shared& errand, std::string&& bytes) {
     auto relayed = decode_relayed(bytes);
     if (!relayed) return end(errand, refused(broker::Reason::unknown_outcome));
-    if (relayed->leads_not) return go_on(errand, errand->routing_->refused_there(clock_.steady()));
+    if (relayed->leads_not) return go_on(errand, errand->routing_.refused_there(clock_.steady()));
     auto on_written = [this, given = std::move(relayed->given)](bool is_written) {
         if (is_written || given.empty()) return;
         if (const auto leases = decode_given(given)) give_back(*leases);

@@ -60,6 +60,9 @@ auto members(is<engine::AddNode> auto& q) {
 auto members(is<broker::RemoveNode> auto& q) { return std::tie(q.node, q.force); }
 auto members(is<broker::TransferLead> auto& q) { return std::tie(q.node); }
 auto members(is<broker::DrainNode> auto& q) { return std::tie(q.node); }
+auto members(is<broker::QueryTrack> auto& q) {
+    return std::tie(q.space, q.id, q.queue, q.from, q.to, q.limit);
+}
 auto members(is<broker::TestSubscription> auto& q) { return std::tie(q.space, q.topic, q.name); }
 
 auto members(is<broker::Refusal> auto& r) { return std::tie(r.reason, r.field, r.leader); }
@@ -238,7 +241,9 @@ public:
     }
     void put(const broker::Query& query) {
         put_members(query);
-        if (!query.asked.empty()) put(query.asked);
+        if (query.asked.empty() && !query.is_follow_up) return;
+        put(query.asked);
+        put(query.is_follow_up);
     }
     void put(const engine::AddNode& add) {
         put_members(add);
@@ -392,7 +397,8 @@ public:
         get_members(query);
         if (in_.left() == 0) return;
         get(query.asked);
-        is_good_ &= !query.asked.empty();
+        get(query.is_follow_up);
+        is_good_ &= !query.asked.empty() || query.is_follow_up;
     }
     void get(engine::AddNode& add) {
         get_members(add);

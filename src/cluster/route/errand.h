@@ -91,12 +91,13 @@ private:
     const auth::Known* client() const;  // null: the call is a node's own
 
     std::variant<std::shared_ptr<const Call>, Receive> call_;
-    const Router* router_ = nullptr;            // once that has it
-    std::optional<Routing> routing_;            // none if it is forwarded
-    Lanes::Place place_;                        // without a connection: it keeps no order
-    [[no_unique_address]] UnderWay under_way_;  // the flags fit into its padding
+    const Router* router_ = nullptr;                // once that has it
+    Routing routing_{Routing::Twice::harmful, {}};  // not used if it is forwarded
+    Lanes::Place place_;                            // without a connection: it keeps no order
+    [[no_unique_address]] UnderWay under_way_;      // the flags fit into its padding
     std::atomic<bool> has_ended_ = false;
     std::atomic<bool> is_permitted_ = false;  // the router has checked its key and rights
+    std::atomic<bool> is_single_ = false;     // it is a part of a fan-out, or has passed its checks
 };
 
 /// A call of the node itself. `done` keeps alive what the call points into.

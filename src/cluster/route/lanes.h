@@ -7,14 +7,19 @@
 //
 // A command that a later one has passed all the same is refused instead of being sent again. So
 // those that succeed take effect in the order of their arrival.
+//
+// With several shards a connection has a lane for each name, so a name that changes its shard holds
+// up no other. These lanes begin when the one for the whole connection is empty.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <unordered_map>
+#include <vector>
 
 #include "base/clock.h"
 #include "raft/types.h"
@@ -30,10 +35,19 @@ public:
     using Shared = std::shared_ptr<Errand>;
     using Connection = const void*;  // only compared
 
+    struct Key {
+        Connection connection = nullptr;
+        std::uint32_t name = 0;  // a hash; 0: the lane is for the whole connection
+        friend bool operator==(const Key&, const Key&) = default;
+    };
     struct Place {
         Connection connection = nullptr;
         std::uint64_t number = 0;  // rises with each command of the connection
+        std::uint32_t name = 0;
+        Key lane() const { return {connection, name}; }
     };
+    /// Returns who leads the shard of a command, as far as this node knows; 0: nobody.
+    using LeaderFor = std::function<raft::NodeId(const Errand&)>;
     struct Turn {
         Shared errand;
         raft::NodeId node;        // where to send it; 0: it goes alone, and finds the leader itself
@@ -41,8 +55,10 @@ public:
     };
 
     [[nodiscard]] bool add(Place place, Shared errand);
-    /// `leader`: as far as this node knows; 0: nobody. Each turn ends with `put_back` or `end`.
-    std::optional<Turn> next(Connection connection, raft::NodeId leader);
+    /// Each turn ends with `put_back` or `end`.
+    std::optional<Turn> next(Key key, const LeaderFor& leader_for);
+    /// Returns the lanes that waited for one that has ended. The caller must take their turns.
+    std::vector<Key> take_released();
 
     // For a command that has its turn.
     bool goes_alone(Place place) const;
@@ -57,12 +73,19 @@ private:
         std::size_t under_way = 0;
         raft::NodeId node;  // where all of those went
         std::uint64_t refuses_up_to = 0;
-        bool has_failed = false;  // one of them was put back
-        bool is_served = false;   // a thread is taking its turns
+        bool has_failed = false;        // one of them was put back
+        bool is_served = false;         // a thread is taking its turns, or will when it is released
+        std::vector<Key> successors{};  // they wait until it is empty
+    };
+    struct KeyHash {
+        std::size_t operator()(const Key& key) const noexcept {
+            return std::hash<Connection>{}(key.connection) + key.name;
+        }
     };
 
     mutable std::mutex mutex_;
-    std::unordered_map<Connection, Lane> lanes_;  // only those that have commands
+    std::unordered_map<Key, Lane, KeyHash> lanes_;  // only those that have commands
+    std::vector<Key> released_{};
 };
 
 }  // namespace cmq::cluster

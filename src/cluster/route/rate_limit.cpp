@@ -38,7 +38,11 @@ void RateLimit::Account::advance(Steady now) {
 }
 
 std::optional<RateLimit::Need> RateLimit::need_of(const Call& call) {
-    if (const auto* query = std::get_if<broker::Query>(&call.what)) return Need{query->space, {}};
+    if (std::holds_alternative<broker::QueryTrack>(call.what)) return {};  // its API has paid
+    if (const auto* query = std::get_if<broker::Query>(&call.what)) {
+        if (query->is_follow_up) return {};
+        return Need{query->space, {}};
+    }
     const auto* command = std::get_if<broker::Command>(&call.what);
     if (command == nullptr) return Need{{}, {}};
     const auto traits = broker::traits_of(command->action);
@@ -83,6 +87,22 @@ void RateLimit::take_more(const Call& call, const broker::Reply& reply, Steady n
     if (!need) return;
     need->count = more;
     (void)take(*need, quotas, now, true);
+}
+
+void RateLimit::refund(const Call& call, const broker::Quotas& quotas) {
+    const auto need = need_of(call);
+    if (!need) return;
+    const bool is_control = need->direction == Direction::control;
+    const auto quota = is_control ? quotas.control_per_second : quotas.messages_per_second;
+    const auto count = static_cast<double>(need->count);
+    const std::lock_guard lock(mutex_);
+    const auto bucket = buckets_.find(Name{need->space.value, need->queue, need->direction});
+    if (bucket != buckets_.end()) bucket->second.left += count;
+    const auto account =
+        accounts_.find({broker::space_of(need->space, broker::Kind::queue), need->direction});
+    if (account == accounts_.end() || !quota || is_exempt_from_quotas(call)) return;
+    account->second.bucket.left += count;
+    account->second.this_second -= std::min(account->second.this_second, need->count);
 }
 
 std::optional<broker::Refusal> RateLimit::take(const Need& need, const broker::Quotas& quotas,

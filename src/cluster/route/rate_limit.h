@@ -51,6 +51,8 @@ public:
     /// was published. `take` has charged one for a receive, and one for each body of a publish.
     void take_more(const Call& call, const broker::Reply& reply, Steady now,
                    const broker::Quotas& quotas = {});
+    /// Undoes `take` for a call that was refused because of a split, and will come again.
+    void refund(const Call& call, const broker::Quotas& quotas = {});
     std::vector<RateUsage> usage(Steady now);
 
 private:

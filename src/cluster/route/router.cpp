@@ -7,6 +7,7 @@
 #include "auth/stored_secrets.h"
 #include "broker/codec.h"
 #include "cluster/route/call_codec.h"
+#include "cluster/route/fan_out.h"
 #include "cluster/rpc/notices.h"
 #include "engine/serve/held_requests.h"
 
@@ -15,6 +16,8 @@ namespace {
 
 constexpr std::chrono::seconds patience{30};          // beyond what a receive may wait
 constexpr std::chrono::seconds crossing_patience{2};  // for an answer already on its way
+/// For calls to the previous leader of another shard, as in node/neighbours.cpp for this one.
+constexpr std::chrono::milliseconds replaced_leader_patience{300};
 
 std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
     if (answer.outcome) return std::nullopt;
@@ -103,35 +106,79 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
     if (errand->is_forwarded()) return submit(errand, {});
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
-    errand->routing_.emplace(twice(*call), errand->asked_at + wait + patience);
+    errand->routing_ = {twice(*call), call->deadline.value_or(errand->asked_at + wait + patience)};
     if (const auto refusal = objection_to(*call))
         return end(errand, {tl::unexpected(*refusal), {}});
     errand->is_permitted_ = true;
     if (call->client) call->client->secret->note_use(clock_.wall());
     if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
-    if (!connection || !options_.links) return submit(errand, {});
+    if (!options_.links) return submit(errand, {});
+    if (!connection) return dispatch(errand, {});
     if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
-        return send_to(errand, engine_.leader());  // the same way as the commands around it
-    errand->place_ = {connection, ++arrivals_};
-    if (lanes_.add(errand->place_, errand)) serve_lane(connection);
+        return send_to(errand, leader_for(*errand));  // the same way as the commands around it
+    errand->place_ = {connection, ++arrivals_, routes_.lane_of(*call)};
+    if (lanes_.add(errand->place_, errand)) serve_lane(errand->place_.lane());
+}
+
+void Router::hint_leader(ShardId shard, NodeId leader) {
+    const auto replaced = routes_.hint_leader(shard, leader);
+    if (replaced != NodeId{} && options_.links)
+        options_.links->hurry(replaced, Stream::calls, clock_.steady() + replaced_leader_patience);
+}
+
+void Router::dispatch(const Shared& errand, raft::NodeId tried) {
+    if (stops_) return end(errand, refused(broker::Reason::stopping));
+    auto call = errand->call();
+    if (errand->is_single_ || !needs_fan_out(routes_, *call)) {
+        const auto next = routes_.begin(*call, errand->routing_, tried, clock_.steady());
+        const auto* here = std::get_if<Routing::Here>(&next);
+        return here ? submit(errand, here->tried) : go_on(errand, next);
+    }
+    const auto ask_part = [this](Call part, engine::Continuation done) {
+        const Shared own =
+            std::make_shared<OwnErrand>(clock_.steady(), std::move(part), std::move(done));
+        own->is_single_ = true;
+        ask(own);
+    };
+    const auto merged = [this, errand](const std::optional<broker::Answer>& answer) {
+        if (answer) return end(errand, *answer);
+        errand->is_single_ = true;
+        dispatch(errand, {});
+    };
+    fan_out({&routes_, &clock_, ask_part, merged}, std::move(call));
+}
+
+/// Returns 0 for a call that must go through `dispatch`. In a lane it then goes alone, so that no
+/// later command passes it while it is checked.
+raft::NodeId Router::leader_for(const Errand& errand) const {
+    if (!routes_.is_scaled() && !routes_.has_several_shards()) return engine_.leader();
+    const auto call = errand.call();
+    if (!errand.is_single_ && needs_fan_out(routes_, *call)) return {};
+    return routes_.leader_for(*call, engine_.leader());
 }
 
 /// A call for another node does not pass through this node's engine: that could hold it, become the
-/// leader, and carry it out before an earlier one has come back. `node` 0: the engine is asked.
+/// leader, and carry it out before an earlier one has come back. `node` 0: it finds the leader.
 void Router::send_to(const Shared& errand, raft::NodeId node) {
-    if (node == raft::NodeId{} || node == options_.links->self()) return submit(errand, {});
+    if (node == raft::NodeId{}) return dispatch(errand, {});
+    if (routes_.is_scaled())
+        routes_.begin_at(*errand->call(), errand->routing_, node, clock_.steady());
+    if (node == options_.links->self()) return submit(errand, {});
     forward(errand, node);
 }
 
-void Router::serve_lane(Lanes::Connection connection) {
-    while (const auto turn = lanes_.next(connection, engine_.leader()))
+void Router::serve_lane(Lanes::Key lane) {
+    const Lanes::LeaderFor leader = [this](const Errand& errand) { return leader_for(errand); };
+    while (const auto turn = lanes_.next(lane, leader))
         turn->is_refused ? end(turn->errand, refused(broker::Reason::not_leader))
                          : send_to(turn->errand, turn->node);
+    if (lane.name != 0 || !routes_.has_several_shards()) return;
+    for (const auto released : lanes_.take_released()) serve_lane(released);
 }
 
 void Router::leave_lane(const Errand& errand, bool has_succeeded) {
     const auto place = errand.place_;
-    if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.connection);
+    if (place.connection && lanes_.end(place, has_succeeded)) serve_lane(place.lane());
 }
 
 /// Whether the leader may be older than broker::call_format, and so cannot read calls.
@@ -191,11 +238,14 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
         return submit(errand, request_of(*call), tried, std::move(done));
     }
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
+        if (options_.on_cluster && engine_.leads() && options_.on_cluster(*request, done)) return;
         engine_.submit(*request, std::move(done), tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
         engine::Look look{*query, errand};
         look.query.key = call->key;
         engine_.submit(std::move(look), std::move(done), tried, errand.get());
+    } else if (const auto* track = std::get_if<broker::QueryTrack>(&what)) {
+        engine_.look_back(*track, std::move(done));  // any replica answers
     } else {
         // The leader knows the subscription, and is the node that pushes all its other messages.
         const auto& test = std::get<broker::TestSubscription>(what);
@@ -272,23 +322,21 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
             if (const auto leases = errand->leases_in(answer)) give_back(*leases);
             return end(errand, refused(*objection));
         }
+    const auto call = errand->call();
+    const auto reason = reason_of(answer);
+    if (reason == broker::Reason::moved || reason == broker::Reason::moving)
+        rate_limit_.refund(*call, quotas_of(*call));
     if (answer.outcome) {
-        const auto call = errand->call();
         const auto* sent = std::get_if<broker::Sent>(&*answer.outcome);
         rate_limit_.take_more(*call, *answer.outcome, clock_.steady(),
                               sent && sent->copies > 0 ? quotas_of(*call) : broker::Quotas{});
     }
     if (answer.outcome && auth::may_have_secrets(*answer.outcome))
         return end_opened(errand, answer);
-    const auto reason = reason_of(answer);
-    if (!errand->is_forwarded() && options_.links) {
-        auto& route = *errand->routing_;
-        const auto now = clock_.steady();
-        if (reason == broker::Reason::not_leader)
-            return go_on(errand, route.refused_here(answer.outcome.error().leader, now));
-        if (reason == broker::Reason::unknown_outcome)
-            return go_on(errand, route.failed(Code::unknown_outcome, now));
-    }
+    if (!errand->is_forwarded() && options_.links)
+        if (const auto next = routes_.after(*call, errand->routing_, answer,
+                                            ShardRoutes::Source::here, clock_.steady()))
+            return go_on(errand, *next);
     end(errand, answer);
 }
 
@@ -302,11 +350,16 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
         return end(errand, refused(*reason));
     }
     if (place.connection && !leads_lane) {
-        if (lanes_.put_back(place, errand)) serve_lane(place.connection);
+        if (lanes_.put_back(place, errand)) serve_lane(place.lane());
         return;
     }
     if (const auto* here = std::get_if<Routing::Here>(&next)) return submit(errand, here->tried);
-    forward(errand, std::get<Routing::There>(next).leader);
+    const auto* again = std::get_if<Routing::Again>(&next);
+    if (!again) return forward(errand, std::get<Routing::There>(next).leader);
+    if (again->pause.count() == 0) return dispatch(errand, again->tried);
+    options_.later(again->pause, [this, errand, tried = again->tried] {
+        if (!errand->under_way_.is_cancelled() && !errand->has_ended_) dispatch(errand, tried);
+    });
 }
 
 void Router::forward(const Shared& errand, raft::NodeId leader) {
@@ -326,6 +379,8 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
         return end(errand, refused(broker::Reason::format_too_old));
     if (query && is_about_tenants(query->question) && in_force < broker::tenant_format)
         return end(errand, refused(broker::Reason::format_too_old));
+    if (std::holds_alternative<broker::QueryTrack>(call->what) && in_force < broker::shard_format)
+        return end(errand, refused(broker::Reason::not_leader));
     if (leader_may_be_old()) return relay(errand, leader, now);
     const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - errand->asked_at);
     call_leader(errand, leader, encode(*call, waited), now, &Router::on_answered_there);
@@ -345,10 +400,10 @@ void Router::call_leader(const Shared& errand, raft::NodeId leader, std::string 
             polls_.erase(errand);
         }
         if (answer) return (this->*on_answer)(errand, *std::move(answer));
-        go_on(errand, errand->routing_->failed(answer.error().code, clock_.steady()));
+        go_on(errand, errand->routing_.failed(answer.error().code, clock_.steady()));
     };
     const auto sent = options_.links->call(leader, Stream::calls, std::move(request),
-                                           errand->routing_->end(), answered);
+                                           errand->routing_.end(), answered);
     if (!polls) return;
     // Messages that are already on their way still arrive, and are given back.
     errand->under_way_.cancel_with(
@@ -356,16 +411,11 @@ void Router::call_leader(const Shared& errand, raft::NodeId leader, std::string 
 }
 
 void Router::on_answered_there(const Shared& errand, std::string&& bytes) {
-    auto& route = *errand->routing_;
-    const auto now = clock_.steady();
     const auto answer = decode_answer(std::move(bytes));
     if (!answer) return end(errand, refused(broker::Reason::unknown_outcome));
-    const auto reason = reason_of(*answer);
-    if (reason == broker::Reason::not_leader || reason == broker::Reason::stopping)
-        return go_on(errand, route.refused_there(now));
-    if (reason == broker::Reason::unknown_outcome)
-        return go_on(errand, route.failed(Code::unknown_outcome, now));
-    end(errand, *answer);
+    const auto next = routes_.after(*errand->call(), errand->routing_, *answer,
+                                    ShardRoutes::Source::there, clock_.steady());
+    next ? go_on(errand, *next) : end(errand, *answer);
 }
 
 void Router::end(const Shared& errand, const broker::Answer& answer) {
@@ -374,7 +424,7 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
         return;
     }
     leave_lane(*errand, answer.outcome.has_value());
-    const bool may_be_done = !errand->is_forwarded() && errand->routing_->may_be_done();
+    const bool may_be_done = !errand->is_forwarded() && errand->routing_.may_be_done();
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
 }
 
@@ -417,10 +467,16 @@ void Router::end_idle_polls(std::chrono::milliseconds age) {
 
 void Router::refuse_polls() { cut_short(take_polls({}), broker::Reason::stopping); }
 
-/// Asks the present leader, which also knows the leases that earlier leaders granted.
+/// Asks the present leader, which also knows the leases that earlier leaders granted. With several
+/// shards the queue may be changing its owner, so the request is routed while this node can wait.
 void Router::give_back(const engine::GiveBack& receives) {
-    const auto leader = engine_.leader();
-    if (!options_.links || leader == raft::NodeId{} || engine_.leads())
+    const auto kept = std::make_shared<const engine::GiveBack>(receives);
+    const Call undo{broker::Command{kept->space, broker::Unreceive{kept->queue, kept->handles}}};
+    const auto unheard = [kept](const broker::Answer&) {};  // If it fails, the leases run out.
+    if (routes_.has_several_shards() && !stops_)
+        return ask(std::make_shared<OwnErrand>(clock_.steady(), undo, unheard));
+    const auto leader = routes_.leader_for(undo, engine_.leader());
+    if (!options_.links || leader == raft::NodeId{} || leader == options_.links->self())
         return engine_.give_back(receives);
     options_.links->call(leader, Stream::calls, give_back_call(encode(receives)),
                          clock_.steady() + patience, [](const Result<std::string>&) {});

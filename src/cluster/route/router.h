@@ -7,6 +7,9 @@
 // An API (HTTP, ...) authenticates the request and writes the answer. The router decides which node
 // to ask, how often and until when (cluster/route/routing.h). Limits are counted at the leader. A
 // node that was asked by another never asks a third.
+//
+// A call for another shard goes straight to a node of that shard (cluster/route/shard_route.h), and
+// one that concerns several is divided (cluster/route/fan_out.h).
 #pragma once
 
 #include <atomic>
@@ -27,6 +30,7 @@
 #include "cluster/route/keyring.h"
 #include "cluster/route/lanes.h"
 #include "cluster/route/rate_limit.h"
+#include "cluster/route/shard_route.h"
 #include "cluster/rpc/links.h"
 #include "engine/engine.h"
 
@@ -44,13 +48,20 @@ public:
         std::function<void(std::string_view request, const Responder& reply)> on_legacy;
         /// They seal and open the secrets of subscriptions; empty: those stay plain.
         std::function<std::shared_ptr<const auth::RootKeys>()> root_keys{};
+        /// Runs `task` after a pause. Needed once there are spares or shards.
+        std::function<void(std::chrono::milliseconds pause, std::function<void()> task)> later{};
+        /// Gets each request about the cluster while this node leads, before the engine. Returns
+        /// true if it will call `done`.
+        std::function<bool(const engine::ClusterRequest& request, const engine::Continuation& done)>
+            on_cluster{};
     };
     Router(Options options, const Clock& clock, const Keyring& keyring, engine::Engine& engine)
         : options_(std::move(options)),
           clock_(clock),
           keyring_(keyring),
           engine_(engine),
-          rate_limit_(options_.rates) {}
+          rate_limit_(options_.rates),
+          routes_(options_.links ? options_.links->self() : NodeId{}) {}
 
     using Shared = std::shared_ptr<Errand>;
 
@@ -73,6 +84,10 @@ public:
     }
     std::vector<RateUsage> rate_usage() { return rate_limit_.usage(clock_.steady()); }
 
+    /// Takes a copy of the directory, unless it has a newer one.
+    void know(SharedDirectory directory) { routes_.know(std::move(directory)); }
+    void hint_leader(ShardId shard, NodeId leader);
+
     /// Handles a call that another node forwards (cluster/route/call_codec.h).
     void on_call(std::string request, const Responder& reply);
     /// For a node that stops: ends receives that have waited at another node for longer than `age`,
@@ -90,8 +105,11 @@ private:
     using OnAnswer = void (Router::*)(const Shared& errand, std::string&& bytes);
 
     static broker::Answer refused(broker::Reason reason);
+    /// Finds the shard of a call, and begins to look for its leader.
+    void dispatch(const Shared& errand, raft::NodeId tried);
+    raft::NodeId leader_for(const Errand& errand) const;
     void send_to(const Shared& errand, raft::NodeId node);
-    void serve_lane(Lanes::Connection connection);
+    void serve_lane(Lanes::Key lane);
     void leave_lane(const Errand& errand, bool has_succeeded);
     /// Asks this node's engine. `tried` is as in Engine::submit.
     void submit(const Shared& errand, raft::NodeId tried);
@@ -125,6 +143,7 @@ private:
     const Keyring& keyring_;
     engine::Engine& engine_;
     RateLimit rate_limit_;
+    ShardRoutes routes_;
     Lanes lanes_;
     std::atomic<bool> stops_ = false;
     std::atomic<std::uint64_t> arrivals_ = 0;    // in all lanes

@@ -7,8 +7,12 @@
 //
 // Only the node that the client asked does this. The node that it forwards the request to just
 // answers, so a request never takes more than one hop.
+//
+// This node's engine knows no leader of another shard. A request for one goes from node to node
+// instead, until one leads or names the leader (cluster/route/shard_route.h).
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <variant>
 
@@ -35,8 +39,13 @@ public:
     struct There {
         raft::NodeId leader;
     };
+    /// Wait, and then choose shard and node anew.
+    struct Again {
+        std::chrono::milliseconds pause{0};
+        raft::NodeId tried{};  // in vain; 0: none
+    };
     /// A reason: give up, and answer the client with it.
-    using Next = std::variant<Here, There, broker::Reason>;
+    using Next = std::variant<Here, There, broker::Reason, Again>;
 
     /// This node's engine refused the request because `leader` leads; 0: no leader is known.
     Next refused_here(raft::NodeId leader, Steady now);
@@ -47,6 +56,23 @@ public:
     /// node's engine, with unknown_outcome.
     Next failed(Code code, Steady now);
 
+    /// The next attempt is in this node's shard.
+    void stay_in_shard();
+    /// The next attempt is at `node` of another shard.
+    void go_to(ShardId shard, raft::NodeId node, Steady now);
+    ShardId other_shard() const { return {other_shard_}; }  // 0: the attempt is in this node's
+    raft::NodeId asked() const { return asked_; }
+
+    enum class Miss : std::uint8_t { hint, no_hint, no_leader };  // the last: as the node says
+    /// The node of the other shard does not lead. Nothing was done.
+    Next missed(Miss miss, Steady now);
+    /// Another shard is known to own the name. Nothing was done.
+    Next redirected(Steady now);
+    /// The shard denies a name that this node knows to be its own. Nothing was done.
+    Next moved_back(Steady now);
+    /// The name is frozen. Nothing was done.
+    Next moving(Steady now);
+
     Steady end() const { return end_; }
     /// Whether an earlier attempt, which got no answer, may have taken effect: see
     /// told_after_failure.
@@ -54,11 +80,16 @@ public:
 
 private:
     Next try_again(Steady now);
+    Next begin_again(std::chrono::milliseconds pause, Steady now);
+    broker::Reason without_leader() const;
 
     Steady end_;
     raft::NodeId asked_;  // 0: this node
     Steady asked_at_;
-    unsigned attempts_ = 0;  // since a node last held the request for a while
+    // These are small because every waiting receive has them.
+    std::uint16_t attempts_ = 0;     // since a node last held the request for a while
+    std::uint16_t searched_ms_ = 0;  // for the leader of another shard, since then
+    std::uint16_t other_shard_ = 0;
     Twice twice_;
     bool may_be_done_ = false;
 };

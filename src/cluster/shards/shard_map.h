@@ -20,14 +20,19 @@ public:
     bool has_several_shards() const;  // planned ones count
     ShardId shard_of(const broker::OwnedName& name) const;
     std::vector<ShardId> shards_of(broker::Namespace space) const;
-    std::vector<ShardId> live_shards() const;
+    std::vector<ShardId> live_shards() const;  // rising, like those of a namespace
 
+    /// A node that the directory does not list counts as a spare.
+    broker::NodePost post_of(NodeId node) const;
+    bool has_node(ShardId shard, NodeId node) const;  // one that may lead it
+    NodeId leader_of(ShardId shard) const;            // may be a guess; 0: there is none
     /// The leader as far as known; if that is `tried`, the shard's nodes in turn. 0: none is known.
     NodeId node_to_ask(ShardId shard, NodeId tried);
 
 private:
     SharedDirectory directory_{};
-    broker::Owners owners_{};  // those of the directory, and what answers said
+    broker::Owners owners_{};  // that answers named, and the directory does not have yet
+    std::map<ShardId, std::vector<NodeId>> nodes_{};  // in the order in which they are asked
     std::map<ShardId, NodeId> leaders_{};
 };
 

@@ -15,11 +15,11 @@
 
 namespace cmq {
 
-/// Leaves out `client`, which stays at its node. A new field keeps this from compiling.
+/// Leaves out what stays at its node. A new field keeps this from compiling.
 template <>
 struct support::Fields<cluster::Call> {
     static auto of(cluster::Call& call) {
-        auto& [what, wait, remote, key, client] = call;
+        auto& [what, wait, remote, key, client, shard, deadline] = call;
         return std::tie(what, wait, remote, key);
     }
 };

@@ -27,7 +27,8 @@ struct OneLane {
     }
     std::string turns(bool serves) {
         std::string all;
-        while (const auto turn = serves ? lanes.next(this, leader) : std::nullopt) {
+        const auto leader_for = [this](const Errand&) { return leader; };
+        while (const auto turn = serves ? lanes.next({this}, leader_for) : std::nullopt) {
             const auto number = numbers.at(turn->errand);
             all += std::to_string(number);
             all += turn->is_refused ? " refused " : '>' + std::to_string(turn->node.value) + ' ';

@@ -1,0 +1,735 @@
+#include "cluster/route/fan_out.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <iterator>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "broker/limits.h"
+
+namespace cmq::cluster {
+namespace {
+
+using broker::Reason;
+using PartAnswers = std::vector<broker::Answer>;
+using AskPart = std::function<void(Call, engine::Continuation)>;
+
+constexpr std::uint64_t whole_list = UINT32_MAX;  // as a limit
+/// The view of a queue must not fail with another shard, so it goes without that shard's sources.
+constexpr std::chrono::seconds sources_timeout{1};
+
+template <class Asked>
+const Asked* question_in(const Call& call) {
+    const auto* query = std::get_if<broker::Query>(&call.what);
+    return query ? std::get_if<Asked>(&query->question) : nullptr;
+}
+
+/// Returns null if `answer` is a refusal.
+template <class Wanted>
+Wanted* reply_in(broker::Answer& answer) {
+    return answer.outcome ? std::get_if<Wanted>(&*answer.outcome) : nullptr;
+}
+
+bool is_refused_for(const broker::Answer& answer, Reason reason) {
+    return !answer.outcome && answer.outcome.error().reason == reason;
+}
+
+bool is_unanswered(const broker::Answer& answer) {
+    return is_refused_for(answer, Reason::not_leader) ||
+           is_refused_for(answer, Reason::unknown_outcome);
+}
+
+bool lacks_queue(const broker::Answer& answer) {
+    return is_refused_for(answer, Reason::queue_missing) ||
+           is_refused_for(answer, Reason::queue_name_format);
+}
+
+/// The page that a list asks for, in the order of the queues of `space`.
+struct WantedPage {
+    broker::Namespace space{};
+    std::string_view search{};
+    std::uint64_t offset = 0, limit = 0;
+};
+
+/// Returns nothing unless `call` lists a whole namespace.
+std::optional<WantedPage> page_wanted_by(const Call& call) {
+    const auto* query = std::get_if<broker::Query>(&call.what);
+    if (!query) return std::nullopt;
+    const auto page = [](broker::Namespace space, const auto& list, std::int64_t most) {
+        return WantedPage{space, list.search, std::min(list.offset, whole_list),
+                          std::min(list.limit, static_cast<std::uint64_t>(most))};
+    };
+    if (const auto* queues = question_in<broker::ListQueues>(call))
+        return page(query->space, *queues, broker::queue_page_max);
+    if (const auto* counts = question_in<broker::CountQueues>(call))
+        return page(query->space, *counts, broker::queue_counts_max);
+    const auto* views = question_in<broker::Describe>(call);
+    if (views && views->kind != broker::Kind::subscription)
+        return page(broker::space_of(query->space, views->kind), *views, broker::queue_page_max);
+    const auto* subscriptions = question_in<broker::ListSubscriptions>(call);
+    if (!subscriptions || !subscriptions->topic.empty()) return std::nullopt;
+    return page(broker::space_of(query->space, broker::Kind::subscription), *subscriptions,
+                broker::queue_counts_max);
+}
+
+/// A queue that a command names beside its own.
+struct NamedLink {
+    broker::Namespace space{};  // the customer's
+    std::string_view target{};
+    /// Only for the dead-letter queue of a queue:
+    std::string_view source{};
+    const broker::AttributeChanges* changes = nullptr;
+};
+
+std::optional<NamedLink> link_named_by(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    if (!command) return std::nullopt;
+    NamedLink link{broker::space_of(command->space, broker::Kind::queue)};
+    const auto& action = command->action;
+    if (const auto* create = std::get_if<broker::CreateQueue>(&action)) {
+        link.source = create->queue;
+        link.changes = &create->attributes;
+    } else if (const auto* set = std::get_if<broker::SetQueueAttributes>(&action)) {
+        link.source = set->queue;
+        link.changes = &set->attributes;
+    } else if (const auto* subscribe = std::get_if<broker::Subscribe>(&action)) {
+        link.target = subscribe->attributes.dead_letters.value_or("");
+    } else if (const auto* change = std::get_if<broker::SetSubscription>(&action)) {
+        link.target = change->attributes.dead_letters.value_or("");
+    } else if (const auto* move = std::get_if<broker::MoveMessages>(&action)) {
+        link.target = move->to;
+    } else if (const auto* schedule = std::get_if<broker::AddSchedule>(&action)) {
+        link.target = schedule->queue;
+    }
+    if (link.changes && command->space == link.space)
+        link.target = link.changes->dead_letters.value_or("");
+    return link.target.empty() ? std::nullopt : std::optional(link);
+}
+
+const broker::RemoveNode* removal_in(const Call& call) {
+    const auto* request = std::get_if<engine::ClusterRequest>(&call.what);
+    return request ? std::get_if<broker::RemoveNode>(request) : nullptr;
+}
+
+/// Returns the node's own call for the view of a queue.
+Call look_up_call(broker::Namespace space, std::string_view queue) {
+    broker::Query query{space, broker::GetQueue{queue}};
+    query.is_follow_up = true;
+    return {std::move(query)};
+}
+
+/// Asks for further pages until the question's limit is reached, and answers with all as one.
+template <class Asked, class Page>
+void ask_for_pages(const AskPart& ask, const Call& call, Page so_far,
+                   const engine::Continuation& done) {
+    ask(call, [ask, next = call, all = std::move(so_far), done](broker::Answer answer) mutable {
+        auto* page = reply_in<Page>(answer);
+        if (!page) return done(std::move(answer));
+        auto& query = std::get<broker::Query>(next.what);
+        auto& asked = std::get<Asked>(query.question);
+        const std::uint64_t count = page->queues.size();
+        all.total = page->total;
+        std::ranges::move(page->queues, std::back_inserter(all.queues));
+        asked.offset += count;
+        asked.limit -= std::min(count, asked.limit);
+        if (count == 0 || asked.limit == 0 || asked.offset >= all.total)
+            return done({broker::Reply{std::move(all)}, {}});
+        query.is_follow_up = true;
+        ask_for_pages<Asked>(ask, next, std::move(all), done);
+    });
+}
+
+/// Merges lists that are each in order. Returns, for each place, the list that fills it.
+template <class Item, class Before>
+std::vector<std::size_t> merge_order(const std::vector<std::vector<Item>>& lists,
+                                     const Before& is_before) {
+    std::vector<std::size_t> order;
+    std::vector<std::size_t> taken(lists.size());
+    for (;;) {
+        auto first = lists.size();
+        for (std::size_t each = 0; each < lists.size(); ++each) {
+            if (taken[each] == lists[each].size()) continue;
+            if (first == lists.size() ||
+                is_before(lists[each][taken[each]], lists[first][taken[first]]))
+                first = each;
+        }
+        if (first == lists.size()) return order;
+        order.push_back(first);
+        ++taken[first];
+    }
+}
+
+/// Takes the items of `lists` in `order`. A list may have become shorter since that was made.
+template <class Item>
+std::vector<Item> in_merge_order(std::vector<std::vector<Item>> lists,
+                                 const std::vector<std::size_t>& order) {
+    std::vector<Item> all;
+    std::vector<std::size_t> taken(lists.size());
+    for (const auto each : order)
+        if (taken[each] < lists[each].size()) all.push_back(std::move(lists[each][taken[each]++]));
+    return all;
+}
+
+/// Moves one list out of each answer.
+template <class Wanted, class Item>
+std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> Wanted::*member) {
+    std::vector<std::vector<Item>> lists(answers.size());
+    for (std::size_t each = 0; each < answers.size(); ++each)
+        if (auto* reply = reply_in<Wanted>(answers[each])) lists[each] = std::move(reply->*member);
+    return lists;
+}
+
+template <class Item>
+void keep_page(std::vector<Item>& all, std::uint64_t offset, std::uint64_t limit) {
+    const auto skipped = std::min<std::uint64_t>(offset, all.size());
+    all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(skipped));
+    if (all.size() > limit) all.resize(limit);
+}
+
+/// Returns the views that have one of `names`, in the order of these.
+template <class View, class NameOf>
+std::vector<View> in_order_of_names(const std::vector<std::vector<View>>& lists,
+                                    const std::vector<std::string_view>& names,
+                                    const NameOf& name_of) {
+    std::vector<View> all;
+    for (const auto name : names)
+        for (const auto& list : lists) {
+            const auto is_it = [&](const View& view) { return name_of(view) == name; };
+            const auto found = std::ranges::find_if(list, is_it);
+            if (found == list.end()) continue;
+            all.push_back(*found);
+            break;
+        }
+    return all;
+}
+
+/// The first answer is that of the first shard. A shard's page is complete down to its `next`, so
+/// the merged page ends at the highest of these.
+broker::AuditPage merged_audit(PartAnswers& answers, std::uint64_t limit) {
+    broker::AuditPage all;
+    for (auto& answer : answers) {
+        auto* page = reply_in<broker::AuditPage>(answer);
+        if (!page) continue;
+        if (&answer == &answers.front()) all.limits = page->limits;
+        all.next = std::max(all.next, page->next);
+        std::ranges::move(page->records, std::back_inserter(all.records));
+    }
+    const auto lowest = all.next.value_or(0);
+    std::erase_if(all.records, [lowest](const auto& record) { return record.number < lowest; });
+    std::ranges::sort(all.records, std::greater{}, &broker::AuditRecord::number);
+    const auto most = std::clamp<std::uint64_t>(limit, 1, broker::audit_page.most);
+    if (all.records.size() <= most) return all;
+    all.records.resize(most);
+    all.next = all.records.back().number;
+    return all;
+}
+
+/// The founders of a shard may have recorded events of its parent, under the same positions.
+broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit) {
+    auto lists = lists_in(answers, &broker::TrackFound::lines);
+    std::set<std::tuple<std::uint64_t, std::uint32_t, broker::MessageId, std::string>> seen;
+    const auto is_known = [&seen](const broker::TrackLine& line) {
+        return !seen.emplace(line.index, line.number, line.event.id, line.event.queue).second;
+    };
+    for (auto& list : lists) std::erase_if(list, is_known);
+    const auto order =
+        merge_order(lists, [](const auto& a, const auto& b) { return a.event.at < b.event.at; });
+    auto lines = in_merge_order(std::move(lists), order);
+    keep_page(lines, lines.size() - std::min<std::uint64_t>(limit, lines.size()), limit);
+    return {std::move(lines)};
+}
+
+/// Keys are not added: every shard has them all.
+void add_shard_usage(broker::NamespaceList& all, const broker::NamespaceList& part) {
+    for (const auto& view : part.namespaces) {
+        const auto same =
+            std::ranges::find(all.namespaces, view.number, &broker::NamespaceView::number);
+        if (same == all.namespaces.end()) continue;
+        same->usage.queues += view.usage.queues;
+        same->usage.topics += view.usage.topics;
+        same->usage.stored_bytes += view.usage.stored_bytes;
+    }
+}
+
+/// One call, until its last round. Only one round is under way at a time.
+class FanOut : public std::enable_shared_from_this<FanOut> {
+public:
+    FanOut(FanOutPorts ports, std::shared_ptr<const Call> call)
+        : ports_(std::move(ports)), call_(std::move(call)) {}
+
+    void begin();
+
+private:
+    using Then = std::function<void(PartAnswers&)>;
+
+    const broker::Query& query() const { return std::get<broker::Query>(call_->what); }
+    /// Returns the client's call, for one shard.
+    Call part_for(ShardId shard) const;
+    Call part_for(ShardId shard, broker::Query part) const;
+    /// Returns a call to each of `asked_` for its part of a list.
+    std::vector<Call> parts_of_list(broker::Namespace space,
+                                    const broker::Question& question) const;
+    void ask_each(const std::vector<Call>& calls, Then then);
+    /// The same, but a refusal ends the call, or begins its list anew with one more shard.
+    void ask_all(const std::vector<Call>& calls, Then then);
+    bool widen(const broker::Answer& answer);
+    void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
+    void refuse(Reason reason, std::string field) const;
+
+    void list();
+    void list_page(const WantedPage& page);
+    void on_listed(const WantedPage& page, PartAnswers& answers);
+    void fetch_page(const WantedPage& page, std::vector<std::size_t> order, std::uint64_t total);
+    void describe_named(const broker::Describe& question);
+    void finish_with_sources(broker::Reply reply);
+    void add_sources(broker::Namespace space, const std::vector<broker::QueueView*>& views,
+                     std::function<void()> then);
+    void list_namespaces();
+    void remove_node(const broker::RemoveNode& removal);
+
+    void check_target(const NamedLink& link);
+    void check_dead_letter_queue(const NamedLink& link);
+    void follow_chain(const NamedLink& link, std::string next);
+    void check_cmq_rules(const NamedLink& link);
+    /// Returns whether a look-up got no verdict; then it has ended the call.
+    bool has_failed(const broker::Answer& answer) const;
+
+    const FanOutPorts ports_;
+    const std::shared_ptr<const Call> call_;
+    std::vector<ShardId> asked_{};                // for a list; rising
+    broker::Reply reply_{};                       // while later rounds add to it
+    broker::QueueView source_{}, target_{};       // of a dead-letter link
+    std::set<std::string, std::less<>> chain_{};  // queues behind its target
+};
+
+void FanOut::begin() {
+    const auto& routes = *ports_.routes;
+    if (const auto* removal = removal_in(*call_)) return remove_node(*removal);
+    if (const auto link = link_named_by(*call_))
+        return link->changes ? check_dead_letter_queue(*link) : check_target(*link);
+    if (page_wanted_by(*call_)) {
+        asked_ = routes.shards_of(query().space);
+        return list();
+    }
+    if (question_in<broker::ListNamespaces>(*call_)) return list_namespaces();
+    if (question_in<broker::GetQueue>(*call_))
+        return ask_each({*call_}, [this](PartAnswers& answers) {
+            if (!answers.front().outcome) return ports_.done(answers.front());
+            finish_with_sources(*std::move(answers.front().outcome));
+        });
+    // What happened before a split stays with the parent, so any shard may have a part.
+    std::vector<Call> calls;
+    for (const auto shard : routes.live_shards()) calls.push_back(part_for(shard));
+    ask_all(calls, [this](PartAnswers& answers) {
+        if (const auto* audit = question_in<broker::ListAudit>(*call_))
+            return finish(merged_audit(answers, audit->limit));
+        finish(merged_trace(answers, std::get<broker::QueryTrack>(call_->what).limit));
+    });
+}
+
+Call FanOut::part_for(ShardId shard) const {
+    auto call = *call_;
+    call.shard = shard;
+    return call;
+}
+
+Call FanOut::part_for(ShardId shard, broker::Query part) const {
+    auto call = part_for(shard);
+    call.what = std::move(part);
+    return call;
+}
+
+std::vector<Call> FanOut::parts_of_list(broker::Namespace space,
+                                        const broker::Question& question) const {
+    std::vector<Call> calls;
+    calls.reserve(asked_.size());
+    for (const auto shard : asked_) calls.push_back(part_for(shard, {space, question, {}, asked_}));
+    return calls;
+}
+
+/// Lists of queues are read to their limit, however many pages that takes.
+void FanOut::ask_each(const std::vector<Call>& calls, Then then) {
+    struct Round {
+        PartAnswers answers{};
+        std::atomic<std::size_t> open = 0;
+        Then next{};
+    };
+    const auto round = std::make_shared<Round>();
+    if (calls.empty()) return then(round->answers);
+    round->answers.resize(calls.size());
+    round->open = calls.size();
+    round->next = std::move(then);
+    for (std::size_t place = 0; place < calls.size(); ++place) {
+        const engine::Continuation heard = [self = shared_from_this(), round,
+                                            place](broker::Answer answer) {
+            round->answers[place] = std::move(answer);
+            if (--round->open == 0) round->next(round->answers);
+        };
+        const auto& call = calls[place];
+        if (question_in<broker::CountQueues>(call)) {
+            ask_for_pages<broker::CountQueues>(ports_.ask, call, broker::QueuesCounted{}, heard);
+        } else if (question_in<broker::ListQueues>(call)) {
+            ask_for_pages<broker::ListQueues>(ports_.ask, call, broker::QueueList{}, heard);
+        } else {
+            ports_.ask(call, heard);
+        }
+    }
+}
+
+void FanOut::ask_all(const std::vector<Call>& calls, Then then) {
+    std::vector<ShardId> shards;
+    shards.reserve(calls.size());
+    for (const auto& call : calls) shards.push_back(call.shard);
+    ask_each(calls, [this, shards, next = std::move(then)](PartAnswers& answers) {
+        for (const auto& answer : answers)
+            if (widen(answer)) return list();
+        for (std::size_t place = 0; place < answers.size(); ++place) {
+            const auto& answer = answers[place];
+            if (is_unanswered(answer) || is_refused_for(answer, Reason::moved))
+                return refuse(Reason::shard_unavailable, std::to_string(shards[place].value));
+            if (!answer.outcome) return ports_.done(answer);
+        }
+        next(answers);
+    });
+}
+
+/// Returns whether `answer` names an owner that the list has left out, and adds that.
+bool FanOut::widen(const broker::Answer& answer) {
+    if (asked_.empty() || !is_refused_for(answer, Reason::moved)) return false;
+    const auto owner = answer.outcome.error().shard;
+    if (owner == ShardId{} || std::ranges::binary_search(asked_, owner)) return false;
+    asked_.insert(std::ranges::upper_bound(asked_, owner), owner);
+    return true;
+}
+
+void FanOut::refuse(Reason reason, std::string field) const {
+    ports_.done(broker::Answer{tl::unexpected(broker::Refusal{reason, std::move(field)}), {}});
+}
+
+void FanOut::list() {
+    if (asked_.size() == 1) {
+        auto whole = parts_of_list(query().space, query().question);
+        return ports_.ask(std::move(whole.front()),
+                          [self = shared_from_this()](const broker::Answer& answer) {
+                              self->widen(answer) ? self->list() : self->ports_.done(answer);
+                          });
+    }
+    const auto* views = question_in<broker::Describe>(*call_);
+    if (views && !views->names.empty()) return describe_named(*views);
+    const auto page = page_wanted_by(*call_).value_or(WantedPage{});
+    if (page.limit == 0 && !question_in<broker::ListSubscriptions>(*call_))
+        return refuse(Reason::out_of_range, "limit");
+    list_page(page);
+}
+
+/// Only counts say when a queue was created, so they give the order of every list.
+void FanOut::list_page(const WantedPage& page) {
+    const auto* names = question_in<broker::ListQueues>(*call_);
+    const bool is_filtered = names && !names->dead_letters_to.empty();
+    const auto most = is_filtered ? whole_list : page.offset + page.limit + 1;
+    auto calls = parts_of_list(page.space, broker::CountQueues{page.search, 0, most});
+    if (is_filtered)
+        for (auto& call : parts_of_list(
+                 page.space, broker::ListQueues{page.search, 0, most, names->dead_letters_to})) {
+            std::get<broker::Query>(call.what).is_follow_up = true;
+            calls.push_back(std::move(call));
+        }
+    ask_all(calls, [this, page](PartAnswers& answers) { on_listed(page, answers); });
+}
+
+/// `answers` has the counts of each shard, and then its sources if the list is of those.
+void FanOut::on_listed(const WantedPage& page, PartAnswers& answers) {
+    const auto shards = asked_.size();
+    std::vector<std::vector<broker::QueueCounts>> lists(shards);
+    std::uint64_t total = 0;
+    for (std::size_t each = 0; each < shards; ++each) {
+        auto& counted = std::get<broker::QueuesCounted>(*answers[each].outcome);
+        if (answers.size() > shards) {
+            std::set<broker::QueueId> sources;
+            const auto& filtered = std::get<broker::QueueList>(*answers[shards + each].outcome);
+            for (const auto& source : filtered.queues) sources.insert(source.first);
+            std::erase_if(counted.queues,
+                          [&sources](const auto& queue) { return !sources.contains(queue.id); });
+            counted.total = counted.queues.size();
+        }
+        total += counted.total;
+        lists[each] = std::move(counted.queues);
+    }
+    auto order = merge_order(lists, [](const auto& a, const auto& b) {
+        return std::tie(a.created, a.name) < std::tie(b.created, b.name);
+    });
+    const bool has_counts = question_in<broker::CountQueues>(*call_) != nullptr;
+    if (!has_counts && !question_in<broker::ListQueues>(*call_))
+        return fetch_page(page, std::move(order), total);
+    auto queues = in_merge_order(std::move(lists), order);
+    keep_page(queues, page.offset, page.limit);
+    if (has_counts) return finish(broker::QueuesCounted{total, std::move(queues)});
+    broker::QueueList names{total, {}};
+    for (auto& queue : queues) names.queues.emplace_back(queue.id, std::move(queue.name));
+    finish(std::move(names));
+}
+
+/// Asks each shard the client's question, for just the items that it has on the page.
+void FanOut::fetch_page(const WantedPage& page, std::vector<std::size_t> order,
+                        std::uint64_t total) {
+    std::vector<std::uint64_t> before(asked_.size());
+    for (std::size_t place = 0; place < order.size() && place < page.offset; ++place)
+        ++before[order[place]];
+    keep_page(order, page.offset, page.limit);
+    auto calls = parts_of_list(query().space, query().question);
+    for (std::size_t each = 0; each < calls.size(); ++each) {
+        auto& part = std::get<broker::Query>(calls[each].what);
+        part.is_follow_up = true;
+        const auto count = static_cast<std::uint64_t>(std::ranges::count(order, each));
+        const auto narrow = [&](auto& question) {
+            question.offset = before[each];
+            question.limit = std::max<std::uint64_t>(count, 1);  // 0 would be refused
+        };
+        if (auto* views = std::get_if<broker::Describe>(&part.question)) {
+            narrow(*views);
+        } else {
+            narrow(std::get<broker::ListSubscriptions>(part.question));
+        }
+    }
+    ask_all(calls, [this, order, total](PartAnswers& answers) {
+        if (question_in<broker::ListSubscriptions>(*call_)) {
+            auto lists = lists_in(answers, &broker::SubscriptionList::subscriptions);
+            return finish(broker::SubscriptionList{total, in_merge_order(std::move(lists), order)});
+        }
+        broker::Described all;
+        all.total = total;
+        all.queues = in_merge_order(lists_in(answers, &broker::Described::queues), order);
+        all.topics = in_merge_order(lists_in(answers, &broker::Described::topics), order);
+        finish_with_sources(std::move(all));
+    });
+}
+
+void FanOut::describe_named(const broker::Describe& question) {
+    auto unpaged = question;
+    unpaged.offset = 0;
+    unpaged.limit = question.names.size();
+    ask_all(parts_of_list(query().space, unpaged), [this, question](PartAnswers& answers) {
+        broker::Described all;
+        all.queues = in_order_of_names(
+            lists_in(answers, &broker::Described::queues), question.names,
+            [](const broker::QueueView& view) -> std::string_view { return view.name; });
+        all.topics = in_order_of_names(
+            lists_in(answers, &broker::Described::topics), question.names,
+            [](const broker::TopicView& view) -> std::string_view { return view.queue.name; });
+        all.total = all.queues.size() + all.topics.size();
+        keep_page(all.queues, question.offset, question.limit);
+        keep_page(all.topics, question.offset, question.limit);
+        finish_with_sources(std::move(all));
+    });
+}
+
+void FanOut::finish_with_sources(broker::Reply reply) {
+    reply_ = std::move(reply);
+    std::vector<broker::QueueView*> views;
+    if (auto* one = std::get_if<broker::QueueView>(&reply_)) views.push_back(one);
+    if (auto* described = std::get_if<broker::Described>(&reply_))
+        for (auto& view : described->queues) views.push_back(&view);
+    add_sources(query().space, views, [this] { finish(std::move(reply_)); });
+}
+
+/// Queues and subscriptions both have dead letters. `views` point into this object.
+void FanOut::add_sources(broker::Namespace space, const std::vector<broker::QueueView*>& views,
+                         std::function<void()> then) {
+    const auto& routes = *ports_.routes;
+    const auto shards = routes.shards_of(space);
+    const auto deadline = ports_.clock->steady() + sources_timeout;
+    std::vector<Call> calls;
+    std::vector<broker::QueueView*> targets;  // of each call
+    for (auto* view : views) {
+        const auto owner = routes.shard_of(look_up_call(space, view->name));
+        for (const auto shard : shards)
+            for (const auto kind : {broker::Kind::queue, broker::Kind::subscription}) {
+                if (shard == owner) continue;
+                broker::Query sources{broker::space_of(space, kind),
+                                      broker::ListQueues{{}, 0, whole_list, view->name}};
+                sources.is_follow_up = true;
+                // A view shows what the client may see; the rules for links count all sources.
+                const bool is_shown = std::holds_alternative<broker::Query>(call_->what);
+                auto call = is_shown ? *call_ : Call{};
+                call.what = std::move(sources);
+                call.shard = shard;
+                call.deadline = deadline;
+                calls.push_back(std::move(call));
+                targets.push_back(view);
+            }
+    }
+    ask_each(calls, [targets, next = std::move(then)](PartAnswers& answers) {
+        for (std::size_t place = 0; place < answers.size(); ++place) {
+            auto* found = reply_in<broker::QueueList>(answers[place]);
+            if (!found) continue;
+            auto& sources = targets[place]->sources;
+            std::ranges::move(found->queues, std::back_inserter(sources));
+            std::ranges::sort(sources);
+            sources.erase(std::unique(sources.begin(), sources.end()), sources.end());
+        }
+        next();
+    });
+}
+
+/// The first shard has the list; the other owners add what the namespaces use there.
+void FanOut::list_namespaces() {
+    ask_each({part_for(broker::first_shard)}, [this](PartAnswers& first) {
+        auto* listed = reply_in<broker::NamespaceList>(first.front());
+        if (!listed) return ports_.done(first.front());
+        std::set<ShardId> owners;
+        for (const auto& view : listed->namespaces) {
+            const auto known = ports_.routes->shards_of(view.number);
+            owners.insert(known.begin(), known.end());
+            owners.insert(view.shards.begin(), view.shards.end());
+        }
+        owners.erase(broker::first_shard);
+        reply_ = std::move(*listed);
+        const std::vector<ShardId> shards(owners.begin(), owners.end());
+        std::vector<Call> calls;
+        calls.reserve(shards.size());
+        for (const auto shard : shards) calls.push_back(part_for(shard));
+        ask_each(calls, [this, shards](PartAnswers& answers) {
+            for (std::size_t place = 0; place < answers.size(); ++place) {
+                auto& answer = answers[place];
+                if (const auto* part = reply_in<broker::NamespaceList>(answer)) {
+                    add_shard_usage(std::get<broker::NamespaceList>(reply_), *part);
+                } else if (is_unanswered(answer)) {
+                    return refuse(Reason::shard_unavailable, std::to_string(shards[place].value));
+                } else if (!is_refused_for(answer, Reason::namespace_missing)) {  // not adopted yet
+                    return ports_.done(answer);
+                }
+            }
+            finish(std::move(reply_));
+        });
+    });
+}
+
+/// A node that its shard no longer has may be left from an attempt that ended halfway.
+void FanOut::remove_node(const broker::RemoveNode& removal) {
+    ask_each({*call_}, [this, node = removal.node](PartAnswers& left) {
+        if (!left.front().outcome && !is_refused_for(left.front(), Reason::node_missing))
+            return ports_.done(left.front());
+        auto drop = part_for(broker::first_shard);
+        drop.what = engine::ClusterRequest{broker::RemoveNode{node, true}};
+        ask_each({drop}, [this](PartAnswers& dropped) { ports_.done(dropped.front()); });
+    });
+}
+
+bool FanOut::has_failed(const broker::Answer& answer) const {
+    if (answer.outcome || lacks_queue(answer)) return false;
+    is_unanswered(answer) ? refuse(Reason::not_leader, {}) : ports_.done(answer);
+    return true;
+}
+
+// The checks below are those that apply makes of a target in its own shard.
+
+void FanOut::check_target(const NamedLink& link) {
+    ask_each({look_up_call(link.space, link.target)}, [this, link](PartAnswers& answers) {
+        if (has_failed(answers.front())) return;
+        const auto* target = reply_in<broker::QueueView>(answers.front());
+        const auto& action = std::get<broker::Command>(call_->what).action;
+        if (const auto* schedule = std::get_if<broker::AddSchedule>(&action)) {
+            if (!target) return ports_.done(answers.front());
+            if (std::ssize(schedule->body) > target->attributes.max_message_bytes)
+                return refuse(Reason::body_too_large, "msgBody");
+            if (target->attributes.delay >= target->attributes.retention)
+                return refuse(Reason::delay_out_of_range, "retention");
+        }
+        if (target) return ports_.done(std::nullopt);
+        if (std::holds_alternative<broker::MoveMessages>(action))
+            return refuse(Reason::queue_missing, "targetQueueName");
+        refuse(Reason::dead_letters,
+               "there is no queue \"" + std::string(link.target) + "\" to take them");
+    });
+}
+
+void FanOut::check_dead_letter_queue(const NamedLink& link) {
+    const std::vector<Call> calls{look_up_call(link.space, link.source),
+                                  look_up_call(link.space, link.target)};
+    ask_each(calls, [this, link](PartAnswers& answers) {
+        if (has_failed(answers.front())) return;
+        auto* source = reply_in<broker::QueueView>(answers.front());
+        const bool creates = std::holds_alternative<broker::CreateQueue>(
+            std::get<broker::Command>(call_->what).action);
+        const bool is_left_to_apply = creates == (source != nullptr) ||
+                                      link.source == link.target ||
+                                      is_refused_for(answers.front(), Reason::queue_name_format);
+        if (is_left_to_apply || (source && source->attributes.dead_letters == link.target))
+            return ports_.done(std::nullopt);
+        if (has_failed(answers.back())) return;
+        auto* target = reply_in<broker::QueueView>(answers.back());
+        if (!target)
+            return refuse(Reason::dead_letters,
+                          "there is no queue \"" + std::string(link.target) + "\" to take them");
+        if (source) source_ = std::move(*source);
+        target_ = std::move(*target);
+        follow_chain(link, target_.attributes.dead_letters);
+    });
+}
+
+/// Two changes at once may have closed a cycle that does not pass through the source.
+void FanOut::follow_chain(const NamedLink& link, std::string next) {
+    if (next == link.source)
+        return refuse(Reason::dead_letters,
+                      "the dead letters of queue \"" + target_.name +
+                          "\" lead back to this queue, and there are no cycles");
+    const auto [name, is_new] = chain_.insert(std::move(next));
+    if (name->empty() || !is_new) return check_cmq_rules(link);
+    ask_each({look_up_call(link.space, *name)}, [this, link](PartAnswers& answers) {
+        if (has_failed(answers.front())) return;
+        const auto* view = reply_in<broker::QueueView>(answers.front());
+        follow_chain(link, view ? view->attributes.dead_letters : std::string());
+    });
+}
+
+void FanOut::check_cmq_rules(const NamedLink& link) {
+    if (link.changes->any_range || link.changes->sqs_ranges) return ports_.done(std::nullopt);
+    if (!target_.attributes.dead_letters.empty())
+        return refuse(Reason::dead_letters,
+                      "queue \"" + target_.name +
+                          "\" has a dead-letter queue itself, and there are no chains: "
+                          "choose one without");
+    std::vector<broker::QueueView*> views{&target_};
+    if (!source_.name.empty()) views.push_back(&source_);
+    add_sources(link.space, views, [this] {
+        if (!source_.sources.empty())
+            return refuse(Reason::dead_letters, "this queue takes dead letters itself");
+        if (target_.sources.size() < broker::cmq_dead_letter_sources_max)
+            return ports_.done(std::nullopt);
+        refuse(Reason::dead_letters, "queue \"" + target_.name + "\" takes those of " +
+                                         std::to_string(broker::cmq_dead_letter_sources_max) +
+                                         " queues already");
+    });
+}
+
+}  // namespace
+
+bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
+    if (!routes.is_scaled() || call.shard != ShardId{}) return false;
+    if (page_wanted_by(call)) return true;  // Only its shard knows whether there is another.
+    if (!routes.has_several_shards()) return false;
+    if (std::holds_alternative<broker::QueryTrack>(call.what) ||
+        question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call))
+        return true;
+    if (removal_in(call)) return routes.shard_of(call) != broker::first_shard;
+    if (question_in<broker::GetQueue>(call)) {
+        const auto space = std::get<broker::Query>(call.what).space;
+        return call.client && broker::kind_of(space) == broker::Kind::queue &&
+               routes.shards_of(space).size() > 1;
+    }
+    const auto link = link_named_by(call);
+    if (!link) return false;
+    if (link->changes) return routes.shards_of(link->space).size() > 1;  // a chain may leave it
+    return routes.shard_of(look_up_call(link->space, link->target)) != routes.shard_of(call);
+}
+
+void fan_out(FanOutPorts ports, std::shared_ptr<const Call> call) {
+    std::make_shared<FanOut>(std::move(ports), std::move(call))->begin();
+}
+
+}  // namespace cmq::cluster
