@@ -7,7 +7,8 @@
 
 namespace cmq::broker {
 
-/// The directory after entry `as_of` was applied. Of two views the later one counts.
+/// The directory after entry `as_of` was applied; with shards, `as_of` is its version
+/// (broker/shards.h). Of two views the later one counts.
 struct DirectoryView {
     LogIndex as_of;
     std::vector<NodeEntry> nodes;  // by id

@@ -355,7 +355,14 @@ void Engine::set_self(broker::NodeEntry self, broker::DirectoryView known) {
 
 broker::FormatVersion Engine::format() const {
     const std::lock_guard lock(parts_->figures_mutex);
-    return parts_->figures.group.format;
+    return std::max(parts_->figures.group.format, parts_->figures.assumed_format);
+}
+
+void Engine::assume(broker::FormatVersion in_force, const std::string& cluster_secret) {
+    met(in_force);
+    const std::lock_guard lock(parts_->figures_mutex);
+    parts_->figures.assumed_format = in_force;
+    if (parts_->secret.empty()) parts_->secret = cluster_secret;
 }
 
 std::string Engine::secret() const {

@@ -112,6 +112,9 @@ public:
     void set_self(broker::NodeEntry self, broker::DirectoryView known = {});
     broker::FormatVersion format() const;  // in force
     std::string secret() const;            // of the cluster; empty until the state has it
+    /// Has those two return what the node's copy of the directory says: the state of a spare is
+    /// empty. A format that is too new is fatal.
+    void assume(broker::FormatVersion in_force, const std::string& cluster_secret);
 
     /// Answers parked receives, finishes what is under way, writes the state; then returns.
     void stop();
@@ -125,6 +128,7 @@ public:
         log::Log::Cost log;
         std::uint64_t free_bytes = 0;
         std::uint64_t reserve_bytes = 0;  // with less free space sends are refused
+        broker::FormatVersion assumed_format{};
     };
     Figures figures() const;
 

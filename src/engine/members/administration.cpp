@@ -384,8 +384,8 @@ void Administration::answer(raft::NodeId from, const OwnRow& own, const BulkRepl
     if (row.node != from) return reply(fail(Code::invalid, "the row of another node"));
     directory_.heard(group_.state, row);
     const bool is_right = std::ranges::count(group_.state.nodes(), row) > 0;
-    const bool can_write =
-        consensus_.leads() && group_.formats.in_force() >= broker::FormatVersion{2};
+    const bool can_write = consensus_.leads() && group_.state.shard().id() == broker::first_shard &&
+                           group_.formats.in_force() >= broker::FormatVersion{2};
     if (is_right || !can_write) return reply(DirectoryFound{directory_.view(group_.state)});
     const auto written = [reply](const broker::Answer& answer) {
         if (answer.outcome) return reply(RowTaken{});
@@ -418,6 +418,7 @@ void Administration::repair_query_limits() {
 void Administration::raise_format() {
     auto& formats = group_.formats;
     if (!formats.may_rise() || group_.stops || !consensus_.leads()) return;
+    if (group_.state.shard().id() != broker::first_shard) return;  // it adopts the format
     auto raise = formats.raise(raft::status(consensus_.raft(), group_.now()), group_.state.nodes());
     if (!raise) return;
     commands_.enqueue(broker::Command{{}, *std::move(raise)},

@@ -2,10 +2,20 @@
 
 #include <algorithm>
 
+#include "broker/shards/shard_view.h"
+
 namespace cmq::engine {
 namespace {
 
 constexpr std::chrono::seconds correction_pause{1};
+
+/// With shards, nodes have different logs, so only the directory's own version can be compared.
+LogIndex directory_as_of(const broker::State& state) {
+    const auto shard = state.shard();
+    const bool has_version =
+        shard.id() != broker::first_shard || shard.layout().settings.replicas != 0;
+    return has_version ? shard.version() : state.applied();
+}
 
 }  // namespace
 
@@ -15,7 +25,7 @@ void DirectoryWatch::set_self(broker::NodeEntry self) {
 }
 
 std::optional<broker::DirectoryView> DirectoryWatch::news(const broker::State& state) {
-    if (ahead_ && ahead_->as_of <= state.applied()) {
+    if (ahead_ && ahead_->as_of <= directory_as_of(state)) {
         ahead_.reset();
         given_.reset();
     }
@@ -25,14 +35,14 @@ std::optional<broker::DirectoryView> DirectoryWatch::news(const broker::State& s
 }
 
 broker::DirectoryView DirectoryWatch::newest(const broker::State& state) const {
-    if (ahead_ && ahead_->as_of > state.applied()) return *ahead_;
-    return {state.applied(), state.nodes()};
+    if (ahead_ && ahead_->as_of > directory_as_of(state)) return *ahead_;
+    return {directory_as_of(state), state.nodes()};
 }
 
 broker::DirectoryView DirectoryWatch::view(const broker::State& state) {
     auto view = newest(state);
     view.next_number = state.revisions().next_node_number;
-    const bool is_own = view.as_of == state.applied();
+    const bool is_own = view.as_of == directory_as_of(state);
     for (auto& entry : view.nodes) {
         const auto said = said_.find(entry.node);
         if (said == said_.end()) continue;
@@ -66,7 +76,7 @@ void DirectoryWatch::note(const broker::State& state, broker::NodeEntry row, boo
 }
 
 void DirectoryWatch::heard(const broker::State& state, const broker::DirectoryView& others) {
-    if (others.as_of > state.applied() && (!ahead_ || others.as_of >= ahead_->as_of)) {
+    if (others.as_of > directory_as_of(state) && (!ahead_ || others.as_of >= ahead_->as_of)) {
         ahead_ = others;
         given_.reset();
         // What nodes said of themselves is newer than the directories of those that also start
@@ -76,13 +86,14 @@ void DirectoryWatch::heard(const broker::State& state, const broker::DirectoryVi
                 said != said_.end() && said->second.by_itself && row != said->second.row)
                 said->second.before = row;
     }
-    if (others.as_of != state.applied()) return;
+    if (others.as_of != directory_as_of(state)) return;
     for (const auto& row : others.nodes)
         if (row.node != self_.node) note(state, row, false);
 }
 
 std::optional<broker::NodeEntry> DirectoryWatch::correction(const broker::State& state,
                                                             Steady now) {
+    if (state.shard().id() != broker::first_shard) return std::nullopt;  // its reports do that
     const Seen seen{state.revisions().nodes, state.format()};
     if (self_.peer_address.empty() || (looked_at_ == seen && now < look_again_))
         return std::nullopt;

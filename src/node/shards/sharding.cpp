@@ -1,0 +1,294 @@
+#include "node/shards/sharding.h"
+
+#include <algorithm>
+#include <system_error>
+#include <utility>
+
+#include "base/log.h"
+#include "node/shards/directory_file.h"
+
+namespace cmq::node {
+namespace {
+
+constexpr std::chrono::seconds shard_call_timeout{2};
+constexpr std::chrono::seconds disk_measurement_interval{5};
+constexpr std::chrono::milliseconds replicas_retry_pause{100};
+
+bool copy_lists(const cluster::SharedDirectory& copy, NodeId node) {
+    return copy && std::ranges::count(copy->head.nodes, node, &broker::NodeEntry::node) > 0;
+}
+
+/// Opens no file: closing it would release SQLite's locks. Files come and go meanwhile, so one that
+/// cannot be examined counts as empty.
+std::uint64_t bytes_under(const std::filesystem::path& folder) {
+    std::uint64_t sum = 0;
+    std::error_code error, missing;
+    const std::filesystem::recursive_directory_iterator end;
+    for (std::filesystem::recursive_directory_iterator at(folder, error); !error && at != end;
+         at.increment(error))
+        if (const auto size = at->file_size(missing); !missing) sum += size;
+    return sum;
+}
+
+}  // namespace
+
+Sharding::Sharding(Options options, store::Files& files, const Clock& clock)
+    : options_(std::move(options)), files_(files), clock_(clock) {
+    const auto stored = read_directory(files_, options_.data, options_.cluster_id);
+    if (!stored) log::warn("directory_not_read", {{"detail", stored.error().message}});
+    // That of an earlier incarnation says nothing about this one's post.
+    if (stored && copy_lists(*stored, options_.self)) directory_ = *stored;
+    standing_.is_spare = directory_ != nullptr;  // so it is not ready before the agent has run
+}
+
+Sharding::~Sharding() { stop(); }
+
+void Sharding::connect(Ports ports) {
+    ports_ = std::make_unique<Ports>(std::move(ports));
+    if (const auto copy = directory()) hand_out(copy);
+}
+
+void Sharding::start(broker::NodeEntry row) {
+    self_ = std::move(row);
+    cluster::Surroundings& surroundings = *this;
+    agent_ = std::make_unique<cluster::ShardAgent>(surroundings, directory());
+    thread_ = std::jthread([this] { run(); });
+}
+
+void Sharding::stop() {
+    {
+        const std::lock_guard lock(mutex_);
+        if (std::exchange(stops_, true)) return;
+        tasks_.push({});
+    }
+    if (thread_.joinable()) thread_.join();
+    for (const auto& waiter : std::exchange(waiters_, {})) waiter.then(false);
+}
+
+/// Under the lock, so that no task follows the empty one that ends the thread.
+bool Sharding::post(std::function<void()> task) {
+    const std::lock_guard lock(mutex_);
+    if (!stops_) tasks_.push(std::move(task));
+    return !stops_;
+}
+
+void Sharding::run() {
+    name_thread("shards");
+    std::vector<std::function<void()>> batch;
+    for (std::optional<Steady> wake = now();; wake = next_wake()) {
+        tasks_.take(batch, wake);
+        for (const auto& task : batch) {
+            if (!task) return;
+            task();
+        }
+        batch.clear();
+        measure_disk();
+        agent_->advance();
+        set_replicas();
+        publish();
+        end_waits();
+    }
+}
+
+std::optional<Steady> Sharding::next_wake() const {
+    auto wake = agent_->next_wake();
+    const auto sooner = [&wake](Steady at) { wake = std::min(wake.value_or(at), at); };
+    for (const auto& waiter : waiters_) sooner(waiter.deadline);
+    if (should_set_replicas() && next_proposal_ != Steady::max()) sooner(next_proposal_);
+    return wake;
+}
+
+void Sharding::know(engine::ShardNews news) {
+    (void)post([this, latest = std::move(news)]() mutable { note(std::move(latest)); });
+}
+
+void Sharding::note(engine::ShardNews news) {
+    local_.label = news.label;
+    local_.leader = news.leader;
+    local_.leads = news.leads;
+    local_.is_log_empty = news.is_log_empty;
+    local_.directory = std::move(news.directory);
+    local_.outboxes = std::move(news.outboxes);
+}
+
+bool Sharding::hear(NodeId from, std::string_view request, const cluster::Responder& reply) {
+    if (!request.starts_with(cluster::shards_mark)) return false;
+    // A node that is gone needs no answer.
+    const auto answered = [reply](const Result<cluster::ShardAnswer>& answer) {
+        (void)(answer ? reply.send(cluster::encode(*answer)) : reply.fail(answer.error()));
+    };
+    auto decoded = cluster::decode_shard_call(request);
+    if (!decoded) {
+        answered(tl::unexpected(decoded.error()));
+        return true;
+    }
+    const auto task = [this, from, asked = *std::move(decoded), answered] {
+        agent_->on_call(from, asked, answered);
+    };
+    if (!post(task)) answered(fail(Code::unreachable, "this node stops"));
+    return true;
+}
+
+bool Sharding::serve(const engine::ClusterRequest& request, const engine::Continuation& done) {
+    const auto* wish = std::get_if<broker::PlanShard>(&request);
+    if (!wish) return false;
+    if (!post([this, what = *wish, done] { agent_->plan(what, done); }))
+        done({tl::unexpected(broker::Refusal{broker::Reason::stopping, {}}), {}});
+    return true;
+}
+
+void Sharding::look(std::function<void(const cluster::ShardAgent&)> see) {
+    (void)post([this, visit = std::move(see)] { visit(*agent_); });
+}
+
+void Sharding::when(Condition holds, std::chrono::milliseconds timeout,
+                    std::function<void(bool)> then) {
+    const Waiter waiter{std::move(holds), now() + timeout, std::move(then)};
+    if (!post([this, waiter] { waiters_.push_back(waiter); })) waiter.then(false);
+}
+
+void Sharding::end_waits() {
+    const auto copy = agent_->directory();
+    for (auto& waiter : std::exchange(waiters_, {})) {
+        const bool is_so = copy && waiter.holds(local_, *copy);
+        if (is_so || waiter.deadline <= now()) {
+            waiter.then(is_so);
+        } else {
+            waiters_.push_back(std::move(waiter));
+        }
+    }
+}
+
+cluster::SharedDirectory Sharding::directory() const {
+    const std::lock_guard lock(mutex_);
+    return directory_;
+}
+
+Sharding::Standing Sharding::standing() const {
+    const std::lock_guard lock(mutex_);
+    return standing_;
+}
+
+void Sharding::publish() {
+    const auto& copy = agent_->directory();
+    if (!copy) return;
+    const auto& posts = copy->head.layout.posts;
+    const auto found = posts.find(options_.self);
+    const auto own = found == posts.end() ? broker::NodePost{} : found->second;
+    const auto contact = agent_->contact();
+    const bool is_replica = own.duty == broker::Duty::replica;
+    const bool is_member = local_.label.shard == own.shard;
+    const bool has_state = is_member && copy_lists(local_.directory, options_.self);
+    const std::lock_guard lock(mutex_);
+    standing_ = {!is_replica || !is_member, is_replica ? has_state : contact.is_replicated,
+                 contact.misses_first, contact.reaches_leader};
+}
+
+/// The disk is what this node can use: its own files, and the free space. Spare log files are free.
+void Sharding::measure_disk() {
+    if (!agent_->directory() || now() < next_measurement_) return;
+    next_measurement_ = now() + disk_measurement_interval;
+    const auto& data = options_.data;
+    const auto free_bytes = files_.free_bytes(data);
+    if (!free_bytes) return;  // the engine reports a disk that fails
+    const auto own = bytes_under(data / "log") + bytes_under(data / "state");
+    local_.used_bytes = own - std::min(own, bytes_under(data / "log" / "pool"));
+    local_.disk_bytes = own + *free_bytes;
+}
+
+bool Sharding::should_set_replicas() const {
+    return options_.replicas != 0 && local_.leads && !local_.directory && !agent_->directory();
+}
+
+/// It waits until all nodes know the format. A refusal is repeated like that.
+void Sharding::set_replicas() {
+    if (!should_set_replicas() || now() < next_proposal_) return;
+    next_proposal_ = now() + replicas_retry_pause;
+    if (ports_->engine.format() < broker::shard_format) return;
+    next_proposal_ = Steady::max();
+    broker::SetScale scale;
+    scale.replicas = options_.replicas;
+    submit(engine::request_of({{}, scale}, {}), [this](const broker::Answer& answer) {
+        next_proposal_ = now() + replicas_retry_pause;
+        if (answer.outcome) log::info("replicas_set", {{"replicas", options_.replicas}});
+    });
+}
+
+// The agent's surroundings.
+
+engine::Continuation Sharding::on_own_thread(engine::Continuation done) {
+    return [this, then = std::move(done)](broker::Answer answer) {
+        (void)post([then, heard = std::move(answer)]() mutable {
+            if (then) then(std::move(heard));
+        });
+    };
+}
+
+void Sharding::submit(engine::Request request, engine::Continuation done) {
+    (void)ports_->engine.submit(std::move(request), on_own_thread(std::move(done)));
+}
+
+void Sharding::route(broker::Command command, std::shared_ptr<const void> owner,
+                     engine::Continuation done) {
+    auto answered = [kept = std::move(owner), then = on_own_thread(std::move(done))](
+                        broker::Answer answer) { then(std::move(answer)); };
+    ports_->router.ask(std::make_shared<cluster::OwnErrand>(
+        now(), cluster::Call{std::move(command)}, std::move(answered)));
+}
+
+void Sharding::call(NodeId to, cluster::ShardCall request,
+                    std::function<void(Result<cluster::ShardAnswer>)> done) {
+    const auto answered = [this, then = std::move(done)](Result<std::string> bytes) {
+        (void)post([then, heard = std::move(bytes)] {
+            if (!heard) return then(tl::unexpected(heard.error()));
+            then(cluster::decode_shard_answer(*heard));
+        });
+    };
+    (void)ports_->links.call(to, cluster::Stream::calls, cluster::encode(request),
+                             now() + shard_call_timeout, answered);
+}
+
+/// A copy that cannot be written is used all the same: a full disk must not keep a key alive.
+void Sharding::keep(cluster::SharedDirectory copy) {
+    if (const auto written = write_directory(files_, options_.data, options_.cluster_id, *copy);
+        !written)
+        log::warn("directory_not_written", {{"detail", written.error().message}});
+    hand_out(copy);
+    const auto& head = copy->head;
+    ports_->engine.set_self(self_, {head.version, head.nodes, head.next_node_number});
+    const std::lock_guard lock(mutex_);
+    directory_ = std::move(copy);
+}
+
+/// Keys come last: whoever waits for a new key may use it at once.
+void Sharding::hand_out(const cluster::SharedDirectory& copy) {
+    const auto& head = copy->head;
+    ports_->engine.assume(head.format, head.secret);
+    ports_->on_nodes({head.version, head.nodes, head.next_node_number});
+    ports_->router.know(copy);
+    auto tenants = copy->tenants;
+    tenants.as_of = head.version;
+    ports_->keys.know(std::move(tenants));
+}
+
+void Sharding::hint_leader(ShardId shard, NodeId leader) {
+    ports_->router.hint_leader(shard, leader);
+}
+
+void Sharding::found_shard(engine::ForkOrder order) { ports_->engine.fork(std::move(order)); }
+
+void Sharding::renew() {
+    if (ports_->renew) ports_->renew();
+}
+
+void Sharding::fence(engine::ShardLabel repaired, std::function<void(bool)> done) {
+    const auto looked = [this, then = std::move(done)](std::optional<engine::ShardNews> news) {
+        (void)post([this, then, latest = std::move(news)] {
+            if (latest) note(*latest);
+            then(latest.has_value());
+        });
+    };
+    ports_->engine.look_at_shard(looked, repaired);
+}
+
+}  // namespace cmq::node
