@@ -6,8 +6,8 @@
 // All the time it checks that no name is served by two shards; `finish` checks that each name has
 // an owner, that the replicas of each shard have one state, and what the customers saw.
 //
-// Where to read: fleet.cpp (nodes, time, troubles), fleet_network.cpp (links, routing),
-// fleet_checks.cpp, fleet_node.h (one machine with its agent).
+// Where to read: fleet.cpp (nodes, time, troubles), fleet_network.cpp (links, routing, and what a
+// node's agent is given), fleet_checks.cpp.
 #pragma once
 
 #include <map>
@@ -18,6 +18,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/shards/shard_view.h"
+#include "cluster/route/routing.h"
 #include "cluster/shards/agent.h"
 #include "tests/simulation/cluster.h"
 
@@ -113,19 +115,26 @@ public:
 private:
     class Node;
     struct Errand;
-    /// Something that happens at a time: a message arrives, or a timer runs out.
-    using Agenda = std::multimap<Steady, std::function<void()>>;
+    struct Exchange;
+    /// Takes an answer to the node that asked: the function runs there.
+    using Back = std::function<void(std::function<void()>)>;
+    /// What a shard owns, by the furthest state that any of its nodes has had.
+    struct Claim {
+        ShardEpoch epoch{};
+        std::uint64_t applied = 0;
+        broker::Owners owners{};
+        bool is_recovering = false;
+    };
 
     // fleet.cpp
-    void add_node(const broker::NodeEntry& self, std::vector<broker::NodeEntry> known);
-    void end(Node& node);
-    void work(Node& node);
+    void add_node(const broker::NodeEntry& self);
+    void end(Node& ended);
+    void work(Node& working);
     void step(Steady limit);
-    void pass_to(Steady time);
     void each_second();
-    void strike(Node& node);
+    void strike(Node& struck);
     void act();
-    void renew(Node& node);
+    void renew(Node& renewed, NodeId next);
     void at(Steady time, std::function<void()> happens);
     Node& node(std::size_t number) const;
     std::size_t any_node();  // that is up; 0: none
@@ -133,15 +142,22 @@ private:
     std::uint64_t draw(std::uint64_t below) { return chance_() % below; }
 
     // fleet_network.cpp
-    void carry(Node& from, NodeId to, std::function<void(Node&)> arrives);
-    void route(Node& node, engine::Request request, engine::Continuation done, ShardId shard);
-    void go(const std::shared_ptr<Errand>& errand);
-    void heard(const std::shared_ptr<Errand>& errand, const broker::Answer& answer);
+    bool is_cut(std::size_t from, std::size_t to) const;
+    bool carry(Node& from, NodeId to, std::function<void(Node&)> arrives);
+    void exchange(Node& from, NodeId to, std::function<void(Node&, const Back&)> serve,
+                  std::function<void(Code)> failed);
+    void watch(const std::shared_ptr<Exchange>& open);
+    void route(Node& from, engine::Request request, engine::Continuation done, ShardId shard);
+    void go(const std::shared_ptr<Errand>& errand, const cluster::Routing::Next& next);
+    void forward(const std::shared_ptr<Errand>& errand, NodeId to);
+    void heard(const std::shared_ptr<Errand>& errand, const broker::Answer& answer, bool is_own);
 
     // fleet_checks.cpp
-    void check_owners();
-    void check_directory();
+    void note_claim(Node& noted);
+    void check_owners(bool is_at_rest);
     void check_hashes();
+    bool is_settled(ShardId shard);
+    bool have_applied_all();
     bool comes_to_rest();
 
     std::mt19937_64 chance_;
@@ -149,10 +165,11 @@ private:
     VirtualClock clock_;
     Coverage coverage_;
     std::vector<std::unique_ptr<Node>> nodes_;
-    Agenda agenda_;
-    std::set<std::pair<std::size_t, std::size_t>> cut_;  // from, to: nothing passes
+    std::multimap<Steady, std::function<void()>> agenda_;  // messages under way, and timers
+    std::set<std::pair<std::size_t, std::size_t>> cut_;    // from, to: nothing passes; 0: any node
     std::unique_ptr<Customers> customers_;
     cluster::SharedDirectory directory_;
+    std::map<ShardId, Claim> claims_;
     std::function<void()> hook_;
     Steady next_act_, next_second_;
     bool faulty_ = false;

@@ -74,6 +74,7 @@ engine::Host::Ports Machine::ports() {
     ports.ask = settings_.ask;
     ports.fatal = fail_with;
     ports.directory = settings_.directory;
+    ports.shard = settings_.shard;
     ports.tenants = [this](broker::TenantsView view) { tenants_ = std::move(view); };
     if (settings_.track)
         ports.track = [this](const engine::WriteTrack& job) { settings_.track(job.lines); };

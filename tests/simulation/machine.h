@@ -34,6 +34,7 @@ public:
         std::chrono::microseconds write_time{0};  // at most, of a write of the log
         engine::SnapshotOptions snapshots;
         broker::Planted planted{};
+        std::function<void(engine::ShardNews)> shard = {};  // as engine::GroupPorts has it
     };
     Machine(support::Disk& disk, VirtualClock& clock, Settings settings, std::uint64_t seed);
 
@@ -55,6 +56,7 @@ public:
                  raft::Group group = engine::first_group);
     void asked(engine::Asked question, raft::Group group = engine::first_group);
     void answered(engine::Answered answer, raft::Group group = engine::first_group);
+    void tell(engine::Event event) { handle(engine::first_group, std::move(event)); }
     void hand_over(raft::NodeId to);
     void set_self(broker::NodeEntry self);
     /// What the background worker does once a second: the pool, the mark, the room that is left.
