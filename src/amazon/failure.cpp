@@ -73,6 +73,9 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
         case unknown_outcome:
             return refuse(errors::unknown_outcome, text());
         case not_leader:
+        case moved:
+        case moving:
+        case shard_unavailable:
         case copies_missing:
         case stopping:
         case disk_low:

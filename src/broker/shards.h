@@ -22,8 +22,14 @@
 
 namespace cmq::broker {
 
-inline constexpr ShardId shard_max{1'023};  // numbers are never reused
-inline constexpr int shard_shift = 53;      // in ids of messages and queues
+inline constexpr ShardId shard_max{1'023};            // numbers are never reused
+inline constexpr int shard_shift = 53;                // in ids of messages and queues
+inline constexpr ShardEpoch shard_epoch_max{32'767};  // so that a version has 63 bits
+
+/// The bits of such an id below the shard's number.
+constexpr std::uint64_t counter_in(std::uint64_t id) {
+    return id & ((std::uint64_t{1} << shard_shift) - 1);
+}
 
 /// The version of a directory that changed at `index` of the first shard's log. It is what `as_of`
 /// means in DirectoryView and TenantsView, and it rises across a repair.
@@ -186,10 +192,11 @@ struct ChangeLayout {
     Traits traits() const { return leader_traits(); }
 };
 
-/// A long change takes several commands; only the last one puts its head in force.
+/// A long change takes several commands; they are stored, and the last one applies them all.
 struct AdoptDirectory {
     DirectoryChange change{};
     bool is_last = true;
+    std::uint64_t part = 0;  // 0 discards the commands of an adoption that was interrupted
     Traits traits() const { return leader_traits(); }
 };
 
@@ -214,7 +221,12 @@ struct DecideSplit {
 /// it: each founder appends it (engine/core/fork.h).
 struct BecomeShard {
     ShardId shard{};
-    Traits traits() const { return leader_traits(); }
+    std::uint64_t term = 0, chain = 0;  // as in DecideSplit
+    Traits traits() const {
+        auto its = leader_traits();
+        its.effect = Effect::uses_ids;  // They go on in another range.
+        return its;
+    }
 };
 
 /// Deletes what this shard stores and does not own.

@@ -147,7 +147,7 @@ inline constexpr Namespace whole_cluster{0};
 
 /// A control command that took effect. It never contains a secret or a message body.
 struct AuditRecord {
-    std::uint64_t number = 0;  // counts the records of all namespaces, from 1
+    std::uint64_t number = 0;  // rises over all namespaces; with one shard by 1, from 1
     Stamp at{};
     Namespace space{};             // that the command changed
     std::string namespace_name{};  // at that time

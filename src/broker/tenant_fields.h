@@ -152,12 +152,12 @@ auto members(MaybeConst<SetScale> auto& v) {
 auto members(MaybeConst<ChangeLayout> auto& v) {
     return std::tie(v.seen, v.posts, v.shards, v.owners, v.dropped, v.deleted, v.reopened);
 }
-auto members(MaybeConst<AdoptDirectory> auto& v) { return std::tie(v.change, v.is_last); }
+auto members(MaybeConst<AdoptDirectory> auto& v) { return std::tie(v.change, v.is_last, v.part); }
 auto members(MaybeConst<BeginSplit> auto& v) { return std::tie(v.child, v.nodes, v.names); }
 auto members(MaybeConst<DecideSplit> auto& v) {
     return std::tie(v.index, v.finishes, v.term, v.chain);
 }
-auto members(MaybeConst<BecomeShard> auto& v) { return std::tie(v.shard); }
+auto members(MaybeConst<BecomeShard> auto& v) { return std::tie(v.shard, v.term, v.chain); }
 auto members(MaybeConst<TrimShard> auto& v) { return std::tie(v.child); }
 auto members(MaybeConst<BeginEpoch> auto& v) { return std::tie(v.epoch); }
 auto members(MaybeConst<EndRecovery> auto& v) { return std::tie(v.owners); }

@@ -36,7 +36,7 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
     for (auto* subscription : core.topics.delivering_to(queue.name)) {
         auto& waiting = core.waiting_for(*subscription);
         const auto count = waiting.tally.undeleted;
-        if (!subscription->attributes.sns_rules || count == 0 ||
+        if (!subscription->attributes.sns_rules || count == 0 || waiting.is_foreign() ||
             space_of(waiting.space, Kind::queue) != queue.space)
             continue;
         core.track(waiting, {}, Happening::dropped, "all ", count, ": queue ", queue.name,
@@ -302,7 +302,7 @@ Outcome on(Core& core, const Context&, const MoveClock& command) {
     core.clock += by;
     core.store.time.move(by, command.still);
     core.schedules.move(by);
-    core.tenants.move(by);
+    if (core.shards.keeps_directory()) core.tenants.move(by);
     // Only the clock moved: clients that renewed their subscriptions are still there.
     for (const auto& [id, queue] : core.queues)
         if (auto* subscription = core.topics.subscription(queue.id())) {

@@ -33,6 +33,7 @@ AuditRecord with_wall_time(const Core& core, AuditRecord record) {
 void add_audit_record(Core& core, const Context& context, std::string_view client,
                       AuditSummary summary) {
     const auto* space = core.tenants.find(summary.space);
+    const auto shard = core.shards.has_several() ? core.shards.id() : ShardId{};
     const auto& record = core.audit_log.add({.at = context.now,
                                              .space = summary.space,
                                              .namespace_name = space ? space->name : "",
@@ -40,7 +41,8 @@ void add_audit_record(Core& core, const Context& context, std::string_view clien
                                              .client = std::string(client),
                                              .action = cut_for_audit(std::move(summary.action)),
                                              .target = cut_for_audit(std::move(summary.target)),
-                                             .detail = cut_for_audit(std::move(summary.detail))});
+                                             .detail = cut_for_audit(std::move(summary.detail))},
+                                            shard, core.store.time.wall(context.now));
     core.audit_log.announce(with_wall_time(core, record));
     core.audit_log.expire(audit_horizon(core, context.now), audit_expiries_max);
 }
@@ -149,6 +151,9 @@ void CommandAudit::record(const Context& context, const Reply& reply) const {
         return core_.audit_log.expire(audit_horizon(core_, context.now), audit_expiries_max);
     if (const auto* declared = std::get_if<DeclareKeys>(&action))
         return record_file(context, declared->node);
+    // A namespace that is only closing gets its record when it is deleted.
+    if (std::holds_alternative<DeleteNamespace>(action) && core_.tenants.find(deleted_.number))
+        return;
     const bool adds_node = std::holds_alternative<AddNode>(action);
     if (command_.caller.empty() && !adds_node && !std::holds_alternative<DropNode>(action)) return;
     auto summary = std::holds_alternative<DeleteNamespace>(action)

@@ -1,6 +1,7 @@
 // Commands on the directory of nodes, and on the cluster as a whole.
 #include <algorithm>
 
+#include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
@@ -14,15 +15,6 @@ void mark_limits_for_repair(Core& core) {
         core.store.flush.touch(queue);
         queue.limit_needs_repair = true;
     }
-}
-
-void raise_format(Core& core, FormatVersion to) {
-    if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
-    if (core.format < amazon_format && to >= amazon_format)
-        core.store.unsalted_ids = core.next_message - 1;
-    if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
-    core.format = std::max(core.format, to);
-    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
 }
 
 /// Printable, without blanks: it stands in tables and in lines that scripts read.
@@ -73,6 +65,15 @@ tl::expected<NodeId, Refusal> next_id(const Directory& directory, NodeId replace
 
 }  // namespace
 
+void raise_format(Core& core, FormatVersion to) {
+    if (core.format < digest_format && to >= digest_format) mark_limits_for_repair(core);
+    if (core.format < amazon_format && to >= amazon_format)
+        core.store.unsalted_ids = core.next_message - 1;
+    if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
+    core.format = std::max(core.format, to);
+    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
+}
+
 Outcome on(Core& core, const Context& context, const AddNode& command) {
     auto& directory = core.directory;
     if (!directory.is_founded()) return refuse(Reason::node_missing, "node");
@@ -83,10 +84,16 @@ Outcome on(Core& core, const Context& context, const AddNode& command) {
         return added_before(directory, *use, command);
     if (directory.tokens() >= used_tokens_max) return refuse(Reason::too_many_nodes, "token");
     if (directory.size() >= nodes_max) return refuse(Reason::too_many_nodes);
+    if (command.copies != ShardId{} && !core.shards.is_live(command.copies))
+        return refuse(Reason::shard_missing);
     const auto node = CMQ_TRY(next_id(directory, command.replaces));
     auto entry = CMQ_TRY(entry_of(node, command));
     if (core.format < FormatVersion{2}) entry.key.clear();
     directory.add(std::move(entry));
+    if (core.shards.is_scaled()) {
+        const auto post = post_for(core, command);
+        core.shards.edit_layout().posts[node] = post;
+    }
     directory.use({std::string(command.token), core.store.time.at_wall(command.token_expires), node,
                    std::string(command.key)});
     return NodeAdded{node};
@@ -112,6 +119,8 @@ Outcome on(Core& core, const Context&, const DropNode& command) {
     if (!core.directory.holds(command.node)) return refuse(Reason::node_missing, "node");
     core.directory.drop(command.node);
     core.tenants.drop_file(command.node);
+    if (core.shards.layout().posts.contains(command.node))
+        core.shards.edit_layout().posts.erase(command.node);
     return Done{};
 }
 
@@ -120,7 +129,8 @@ Outcome on(Core& core, const Context&, const RaiseFormat& command) {
     if (command.to < oldest_format || command.to > format_max)
         return refuse(Reason::out_of_range, "format");
     for (const auto& node : core.directory.nodes())
-        if (std::ranges::find(command.heard, node.node) == command.heard.end())
+        if (std::ranges::find(command.heard, node.node) == command.heard.end() &&
+            !core.shards.is_released(node.node))
             return refuse(Reason::change_under_way);
     raise_format(core, command.to);
     return Done{};
@@ -146,7 +156,8 @@ Outcome on(Core& core, const Context&, const RepairQueryLimits& repair) {
 Outcome on(Core& core, const Context&, const SkipNumbers& skip) {
     raise_format(core, skip_format);
     core.next_message = skipped(core.next_message, skip.now);
-    core.next_queue = skipped(core.next_queue, skip.now);  // it is the key of its handles
+    // The id of a queue is the key of its handles.
+    core.next_queue = core.shards.in_own_range(skipped(counter_in(core.next_queue), skip.now));
     for (auto& [id, queue] : core.queues) {
         core.store.flush.touch(queue);
         queue.next_lease = skipped(queue.next_lease, skip.now);

@@ -24,6 +24,7 @@ std::vector<StoredSecret> find_secrets(Core& core, const auto& is_wanted) {
         return found.size() < reseal_max && !value.empty() && is_wanted(value);
     };
     for (const auto* row : core.tenants.keys()) {
+        if (!core.shards.keeps_directory()) break;  // They arrive resealed.
         const auto& key = row->key;
         if (takes(key.sealed_secret))
             found.push_back({SecretKind::key_secret, key.id, 0, 0, key.sealed_secret});
@@ -41,7 +42,7 @@ std::vector<StoredSecret> find_secrets(Core& core, const auto& is_wanted) {
 void reseal_key(Core& core, const ResealedSecret& wanted) {
     const auto& secret = wanted.secret;
     const auto* row = core.tenants.find_key(secret.key);
-    if (!row) return;
+    if (!row || !core.shards.keeps_directory()) return;
     auto key = row->key;
     auto& value = secret.kind == SecretKind::key_token ? key.sealed_token : key.sealed_secret;
     if (value.empty() || xxh3(value) != wanted.replaces) return;
@@ -70,16 +71,24 @@ bool may_follow(const RotationState& present, const RotationState& next) {
            (next.phase == RotationPhase::done ? RotationPhase::switched : RotationPhase::started);
 }
 
+}  // namespace
+
 RotationState rotation_of(const Core& core) {
     const auto* stored = core.tenants.rotation.find(0);
     return stored ? *stored : RotationState{};
 }
 
-}  // namespace
+bool has_secrets_under(Core& core, std::string_view root_key) {
+    const auto is_under = [root_key](std::string_view value) {
+        return root_key_of(value) == root_key;
+    };
+    return !find_secrets(core, is_under).empty();
+}
 
 SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key) {
     SecretsView view{rotation_of(core)};
-    for (const auto& entry : core.directory.nodes()) view.members.push_back(entry.node);
+    for (const auto& entry : core.directory.nodes())
+        if (!core.shards.is_released(entry.node)) view.members.push_back(entry.node);
     if (root_key)
         view.stale = find_secrets(core, [&root_key](std::string_view value) {
             return !is_sealed(value) || root_key_of(value) == *root_key;
@@ -94,14 +103,14 @@ Outcome on(Core& core, const Context&, const AdvanceRotation& command) {
         return refuse(Reason::out_of_range, "rotation");
     if (!may_follow(rotation_of(core), next))
         return refuse(Reason::rotation, "another command has changed it meanwhile; try again");
-    const auto is_ready = [&command](const NodeEntry& entry) {
-        return std::ranges::find(command.ready, entry.node) != command.ready.end();
+    const auto is_ready = [&](const NodeEntry& entry) {
+        return core.shards.is_released(entry.node) ||
+               std::ranges::find(command.ready, entry.node) != command.ready.end();
     };
     if (next.phase != RotationPhase::started &&
         !std::ranges::all_of(core.directory.nodes(), is_ready))
         return refuse(Reason::rotation, "a node has joined meanwhile; try again");
-    const auto is_old = [&next](std::string_view value) { return root_key_of(value) == next.from; };
-    if (next.phase == RotationPhase::done && !find_secrets(core, is_old).empty())
+    if (next.phase == RotationPhase::done && has_secrets_under(core, next.from))
         return refuse(Reason::rotation, "a secret is still under the old root key; try again");
     core.tenants.rotation.edit(0) = next;
     return Done{};

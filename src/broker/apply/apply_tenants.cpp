@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 
+#include "broker/apply/apply_shards.h"
 #include "broker/apply/quotas.h"
 #include "broker/attributes.h"
 #include "broker/limits.h"
@@ -198,6 +199,7 @@ OrRefusal<std::optional<Stamp>> new_expiry(const KeyRow& row, Stamp expires, Sta
 
 NamespaceView with_usage(Core& core, NamespaceView view) {
     view.usage = usage_of(core, view.number);
+    if (core.shards.has_several()) view.shards = owners_of(core.shards.owners(), view.number);
     return view;
 }
 
@@ -243,7 +245,7 @@ std::optional<LinkView> link_view_of(Core& core, Namespace space, std::uint64_t 
 
 /// With the links that the key leaves behind, if it was disabled or deleted.
 KeyChanged key_changed(Core& core, const Context& context, const KeyRow& row) {
-    KeyChanged answer{key_view_of(core, row), context.index};
+    KeyChanged answer{key_view_of(core, row), core.shards.version_at(context.index)};
     if (row.key.enabled && core.tenants.find_key(row.key.id)) return answer;
     for (const auto owner : core.tenants.links_of(row.key.id)) {
         if (answer.links.size() == listed_links_max) break;
@@ -304,6 +306,8 @@ Outcome on(Core& core, const Context& context, const CreateNamespace& command) {
     if (core.tenants.namespaces().size() >= namespaces_max)
         return refuse(Reason::too_many_namespaces);
     const auto space = core.tenants.unused_namespace();
+    const auto home = CMQ_TRY(choose_home(core, space, command.home));
+    if (home != first_shard) core.shards.merge({{rest_of(space), home}});
     core.tenants.put(space, NamespaceRow{command.name, wall_time(core, context.now), quotas, true});
     return namespace_list_of(core, space);
 }
@@ -328,7 +332,7 @@ Outcome on(Core& core, const Context& context, const DeleteNamespace& command) {
         return refuse(Reason::namespace_in_use, "namespace 1 always exists");
     if (auto remains = what_remains(core, space); !remains.empty())
         return refuse(Reason::namespace_in_use, std::move(remains));
-    core.tenants.put(space, NamespaceRow{});
+    if (!close_namespace(core, space)) core.tenants.put(space, NamespaceRow{});
     return Done{};
 }
 
@@ -418,7 +422,7 @@ Outcome on(Core& core, const Context& context, const DeclareKeys& command) {
             return refuse(Reason::out_of_range, "keySecret");
     }
     declare_keys(core.tenants, command, core.directory.nodes(), wall_time(core, context.now));
-    core.tenants.finish(context.index);
+    core.tenants.finish(core.shards.version_at(context.index));
     return KeysDeclared{core.tenants.as_of(), ignored_entries(core.tenants, command.node)};
 }
 

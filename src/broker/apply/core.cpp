@@ -128,7 +128,7 @@ std::uint64_t skipped(std::uint64_t counter, Stamp now) {
 }
 
 MessageId Core::next_id(std::uint64_t count) {
-    const MessageId id{(group << 53) | next_message};
+    const MessageId id{shards.message_prefix() | next_message};
     next_message += count;
     return id;
 }
@@ -202,15 +202,36 @@ Queue& Core::create(Namespace space, std::string_view name) {
     return queue;
 }
 
+namespace {
+
+void add_to_indexes(Core& core, Queue& queue) {
+    core.names.emplace(QueueName{queue.space, queue.name}, &queue);
+    core.dead_letter_sources.add(queue);
+    auto& siblings = core.queues_of[queue.space];
+    ++siblings.count;
+    siblings.listing.reset();
+}
+
+void remove_from_indexes(Core& core, const Queue& queue) {
+    core.names.erase(QueueName{queue.space, queue.name});
+    core.dead_letter_sources.remove(queue);
+    auto& siblings = core.queues_of.at(queue.space);
+    siblings.listing.reset();
+    if (--siblings.count == 0) core.queues_of.erase(queue.space);
+}
+
+}  // namespace
+
+void set_foreign(Core& core, Queue& queue, bool is_foreign) {
+    if (std::exchange(queue.due.is_foreign, is_foreign) == is_foreign) return;
+    is_foreign ? remove_from_indexes(core, queue) : add_to_indexes(core, queue);
+}
+
 void Core::link(Queue& queue) {
     queue.handles.emplace(secret, queue.id());
     if (!queue.ended) {
-        names.emplace(QueueName{queue.space, queue.name}, &queue);
-        dead_letter_sources.add(queue);
+        add_to_indexes(*this, queue);
         tracing.tracked += queue.attributes.trace;
-        auto& siblings = queues_of[queue.space];
-        ++siblings.count;
-        siblings.listing.reset();
     }
     reschedule(queue);
 }
@@ -220,15 +241,12 @@ void Core::end(Queue& queue, Stamp now) {
     tenants.drop_link(queue.id().value);
     if (topics.find(queue.id())) topics.remove(queue.id());
     if (topics.subscription(queue.id())) topics.unsubscribe(queue.id());
-    names.erase(QueueName{queue.space, queue.name});
+    if (!std::exchange(queue.due.is_foreign, false)) remove_from_indexes(*this, queue);
     auto attributes = queue.attributes;
     attributes.dead_letters.clear();
     attributes.max_receives = attributes.max_age = 0;
     attributes.trace = attributes.sqs_redrive = false;
     set_attributes(queue, attributes);
-    auto& siblings = queues_of.at(queue.space);
-    siblings.listing.reset();
-    if (--siblings.count == 0) queues_of.erase(queue.space);
     store.flush.touch(queue);
     queue.ended = true;
     // The youngest block stayed while more messages could come, even if it had been swept.
@@ -256,7 +274,8 @@ void Core::wake(Queue& queue) {
 }
 
 void Core::reschedule(Queue& queue) {
-    const auto wanted = due_of(queue, format);
+    const bool rests = queue.is_foreign() && store.options.planted != Planted::frozen_timers_run;
+    const auto wanted = rests ? never : due_of(queue, format);
     if (wanted == queue.due.listed) return;
     if (queue.due.listed != never) due.erase({queue.due.listed, queue.key.major});
     if (wanted != never) due.emplace(wanted, queue.key.major);
@@ -317,6 +336,8 @@ bool clear_away(Core& core, Queue& queue, std::int64_t& budget) {
 }  // namespace
 
 void Core::tick(Stamp now) {
+    if (shards.own().pause_ends != Stamp{} && !shards.is_paused(now))
+        shards.edit_own().pause_ends = {};
     auto budget = due_at_once();
     while (budget > 0 && !due.empty() && due.begin()->first <= now) {
         auto& queue = queues.at(due.begin()->second);
@@ -332,7 +353,7 @@ bool is_reordering(Queue& queue) {
 
 std::uint64_t Core::ready(QueueId id) {
     auto* queue = find(id);
-    if (queue == nullptr) return 0;
+    if (queue == nullptr || queue->is_foreign()) return 0;
     if (is_reordering(*queue)) return 0;
     if (queue->attributes.fifo)
         return queue->regroup_from == Group::none

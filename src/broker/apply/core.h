@@ -19,6 +19,7 @@
 #include "broker/queue/floors.h"
 #include "broker/queue/lease.h"
 #include "broker/queue/queue.h"
+#include "broker/shards/shards_state.h"
 #include "broker/state.h"
 #include "broker/tenants/audit_log.h"
 #include "broker/tenants/registry.h"
@@ -84,9 +85,8 @@ inline constexpr std::chrono::seconds move_pause{10};
 inline constexpr FormatVersion budget_format{2};  // before it one command could do more due work
 
 struct Core {
-    Core(std::uint64_t group_, Rows& rows_, const Options& options)
-        : group(group_),
-          newest(options.newest),
+    Core(std::uint64_t group, Rows& rows_, const Options& options)
+        : newest(options.newest),
           rows(rows_),
           store(rows_, options),
           directory(store.flush),
@@ -94,9 +94,10 @@ struct Core {
           streams(store.flush),
           schedules(store.flush),
           tenants(store.flush),
-          audit_log(store.flush) {}
+          audit_log(store.flush),
+          shards(group, store.flush) {}
 
-    Queue* find(Namespace space, std::string_view name);
+    Queue* find(Namespace space, std::string_view name);  // never a foreign one
     Queue* find(QueueId id);
     MessageId next_id(std::uint64_t count);  // returns the first of `count` consecutive ids
     /// Finds the queue that a command names, and first does what is due in it.
@@ -156,7 +157,6 @@ struct Core {
     Row row() const;  // of the state itself
     std::uint64_t hash() const;
 
-    const std::uint64_t group;
     const FormatVersion newest;
     Rows& rows;
     Store store;
@@ -166,6 +166,7 @@ struct Core {
     Schedules schedules;
     Tenants tenants;
     AuditLog audit_log;
+    Shards shards;
 
     FormatVersion format = oldest_format;  // in force
     Stamp clock;
@@ -191,6 +192,16 @@ private:
     void note(const Queue& queue, MessageId id, Happening what, std::string detail);
     void renew(Queue& waiting, Stamp now);  // renews its subscription, if it has one
 };
+
+/// Takes a queue out of the indexes by name, or puts it back (apply/apply_shards.h). The caller
+/// reschedules it.
+void set_foreign(Core& core, Queue& queue, bool is_foreign);
+
+/// Returns the key id in a Command::caller. An id may contain blanks; an address does not.
+inline std::string_view key_in(std::string_view caller) {
+    const auto blank = caller.find(' ');
+    return blank == std::string_view::npos ? std::string_view() : caller.substr(blank + 1);
+}
 
 /// Where a counter of ids or leases goes on if nothing tells how far it had come: at the
 /// microseconds since 1970. No cluster uses a million numbers a second for long, so that is beyond
@@ -273,6 +284,8 @@ std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
 tl::expected<std::uint64_t, Refusal> rewind_start(Core& core, Queue& queue, const Floors& floors,
                                                   Stamp to, Stamp now);
 
+void raise_format(Core& core, FormatVersion to);
+
 /// Gives a queue of undecided transactions the same `limit` on all replicas, if it needs that.
 void repair_limit(Core& core, Queue& undecided, std::int64_t limit);
 
@@ -281,6 +294,8 @@ Digest digest_of(const Core& core);
 // apply_secrets.cpp
 Outcome on(Core& core, const Context& context, const AdvanceRotation& command);
 Outcome on(Core& core, const Context& context, const Reseal& command);
+RotationState rotation_of(const Core& core);
+bool has_secrets_under(Core& core, std::string_view root_key);
 SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 
 // query.cpp

@@ -38,7 +38,7 @@ Digest digest_of(const Core& core) {
     Digest digest;
     digest.index = core.applied;
     digest.catalogue = core.directory.hash(core.topics.hash(core.schedules.hash(0)));
-    digest.catalogue = core.audit_log.hash(core.tenants.hash(digest.catalogue));
+    digest.catalogue = core.shards.hash(core.audit_log.hash(core.tenants.hash(digest.catalogue)));
     std::string bytes;
     Encoder(bytes).varint(core.next_queue).varint(core.next_message);
     digest.counters = xxh3(bytes);

@@ -1,5 +1,6 @@
 // Loads the state from the checkpoint's rows; the state's own row, and its hash.
 #include "base/hash.h"
+#include "broker/apply/apply_shards.h"
 #include "broker/apply/core.h"
 
 namespace cmq::broker {
@@ -34,7 +35,7 @@ Status load_state(Core& core) {
     core.next_message = in.varint();
     const bool timed = core.format < timed_format || core.store.time.decode(in, core.format);
     if (core.format >= amazon_format && in.left() > 0) core.store.unsalted_ids = in.varint();
-    if (!timed || !in.done() || stored_group != core.group) return corrupt("state", Key{});
+    if (!timed || !in.done() || stored_group != core.shards.group) return corrupt("state", Key{});
     return {};
 }
 
@@ -115,7 +116,10 @@ Status check_format(Rows& rows, FormatVersion newest) {
 Row Core::row() const {
     std::string bytes;
     Encoder out(bytes);
-    out.u8(byte_of(format)).varint(group).zigzag(milliseconds_of(clock)).varint(applied.value);
+    out.u8(byte_of(format))
+        .varint(shards.group)
+        .zigzag(milliseconds_of(clock))
+        .varint(applied.value);
     out.text(secret).varint(next_queue).varint(next_message);
     if (format >= timed_format) store.time.encode(out, format);
     if (store.unsalted_ids > 0) out.varint(store.unsalted_ids);
@@ -123,7 +127,10 @@ Row Core::row() const {
 }
 
 Status Core::load() {
-    CMQ_TRY(load_state(*this));
+    const auto own_row = load_state(*this);
+    if (!own_row && own_row.error().code != Code::corrupt) return own_row;
+    CMQ_TRY(shards.load(rows));  // A repair needs it even if that row is damaged.
+    if (!own_row) return own_row;
     CMQ_TRY(load_queues(*this));
     CMQ_TRY(load_groups(*this));
     CMQ_TRY(load_held(*this));
@@ -137,6 +144,7 @@ Status Core::load() {
         link(queue);
         if (const auto* subscription = topics.subscription(queue.id())) attend_later(*subscription);
     }
+    mark_foreign_at_start(*this);
     CMQ_TRY(directory.load(rows.scan(Table::node)));
     sort_free_memory();
     return {};

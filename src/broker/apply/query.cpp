@@ -28,7 +28,7 @@ bool contains_ignoring_case(std::string_view text, std::string_view part) {
 Outcome on(Core& core, Namespace space, Stamp, const ListSchedules&, const Rights& rights) {
     ScheduleList list;
     for (const auto& [id, schedule] : core.schedules.all())
-        if ((space == Namespace{} || schedule.view.space == space) &&
+        if ((space == Namespace{} || schedule.view.space == space) && !schedule.is_foreign &&
             permits(rights, Verb::inspect, schedule.view.queue))
             list.schedules.push_back(schedule.view);
     return list;
@@ -61,7 +61,8 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
     auto& listing = is_new ? cached.emplace() : *cached;
     if (is_new) {
         for (auto& [id, queue] : core.queues)
-            if (queue.space == space && !queue.ended) listing.all.push_back(&queue);
+            if (queue.space == space && !queue.ended && !queue.is_foreign())
+                listing.all.push_back(&queue);
         std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
             return std::tie(a->created, a->name) < std::tie(b->created, b->name);
         });
@@ -82,7 +83,7 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
 Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question, const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
     const auto& to = question.dead_letters_to;
-    if (!to.empty() && !core.find(space, to))
+    if (!to.empty() && !core.find(space, to) && core.shards.serves(space, to))
         return refuse(Reason::queue_missing, "deadLetterQueueName");
     const auto& matches = find_all(core, space, question.search, rights);
     std::vector<Queue*> sources;
@@ -211,6 +212,7 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
     if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
     if (view.protocol == Protocol::queue && view.failure.empty() &&
+        core.shards.serves(space_of(waiting.space, Kind::queue), view.address) &&
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
         view.failure = "the queue does not exist";
         view.failed_at = view.queue.oldest;
@@ -566,7 +568,8 @@ Outcome answer(Core& core, const Query& query, Stamp now) {
 std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now) {
     std::vector<Queue*> found;
     for (auto& [id, queue] : core.queues)
-        if (kind_of(queue.space) == Kind::queue && !queue.ended) found.push_back(&queue);
+        if (kind_of(queue.space) == Kind::queue && !queue.ended && !queue.is_foreign())
+            found.push_back(&queue);
     const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
     std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
         return std::pair(b->tally.undeleted, a->id()) < std::pair(a->tally.undeleted, b->id());

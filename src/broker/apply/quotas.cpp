@@ -9,8 +9,11 @@ std::uint64_t count_of_kind(const Core& core, Namespace space, Kind kind) {
 }
 
 std::uint64_t bytes_stored_by(const Core& core, Namespace space) {
-    const auto found = core.store.stored_bytes.find(space_of(space, Kind::queue).value);
-    return found == core.store.stored_bytes.end() ? 0 : found->second;
+    const auto part_of = [space](const auto& sums) -> std::uint64_t {
+        const auto found = sums.find(space_of(space, Kind::queue).value);
+        return found == sums.end() ? 0 : found->second;
+    };
+    return part_of(core.store.stored_bytes) - part_of(core.store.foreign.bytes);
 }
 
 }  // namespace

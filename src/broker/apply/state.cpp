@@ -6,10 +6,12 @@
 #include "base/hash.h"
 #include "base/result.h"
 #include "broker/apply/apply_audit.h"
+#include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
 #include "broker/codec.h"
+#include "broker/shards/shard_view.h"
 
 namespace cmq::broker {
 namespace {
@@ -72,7 +74,7 @@ Outcome in_wall_time(Outcome outcome, const Timeline& time,
 
 /// A message from before amazon_format has no salt, as clients already know it by an id without.
 std::uint32_t salt_of(const Core& core, MessageId id) {
-    const auto counter = id.value & ((std::uint64_t{1} << 53) - 1);
+    const auto counter = counter_in(id.value);
     if (core.format < amazon_format || counter <= core.store.unsalted_ids) return 0;
     constexpr auto seed = UINT64_MAX;  // The keys of handles have the ids of queues as seeds.
     return static_cast<std::uint32_t>(xxh3(core.secret, seed));
@@ -84,18 +86,13 @@ void add_salts(const Core& core, Reply& reply) {
         for (auto& one : received->deliveries) one.salt = salt_of(core, one.id);
 }
 
-/// Returns the key id in a Command::caller. An id may contain blanks; an address does not.
-std::string_view key_in(std::string_view caller) {
-    const auto blank = caller.find(' ');
-    return blank == std::string_view::npos ? std::string_view() : caller.substr(blank + 1);
-}
-
 PushTarget push_target(Core& core, QueueId id) {
     PushTarget target;
     target.id = id;
     const auto* subscription = core.topics.subscription(id);
     if (!subscription) return target;
     const auto& waiting = core.waiting_for(*subscription);
+    if (waiting.is_foreign()) return target;
     constexpr std::size_t source_name_bytes = stream_source_bytes_max - 21;  // '-' and 20 digits
     target = {id,
               waiting.space,
@@ -168,19 +165,23 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     const Context context{command.space, core.clock, index, slot, key_in(command.caller)};
     // Refused ones count too: their bodies lie in the entry all the same.
     slot += static_cast<std::uint32_t>(bodies_of(command.action).size());
+    if (auto objection = objection_to(core, command)) return tl::unexpected(*std::move(objection));
+    const DirectoryEdit edit(core);
     const CommandAudit audited(core, command);
     auto outcome =
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
     if (outcome) record_link(core, context, command.action);
     if (outcome) audited.record(context, *outcome);
-    core.tenants.finish(index);
+    core.tenants.finish(core.shards.version_at(index));
+    edit.finish(index);
     if (outcome) add_salts(core, *outcome);
     return in_wall_time(std::move(outcome), core.store.time);
 }
 
 Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for) {
     auto& core = parts_->core;
+    if (auto objection = objection_to(core, query)) return tl::unexpected(*std::move(objection));
     if (auto* question = std::get_if<PeekRewind>(&query.question))
         if (auto* to = std::get_if<Stamp>(&question->to)) *to -= stopped_for;
     auto outcome = answer(core, query, std::max(core.clock, now));
@@ -275,19 +276,20 @@ std::map<QueueId, QueueChanges> State::take_changes() {
     return changes;
 }
 
-std::vector<PushTarget> State::take_push_changes() {
-    std::vector<PushTarget> changed;
-    for (const auto id : parts_->core.topics.take_changed())
-        changed.push_back(push_target(parts_->core, id));
-    return changed;
-}
-
-std::vector<PushTarget> State::push_targets() const {
+std::vector<PushTarget> State::take_push_changes(bool all) {
+    auto& core = parts_->core;
     std::vector<PushTarget> targets;
-    for (const auto& [id, subscription] : parts_->core.topics.all())
-        if (subscription->is_pushed()) targets.push_back(push_target(parts_->core, id));
+    if (!all) {
+        for (const auto id : core.topics.take_changed()) targets.push_back(push_target(core, id));
+        return targets;
+    }
+    for (const auto& [id, subscription] : core.topics.all())
+        if (subscription->is_pushed() && !core.waiting_for(*subscription).is_foreign())
+            targets.push_back(push_target(core, id));
     return targets;
 }
+
+ShardView State::shard() const { return ShardView(parts_->core); }
 
 std::string_view State::secret() const { return parts_->core.secret; }
 
@@ -301,13 +303,16 @@ TenantsView State::tenants() const { return parts_->core.tenants.view(); }
 State::Revisions State::revisions() const {
     const auto& directory = parts_->core.directory;
     return {directory.changes(), directory.is_founded() ? number_of(directory.next_number()) : 0,
-            parts_->core.tenants.as_of()};
+            parts_->core.tenants.as_of(), parts_->core.shards.own().version};
 }
 
 std::optional<Stamp> State::next_due() const {
     const auto& due = parts_->core.due;
-    if (due.empty()) return std::nullopt;
-    return due.begin()->first;
+    auto next = due.empty() ? never : due.begin()->first;
+    if (const auto pause_ends = parts_->core.shards.own().pause_ends; pause_ends != Stamp{})
+        next = std::min(next, pause_ends);
+    if (next == never) return std::nullopt;
+    return next;
 }
 
 FormatVersion State::format() const { return parts_->core.format; }
@@ -357,12 +362,13 @@ State::Counts State::counts() const {
     const auto& core = parts_->core;
     const auto& [tally, held, steps] = core.store.totals;
     counts.queues = parts_->queue_count.of(core);
-    counts.ready = tally.ready();
-    counts.in_flight = tally.leased;
-    counts.delayed = tally.delayed;
-    counts.rewindable = tally.done;
+    const auto& foreign = core.store.foreign.tally;
+    counts.ready = tally.ready() - foreign.ready();
+    counts.in_flight = tally.leased - foreign.leased;
+    counts.delayed = tally.delayed - foreign.delayed;
+    counts.rewindable = tally.done - foreign.done;
     counts.held_in_memory = held;
-    counts.schedules = core.schedules.all().size();
+    counts.schedules = core.schedules.count();
     counts.next_run = core.schedules.next_run();
     if (const auto* rotation = core.tenants.rotation.find(0)) counts.rotation_step = rotation->step;
     counts.keeps_track = core.tracing.tracked > 0 && core.format >= topic_format;

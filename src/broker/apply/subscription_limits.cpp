@@ -19,19 +19,12 @@ void enforce_count(Core& core, Queue& waiting) {
             drop_through(core, waiting, *oldest);
 }
 
-/// The sum includes messages below the floor until they are swept.
-std::uint64_t stored_bytes(const Queue& waiting) {
-    std::uint64_t bytes = 0;
-    for (const auto& [number, chunk] : waiting.chunks) bytes += chunk.bytes;
-    return bytes;
-}
-
 /// Drops the fewest messages that leave at most `room` bytes, but a bounded number at once.
 void enforce_size(Core& core, Queue& waiting, std::uint64_t room, Stamp now) {
-    if (stored_bytes(waiting) <= room) return;
+    if (waiting.stored_bytes() <= room) return;
     sweep(core.store, waiting, now, due_at_once_max);
     if (needs_sweep(waiting)) return;  // The sum is still too high, so it proves nothing.
-    auto bytes = stored_bytes(waiting);
+    auto bytes = waiting.stored_bytes();
     std::optional<std::uint64_t> last;
     auto number = next_block(waiting, waiting.floors.retention / block_messages);
     auto budget = due_at_once_max / static_cast<std::int64_t>(block_messages);

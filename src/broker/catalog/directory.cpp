@@ -131,6 +131,13 @@ void Directory::add(NodeEntry entry) {
     }
 }
 
+void Directory::skip_to(std::uint64_t number) {
+    if (number <= head_->next_number) return;
+    flush_.touch(*head_);
+    head_->next_number = number;
+    ++changes_;
+}
+
 void Directory::set(NodeEntry entry) {
     auto& member = members_.at(entry.node.value);
     if (entry.key.empty()) entry.key = member.entry.key;

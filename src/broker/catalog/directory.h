@@ -36,8 +36,9 @@ public:
     std::optional<NodeId> next_incarnation(NodeId node) const;
     /// `entry.node` comes from one of the two functions above.
     void add(NodeEntry entry);
-    void set(NodeEntry entry);  // the node must exist
-    void drop(NodeId node);     // the node must exist
+    void skip_to(std::uint64_t number);  // no lower one is given out from now on
+    void set(NodeEntry entry);           // the node must exist
+    void drop(NodeId node);              // the node must exist
 
     /// What a token was used for.
     struct Use {

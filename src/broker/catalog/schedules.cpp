@@ -60,7 +60,17 @@ void Schedules::change(Schedule& schedule, Stamp next) {
     flush_.touch(schedule);
     by_next_.erase({schedule.view.next, schedule.view.id});
     schedule.view.next = next;
-    by_next_.emplace(next, schedule.view.id);
+    if (!schedule.is_foreign) by_next_.emplace(next, schedule.view.id);
+}
+
+void Schedules::set_foreign(std::uint64_t id, bool is_foreign) {
+    auto& schedule = all_.at(id);
+    schedule.is_foreign = is_foreign;
+    if (is_foreign) {
+        by_next_.erase({schedule.view.next, id});
+    } else {
+        by_next_.emplace(schedule.view.next, id);
+    }
 }
 
 /// Leaves out schedules whose first run is not known yet.

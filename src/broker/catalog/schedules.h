@@ -21,6 +21,7 @@ public:
     bool decode(std::string_view bytes);
 
     ScheduleView view;
+    bool is_foreign = false;  // see apply/apply_shards.h. Not in the row
 };
 
 class Schedules {
@@ -34,6 +35,9 @@ public:
     Schedule& add(std::uint64_t id);
     void remove(Schedule& schedule);
     const std::map<std::uint64_t, Schedule>& all() const { return all_; }
+    void set_foreign(std::uint64_t id, bool is_foreign);
+    // These two leave out foreign ones.
+    std::size_t count() const { return by_next_.size(); }
     Stamp next_run() const;  // the earliest; max: there is none
 
     Status load(Rows& rows);

@@ -91,6 +91,7 @@ public:
 
     /// Ids of those that are pushed, or were until now, and changed since the last call.
     std::vector<QueueId> take_changed() { return std::exchange(changed_, {}); }
+    void announce(QueueId id) { changed_.push_back(id); }  // as changed
     const std::map<QueueId, Subscription*>& all() const { return by_id_; }
 
     /// Returns the subscriptions, of any namespace, that deliver into a queue of this name.

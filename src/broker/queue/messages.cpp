@@ -127,6 +127,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     store.stripes.add(first.body.index, count);
+    queue.due.arrivals.add(count, first.born);
     for (std::uint32_t placed = 0; placed < count;) {
         auto& chunk = chunk_for_append(store, queue, first.born);
         store.flush.touch(chunk);

@@ -14,6 +14,12 @@
 
 namespace cmq::broker {
 
+/// The part of a Store's sums that is in foreign queues.
+struct ForeignSums {
+    Tally tally{};
+    std::unordered_map<std::uint64_t, std::uint64_t> bytes{};
+};
+
 /// What all queues share.
 struct Store {
     Store(Rows& rows, const Options& options_)
@@ -29,6 +35,7 @@ struct Store {
     std::uint64_t unsalted_ids = 0;  // message ids that were given out before version 13
     /// The sum of Chunk::bytes, by the number of the namespace. It has no row: a start adds it up.
     std::unordered_map<std::uint64_t, std::uint64_t> stored_bytes;
+    ForeignSums foreign;
 
     std::uint64_t& stored_bytes_of(const Queue& queue) {
         return stored_bytes[space_of(queue.space, Kind::queue).value];

@@ -23,6 +23,29 @@ struct Swept {
     std::uint64_t settled = 0;    // below, blocks agree with the rewinds; 0: those are few
 };
 
+/// Counts the messages of the last five to ten minutes, to tell which queues are busy.
+class Arrivals {
+public:
+    void add(std::uint64_t count, Stamp now) {
+        if (const auto period = period_of(now); period != period_) {
+            earlier_ = period == period_ + 1 ? latest_ : 0;
+            latest_ = 0;
+            period_ = period;
+        }
+        latest_ += count;
+    }
+    std::uint64_t recent(Stamp now) const {
+        const auto age = period_of(now) - period_;
+        return (age <= 1 ? latest_ : 0) + (age <= 0 ? earlier_ : 0);
+    }
+
+private:
+    static std::int64_t period_of(Stamp time) { return milliseconds_of(time) / 300'000; }
+
+    std::int64_t period_ = 0;
+    std::uint64_t latest_ = 0, earlier_ = 0;
+};
+
 /// When there is something to do, beside the leases and delays that end.
 struct Due {
     Stamp sweep;              // not before this
@@ -34,6 +57,8 @@ struct Due {
     Stamp attend = never;  // from its subscription: it ends, or moves messages (catalog/topics.h)
     Stamp listed = never;  // its place in Core::due
     bool woken = false;    // is in Core::woken
+    bool is_foreign = false;  // then nothing is due; see apply/apply_shards.h
+    Arrivals arrivals{};      // since this state was loaded; replicas may differ
 };
 
 /// Messages from `from` on count as ready since `since` at the earliest: a rewind brought them
@@ -55,6 +80,13 @@ public:
     Queue(Key key_, Totals& totals_) : Record(Table::queue, key_), held(totals_), totals(totals_) {}
 
     QueueId id() const { return QueueId{key.major}; }
+    bool is_foreign() const { return due.is_foreign; }
+    /// Includes messages below the floor until they are swept.
+    std::uint64_t stored_bytes() const {
+        std::uint64_t bytes = 0;
+        for (const auto& [number, chunk] : chunks) bytes += chunk.bytes;
+        return bytes;
+    }
     Chunk* chunk_of(std::uint64_t sequence);  // null: nothing is left there
     /// Whether nothing can be received now because the queue keeps the order, and an earlier
     /// message is in flight or delayed.

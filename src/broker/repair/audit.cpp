@@ -174,6 +174,8 @@ Result<Audit> audit(std::uint64_t group, Rows& rows, const Options& options,
                     const std::function<bool(LogIndex)>& has_body) {
     Core core(group, rows, options);
     CMQ_TRY(core.load());
+    if (core.next_queue != core.shards.in_own_range(core.next_queue))
+        return corrupt("the row that says which shard this is, is missing");
     CMQ_TRY(audit_tenants(core.tenants));
     return Auditor(core, has_body).run();
 }

@@ -134,8 +134,9 @@ public:
 
 private:
     void read_state() {
-        own_row_.write(rows_.scan(Table::state));
-        const bool known = !own_row_.all().empty() && core_.load();
+        for (const auto table : {Table::state, Table::shard, Table::owner})
+            own_row_.write(rows_.scan(table));
+        const bool known = core_.load() && own_row_.read(Table::state, Key{});
         if (core_.secret.empty()) core_.secret = evidence_.secret;
         if (known) return;
         core_.format = evidence_.format;
@@ -198,7 +199,7 @@ private:
                        all[at - 1].is_doubtful || sends[at].may_skip_ids};
         }
         // The state's counter confirms the last ones, which have no known id after them.
-        const auto next = (core_.group << 53) | core_.next_message;
+        const auto next = core_.shards.message_prefix() | core_.next_message;
         if (!state_lost_ && !all.empty() && all.back().id + sends.back().count == next)
             for (auto at = all.size(); at-- > 0 && all[at].is_doubtful;)
                 all[at].is_doubtful = false;
@@ -234,9 +235,10 @@ private:
             ids_[at] = holds ? found.id : 0;
         }
         if (!state_lost_) return;
-        const auto counter = last_id_ & ((std::uint64_t{1} << 53) - 1);
+        const auto counter = counter_in(last_id_);
         core_.next_message = skipped(counter);
-        core_.next_queue = queues_.empty() ? 1 : queues_.rbegin()->first + 1;
+        core_.next_queue =
+            core_.shards.in_own_range(queues_.empty() ? 1 : queues_.rbegin()->first + 1);
     }
 
     /// Of the first message of each send; 0: no block names it.
@@ -258,7 +260,9 @@ private:
         return ids;
     }
 
-    bool is_id(std::uint64_t id) const { return id > core_.group << 53 && id <= last_id_; }
+    bool is_id(std::uint64_t id) const {
+        return id > core_.shards.group << shard_shift && id <= last_id_;
+    }
 
     Found* find(Namespace space, std::string_view name) {
         for (auto& [id, found] : queues_)
@@ -386,7 +390,9 @@ private:
         for (const auto& [id, found] : queues_)
             if (!found.queue.ended) known.emplace(found.queue.space, found.queue.name);
         for (const auto& send : evidence_.sends) {
-            if (send.over || send.is_publish() || !known.emplace(send.space, send.queue).second)
+            const auto owner = owner_of(core_.shards.owners(), owned_name(send.space, send.queue));
+            if (send.over || send.is_publish() || owner != core_.shards.id() ||
+                !known.emplace(send.space, send.queue).second)
                 continue;
             const Key key{core_.next_queue++, 0};
             auto& found = queues_.try_emplace(key.major, key, core_.store.totals).first->second;
@@ -550,7 +556,7 @@ private:
     void add(Block& block, std::uint64_t sequence, const Stored& stored) {
         const auto id = stored.id.value != 0
                             ? stored.id
-                            : MessageId{(core_.group << 53) | core_.next_message++};
+                            : MessageId{core_.shards.message_prefix() | core_.next_message++};
         block.gone &= ~block.bit(sequence);
         block.append({static_cast<std::uint8_t>(sequence - block.base()), 1, 0, stored.body.slot,
                       stored.body.index, id, stored.born});
@@ -615,7 +621,9 @@ private:
             rows_.drop(table);
         for (auto& [id, found] : queues_) write(found, stripes);
         skip_lost(core_.next_message, evidence_);
-        skip_lost(core_.next_queue, evidence_);
+        auto queue_counter = counter_in(core_.next_queue);
+        skip_lost(queue_counter, evidence_);
+        core_.next_queue = core_.shards.in_own_range(queue_counter);
         flush.begin(core_.row());
         std::vector<Row> rows;
         while (flush.take(1'000, rows)) continue;
@@ -753,6 +761,10 @@ private:
 
 Result<Mended> mend(std::uint64_t group, RowMap& rows, const Evidence& evidence,
                     const Options& options) {
+    if (Flush scratch; !Shards(group, scratch).load(rows))
+        return fail(Code::corrupt,
+                    "this node has lost which shard owns what, and a guess could give a queue two "
+                    "owners: replace the node, or restore a backup");
     auto mended = Mender(group, rows, evidence, options).run();
     (void)CMQ_TRY(audit(group, rows, options, evidence.has_body));
     return mended;

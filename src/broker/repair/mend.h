@@ -66,7 +66,8 @@ struct Mended {
     std::vector<std::string> forgotten;  // "the settings of queue orders"
 };
 
-/// errors  corrupt: the rows still contradict each other, which is a mistake of this program.
+/// errors  corrupt: the rows about shards are damaged; or the rows still contradict each other,
+///         which is a mistake of this program.
 Result<Mended> mend(std::uint64_t group, RowMap& rows, const Evidence& evidence,
                     const Options& options);
 

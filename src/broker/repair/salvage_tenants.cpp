@@ -66,7 +66,8 @@ std::vector<std::string> salvage_tenants(RowMap& rows, const Core& core,
     forget_lost_entries(tenants, forgotten);
     if (const auto* first = tenants.find(default_namespace); first && tenants.as_of() == LogIndex{})
         tenants.put(default_namespace, *first);  // counts as a change, and so renews `as_of`
-    tenants.finish(core.applied);
+    tenants.finish(core.shards.keeps_directory() ? core.shards.version_at(core.applied)
+                                                 : core.shards.own().version);
 
     flush.begin(core.row());
     std::vector<Row> changed;

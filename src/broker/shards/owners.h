@@ -13,6 +13,11 @@ namespace cmq::broker {
 /// `space` may be of any Kind: a subscription counts as its topic, an outbox as its source.
 OwnedName owned_name(Namespace space, std::string_view name);
 
+inline OwnedName rest_of(Namespace space) { return {space_of(space, Kind::queue), {}}; }
+
+/// Whether the sorted `names` have `name`, or the rest of its namespace.
+bool is_among(const std::vector<OwnedName>& names, const OwnedName& name);
+
 /// The name whose owner must serve the request; nothing: it is not about a name.
 std::optional<OwnedName> owned_name_of(const Command& command);
 std::optional<OwnedName> owned_name_of(const Query& query);
@@ -27,6 +32,7 @@ bool merge_owners(Owners& owners, const Owners& others);
 
 /// Chooses about half of the load: whole namespaces first, then sets of linked names. It cuts a
 /// link only if one such set dominates. Returns none if the shard cannot be divided.
+/// The rest of a namespace stands for all of it, and has its sums.
 std::vector<NameLoad> choose_departure(const std::vector<NameLoad>& loads);
 
 }  // namespace cmq::broker

@@ -26,6 +26,7 @@ public:
     bool is_recovering() const;
     std::optional<std::uint64_t> pause() const;  // the token of the PauseShard in force
 
+    bool serves_all() const;  // no name can meet an objection
     /// Returns `moved` or `moving` unless this shard serves the name now.
     std::optional<Refusal> objection_to(Namespace space, std::string_view name) const;
 

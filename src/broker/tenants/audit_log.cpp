@@ -60,8 +60,15 @@ AuditLog::Head& AuditLog::changed_head() {
     return head;
 }
 
-const AuditRecord& AuditLog::add(AuditRecord record) {
-    const auto number = record.number = changed_head().next++;
+const AuditRecord& AuditLog::add(AuditRecord record, ShardId shard, Stamp wall) {
+    auto& next = changed_head().next;
+    if (shard != ShardId{}) {
+        constexpr std::uint64_t step = 1'024;  // more than there are shards
+        const auto time =
+            static_cast<std::uint64_t>(std::max<std::int64_t>(milliseconds_of(wall), 0));
+        next = std::max((next - 1) / step + 1, time) * step + shard.value;
+    }
+    const auto number = record.number = next++;
     const auto space = record.space;
     auto& entry = entries_.try_emplace(number, Key{space.value, number}).first->second;
     entry.record = std::move(record);

@@ -21,7 +21,8 @@ public:
     explicit AuditLog(Flush& flush) : flush_(flush) {}
 
     /// Numbers the record, and drops the oldest of its namespace if that has too many.
-    const AuditRecord& add(AuditRecord record);
+    /// With `shard` the number is unique among all shards, and follows the time `wall`.
+    const AuditRecord& add(AuditRecord record, ShardId shard = {}, Stamp wall = {});
     /// Drops up to `most` records from `time` or before.
     void expire(Stamp time, std::int64_t most);
 

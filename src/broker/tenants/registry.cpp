@@ -178,6 +178,14 @@ void Tenants::remove_key(const std::string& id, bool by_file) {
         forget_deleted(deleted_.all().at(*forgettable_.begin()).value.id);
 }
 
+void Tenants::keep_deleted(const std::string& id) {
+    const auto found = deleted_by_id_.find(id);
+    if (found != deleted_by_id_.end() && !forgettable_.contains(found->second)) return;
+    forget_deleted(id);
+    const auto place = deleted_.next_number();
+    index(deleted_.edit(place) = DeletedKey{id, true}, place);
+}
+
 void Tenants::remove_expired(Stamp now) {
     while (!expiries_.empty() && expiries_.begin()->first <= now)
         remove_key(std::string(expiries_.begin()->second));

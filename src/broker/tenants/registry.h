@@ -113,8 +113,9 @@ public:
     /// key is temporary, or is only a file's and `by_file` holds.
     void remove_key(const std::string& id, bool by_file = false);
     bool was_deleted(const std::string& id) const { return deleted_by_id_.contains(id); }
-    void remove_expired(Stamp now);           // temporary keys; permanent ones stay listed
-    void move(std::chrono::milliseconds by);  // all expiries, as if so much had passed
+    void keep_deleted(const std::string& id);  // as one that a file declared
+    void remove_expired(Stamp now);            // temporary keys; permanent ones stay listed
+    void move(std::chrono::milliseconds by);   // all expiries, as if so much had passed
 
     const RowTable<KeyFile>& files() const { return files_; }  // by node id
     void put(NodeId node, KeyFile file);
@@ -129,6 +130,11 @@ public:
     /// Call after each command: if it changed namespaces, keys or files, `as_of` becomes `index`.
     void finish(LogIndex index) {
         if (std::exchange(has_changed_, false)) head_.edit(0) = index;
+    }
+    /// For changes that another state made, and numbered.
+    void set_as_of(LogIndex version) {
+        has_changed_ = false;
+        head_.edit(0) = version;
     }
     LogIndex as_of() const;
     TenantsView view() const;

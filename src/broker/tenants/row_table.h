@@ -12,7 +12,7 @@
 namespace cmq::broker {
 
 /// `Value` has `members` (broker/tenant_fields.h). The key of a row is (`section`, number).
-template <class Value>
+template <class Value, FormatVersion since = tenant_format>
 class RowTable {
 public:
     struct Item final : Record {
@@ -20,7 +20,7 @@ public:
         std::string encoded() const override {
             std::string bytes;
             Encoder out(bytes);
-            FieldWriter{out.u8(byte_of(tenant_format))}.put(value);
+            FieldWriter{out.u8(byte_of(since))}.put(value);
             return bytes;
         }
         Value value{};
@@ -49,6 +49,9 @@ public:
         flush_.forget(found->second);
         items_.erase(found);
     }
+    void clear() {
+        while (!items_.empty()) erase(items_.begin()->first);
+    }
 
     /// Returns false, and changes nothing, if `row` is damaged or belongs elsewhere.
     bool load(const Row& row) {
@@ -57,7 +60,7 @@ public:
         const FormatVersion version{in.u8()};
         Value value{};
         FieldReader{in}.get(value);
-        if (version != tenant_format || !in.done()) return false;
+        if (version != since || !in.done()) return false;
         auto& item = items_.try_emplace(row.key.minor, table_, row.key).first->second;
         item.value = std::move(value);
         flush_.loaded(item);

@@ -1,0 +1,300 @@
+// Splits, recoveries and pauses, and what follows from them for the queues of this shard.
+#include "broker/apply/apply_shards.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+namespace cmq::broker {
+namespace {
+
+template <class... Commands>
+bool is_one_of(const Action& action) {
+    return (std::holds_alternative<Commands>(action) || ...);
+}
+
+bool edits_directory(const Action& action) {
+    return is_one_of<AddNode, SetNode, DropNode, RaiseFormat, CreateNamespace, SetNamespace,
+                     DeleteNamespace, CreateKey, SetKey, RotateKey, DeleteKey, DeclareKeys,
+                     SetAuditRetention, AdvanceRotation, SetScale, ChangeLayout>(action);
+}
+
+bool is_merged_list(const Question& question) {
+    return std::holds_alternative<ListQueues>(question) ||
+           std::holds_alternative<CountQueues>(question) ||
+           std::holds_alternative<Describe>(question) ||
+           std::holds_alternative<ListSubscriptions>(question);
+}
+
+void sum_up_foreign(Core& core) {
+    auto& foreign = core.store.foreign;
+    foreign = {};
+    for (const auto& [id, queue] : core.queues) {
+        if (!queue.is_foreign()) continue;
+        foreign.tally += queue.tally;
+        foreign.bytes[space_of(queue.space, Kind::queue).value] += queue.stored_bytes();
+    }
+}
+
+void mark_foreign_schedules(Core& core) {
+    for (const auto& [id, schedule] : core.schedules.all())
+        core.schedules.set_foreign(id, !core.shards.serves(schedule.view.space, {}));
+}
+
+/// Deletes what is foreign. Unlike DeleteQueue it tells nobody: the queues live on elsewhere.
+void trim_foreign(Core& core, Stamp now) {
+    for (const bool takes_topics : {false, true})  // A topic outlives its subscriptions.
+        for (auto& [id, queue] : core.queues) {
+            if (!queue.is_foreign() || (kind_of(queue.space) == Kind::topic) != takes_topics)
+                continue;
+            raise_floor(core.store, queue, queue.next, now);
+            core.end(queue, now);
+        }
+    std::vector<std::uint64_t> schedules;
+    for (const auto& [id, schedule] : core.schedules.all())
+        if (schedule.is_foreign) schedules.push_back(id);
+    for (const auto id : schedules) {
+        core.tenants.drop_link(id);
+        core.schedules.remove(*core.schedules.find(id));
+    }
+    sum_up_foreign(core);
+}
+
+/// Nothing: the layout and the previous split allow this one.
+std::optional<std::string> obstacle_to_split(const Core& core, const BeginSplit& command,
+                                             Stamp now) {
+    const auto& shards = core.shards;
+    const auto& previous = shards.own().split;
+    if (shards.own().is_recovering) return "it is recovering from a repair";
+    if (shards.is_paused(now)) return "a backup is being made";
+    if (previous && previous->stage != SplitStage::cancelled &&
+        previous->stage != SplitStage::trimmed)
+        return "its previous split is not complete";
+    const auto entry = shards.layout().shards.find(command.child);
+    const bool is_planned =
+        entry != shards.layout().shards.end() && entry->second.stage == ShardStage::planned &&
+        entry->second.parent == shards.id() && entry->second.founders == command.nodes;
+    const bool was_founded =
+        previous && previous->child == command.child && previous->stage == SplitStage::trimmed;
+    if (!is_planned || was_founded || command.child <= shards.id())
+        return "no such split is planned";
+    if (command.names.empty()) return "nothing would depart";
+    return std::nullopt;
+}
+
+/// Returns `names`, sorted, with the single names that the rest of a namespace takes along.
+tl::expected<std::vector<OwnedName>, Refusal> departing_names(const Shards& shards,
+                                                              const std::vector<OwnedName>& names) {
+    std::set<OwnedName> all;
+    for (const auto& given : names) {
+        const auto name = owned_name(given.space, given.name);
+        if (shards.objection_to(name))
+            return refuse(Reason::cannot_split, "it does not own all of these names");
+        all.insert(name);
+    }
+    for (const auto& [name, owner] : shards.owners())
+        if (owner == shards.id() && all.contains(rest_of(name.space))) all.insert(name);
+    return std::vector<OwnedName>(all.begin(), all.end());
+}
+
+bool would_own_anything(const Core& core, const std::vector<OwnedName>& departing) {
+    const auto stays = [&](const OwnedName& name) {
+        return !core.shards.objection_to(name) && !is_among(departing, name);
+    };
+    for (const auto& [name, owner] : core.shards.owners())
+        if (stays(name)) return true;
+    for (const auto& view : core.tenants.namespaces())
+        if (stays(rest_of(view.number))) return true;
+    return false;
+}
+
+/// Finishes the frozen split, in the parent or in the child.
+void hand_over(Shards& shards, SplitRecord split, std::uint64_t term, std::uint64_t chain) {
+    Owners given;
+    for (const auto& name : split.names) given.emplace(name, split.child);
+    shards.merge(given);
+    split.stage = SplitStage::finished;
+    split.term = term;
+    split.chain = chain;
+    shards.edit_own().split = std::move(split);
+}
+
+/// Drops what only the parent answers for.
+void forget_parent(Core& core) {
+    core.audit_log.expire(Stamp::max(), INT64_MAX);
+    core.directory.forget_tokens(core.store.time, Stamp::max());
+    const auto as_of = core.tenants.as_of();
+    for (const auto& [node, file] : core.tenants.files().all())
+        core.tenants.put(NodeId{node}, KeyFile{file.value.is_read});
+    core.tenants.set_as_of(as_of);
+    core.shards.closers.clear();
+}
+
+}  // namespace
+
+std::optional<Refusal> objection_to(const Core& core, const Command& command) {
+    const auto& shards = core.shards;
+    const auto& closing = shards.layout().closing;
+    if (shards.serves_all() && closing.empty()) return std::nullopt;
+    const auto& action = command.action;
+    if (const auto name = owned_name_of(command)) {
+        if (is_one_of<CreateQueue, CreateTopic, AddSchedule>(action) &&
+            std::ranges::find(closing, space_of(command.space, Kind::queue)) != closing.end())
+            return Refusal{Reason::moving, {}};  // until it is deleted or reopened
+        return shards.objection_to(*name);
+    }
+    if (const auto* run = std::get_if<RunSchedule>(&action)) {
+        const auto found = core.schedules.all().find(run->id);
+        if (found == core.schedules.all().end()) return std::nullopt;
+        return shards.objection_to(rest_of(found->second.view.space));
+    }
+    if (shards.keeps_directory() || !edits_directory(action)) return std::nullopt;
+    if (!shards.is_first()) return Refusal{Reason::moved, {}, {}, first_shard};
+    if (std::holds_alternative<SetNode>(action)) return std::nullopt;  // A survivor may have moved.
+    return Refusal{Reason::moving, {}};
+}
+
+std::optional<Refusal> objection_to(const Core& core, const Query& query) {
+    if (core.shards.serves_all()) return std::nullopt;
+    if (const auto name = owned_name_of(query)) return core.shards.objection_to(*name);
+    if (!is_merged_list(query.question)) return std::nullopt;
+    return core.shards.objection_to_list(query.space, query.asked);
+}
+
+void mark_foreign(Core& core) {
+    for (auto& [id, queue] : core.queues) {
+        if (queue.ended) continue;
+        const bool is_foreign = !core.shards.serves(queue.space, queue.name);
+        if (is_foreign == queue.is_foreign()) continue;
+        set_foreign(core, queue, is_foreign);
+        if (core.topics.subscription(queue.id())) core.topics.announce(queue.id());
+        if (!is_foreign && kind_of(queue.space) == Kind::queue) core.feed(queue);
+        core.wake(queue);
+        core.reschedule(queue);
+    }
+    mark_foreign_schedules(core);
+    sum_up_foreign(core);
+}
+
+void mark_foreign_at_start(Core& core) {
+    if (core.shards.serves_all()) return;
+    for (auto& [id, queue] : core.queues) {
+        if (queue.ended || core.shards.serves(queue.space, queue.name)) continue;
+        set_foreign(core, queue, true);
+        core.reschedule(queue);
+    }
+    mark_foreign_schedules(core);
+    sum_up_foreign(core);
+}
+
+Outcome on(Core& core, const Context& context, const BeginSplit& command) {
+    if (auto obstacle = obstacle_to_split(core, command, context.now))
+        return refuse(Reason::cannot_split, *std::move(obstacle));
+    auto names = CMQ_TRY(departing_names(core.shards, command.names));
+    if (!would_own_anything(core, names)) return refuse(Reason::cannot_split, "nothing would stay");
+    core.shards.edit_own().split = SplitRecord{
+        SplitStage::frozen, command.child, command.nodes, std::move(names), context.index, 0, 0,
+        context.now};
+    mark_foreign(core);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const DecideSplit& command) {
+    auto split = core.shards.own().split;
+    if (!split || split->index != command.index)
+        return refuse(Reason::cannot_split, "no split began at that entry");
+    // A decision that a lost leader made may be known elsewhere.
+    if (core.shards.own().is_recovering) return refuse(Reason::moving);
+    if (split->stage != SplitStage::frozen) return Done{};
+    if (command.finishes) {
+        hand_over(core.shards, *std::move(split), command.term, command.chain);
+    } else {
+        split->stage = SplitStage::cancelled;
+        core.shards.edit_own().split = std::move(split);
+    }
+    mark_foreign(core);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const BecomeShard& command) {
+    auto& shards = core.shards;
+    const auto split = shards.own().split;
+    const bool is_fork =
+        split && split->stage == SplitStage::frozen && split->child == command.shard;
+    const bool is_empty = shards.is_first() && !shards.is_scaled() && core.queues.empty() &&
+                          !core.directory.is_founded();
+    if (command.shard <= shards.id() || command.shard > shard_max || !(is_fork || is_empty))
+        return refuse(Reason::shard_missing);
+    if (is_fork) hand_over(shards, *split, command.term, command.chain);
+    auto& own = shards.edit_own();
+    own.id = command.shard;
+    own.epoch = {};
+    own.layout_version = {};
+    core.next_queue = shards.in_own_range(core.next_queue);
+    forget_parent(core);
+    if (!is_fork) core.tenants.set_as_of({});
+    mark_foreign(core);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const TrimShard& command) {
+    auto split = core.shards.own().split;
+    if (core.shards.own().is_recovering) return refuse(Reason::moving);
+    if (!split || split->child != command.child || split->stage < SplitStage::finished)
+        return refuse(Reason::cannot_split, "that split is not finished");
+    if (split->stage == SplitStage::trimmed) return Done{};
+    split->stage = SplitStage::trimmed;
+    core.shards.edit_own().split = std::move(split);
+    trim_foreign(core, context.now);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context&, const BeginEpoch& command) {
+    if (command.epoch <= core.shards.own().epoch || command.epoch > shard_epoch_max)
+        return refuse(Reason::out_of_range, "epoch");
+    auto& own = core.shards.edit_own();
+    own.epoch = command.epoch;
+    own.is_recovering = true;
+    own.pause_ends = {};
+    mark_foreign(core);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const EndRecovery& command) {
+    auto& shards = core.shards;
+    if (!shards.own().is_recovering) return Done{};
+    shards.merge(command.owners);
+    auto& own = shards.edit_own();
+    own.is_recovering = false;
+    // The lost entries may have repeated the split with other names, so only the owners count.
+    if (auto& split = own.split; split && split->stage < SplitStage::finished) {
+        const bool has_forked = std::ranges::any_of(
+            shards.owners(), [&split](const auto& entry) { return entry.second == split->child; });
+        split->stage = has_forked ? SplitStage::finished : SplitStage::cancelled;
+    }
+    if (shards.is_first()) core.tenants.set_as_of(shards.version_at(context.index));
+    mark_foreign(core);
+    // Whole splits may have been lost, and no TrimShard will come for those.
+    if (!own.split || own.split->stage != SplitStage::finished) trim_foreign(core, context.now);
+    return Done{};
+}
+
+Outcome on(Core& core, const Context& context, const PauseShard& command) {
+    auto& shards = core.shards;
+    if (command.token == 0) return refuse(Reason::out_of_range, "token");
+    // A pause that has ended must not begin again: its backup would not notice the gap.
+    const bool is_known = command.token == shards.own().pause_token;
+    if (command.ends && is_known) shards.edit_own().pause_ends = {};
+    if (command.ends || is_known) return Done{};
+    if (shards.own().is_recovering) return refuse(Reason::moving);
+    if (const auto& split = shards.own().split;
+        split && (split->stage == SplitStage::frozen || split->stage == SplitStage::finished))
+        return refuse(Reason::change_under_way);
+    auto& own = shards.edit_own();
+    own.pause_token = command.token;
+    own.pause_ends = context.now + std::chrono::seconds(backup_pause_seconds);
+    return Done{};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,102 @@
+#include "broker/shards/shard_view.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "broker/apply/apply_shards.h"
+
+namespace cmq::broker {
+namespace {
+
+void note_link(NameLoad& load, Namespace space, std::string_view queue) {
+    if (queue.empty()) return;
+    auto target = owned_name(space_of(space, Kind::queue), queue);
+    if (std::ranges::find(load.links, target) == load.links.end())
+        load.links.push_back(std::move(target));
+}
+
+}  // namespace
+
+ShardId ShardView::id() const { return core_->shards.id(); }
+ShardEpoch ShardView::epoch() const { return core_->shards.own().epoch; }
+LogIndex ShardView::version() const { return core_->shards.own().version; }
+const ShardLayout& ShardView::layout() const { return core_->shards.layout(); }
+const Owners& ShardView::owners() const { return core_->shards.owners(); }
+const std::optional<SplitRecord>& ShardView::split() const { return core_->shards.own().split; }
+bool ShardView::is_recovering() const { return core_->shards.own().is_recovering; }
+bool ShardView::serves_all() const { return core_->shards.serves_all(); }
+
+std::optional<std::uint64_t> ShardView::pause() const {
+    if (!core_->shards.is_paused(core_->clock)) return std::nullopt;
+    return core_->shards.own().pause_token;
+}
+
+std::optional<Refusal> ShardView::objection_to(Namespace space, std::string_view name) const {
+    return core_->shards.objection_to(space, name);
+}
+
+DirectoryCopy ShardView::directory() const {
+    const auto& core = *core_;
+    const auto& nodes = core.directory;
+    return {{version(), core.format, core.secret, nodes.nodes(),
+             nodes.is_founded() ? number_of(nodes.next_number()) : 0, layout(), rotation_of(core),
+             core.audit_log.limits()},
+            owners(),
+            core.tenants.view()};
+}
+
+std::vector<NameLoad> ShardView::loads() const {
+    auto& core = *core_;
+    std::map<OwnedName, NameLoad> by_name;
+    for (const auto& [number, queue] : core.queues) {
+        if (queue.ended || queue.is_foreign()) continue;
+        if (core.shards.serves(queue.space, {})) by_name.try_emplace(rest_of(queue.space));
+        auto& load = by_name[owned_name(queue.space, queue.name)];
+        load.stored_bytes += queue.stored_bytes();
+        load.recent_messages += queue.due.arrivals.recent(core.clock);
+        note_link(load, queue.space, queue.attributes.dead_letters);
+        const auto* subscription = core.topics.subscription(queue.id());
+        if (!subscription || subscription->protocol != Protocol::queue) continue;
+        note_link(load, queue.space, subscription->address);
+        note_link(load, queue.space, subscription->attributes.redrive_queue);
+    }
+    for (const auto& [number, schedule] : core.schedules.all())
+        if (const auto& view = schedule.view; !schedule.is_foreign)
+            note_link(by_name[rest_of(view.space)], view.space, view.queue);
+    std::vector<NameLoad> all;
+    all.reserve(by_name.size());
+    for (auto& [name, load] : by_name) {
+        load.name = name;
+        all.push_back(std::move(load));
+    }
+    return all;
+}
+
+void ShardView::add_to(ShardReport& report) const {
+    auto& core = *core_;
+    report.shard = id();
+    report.epoch = epoch();
+    report.adopted = version();
+    report.split = split();
+    report.is_recovering = is_recovering();
+    report.still_in_use.clear();
+    for (const auto space : layout().closing)
+        if (is_recovering() || is_in_use(core, space)) report.still_in_use.push_back(space);
+    report.queues = report.messages = report.stored_bytes = 0;
+    std::uint64_t names = 0;
+    for (const auto& [number, queue] : core.queues) {
+        if (queue.ended || queue.is_foreign()) continue;
+        const auto kind = kind_of(queue.space);
+        if (kind == Kind::queue) ++report.queues;
+        if (kind == Kind::queue || kind == Kind::topic) ++names;
+        report.messages += queue.tally.undeleted;
+        report.stored_bytes += queue.stored_bytes();
+    }
+    report.can_split = names >= 2;
+    const auto rotation = rotation_of(core);
+    report.has_stale_secrets =
+        rotation.phase != RotationPhase::done && has_secrets_under(core, rotation.from);
+}
+
+}  // namespace cmq::broker

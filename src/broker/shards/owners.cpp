@@ -1,0 +1,248 @@
+#include "broker/shards/owners.h"
+
+#include <algorithm>
+#include <map>
+#include <numeric>
+#include <set>
+#include <type_traits>
+#include <utility>
+
+namespace cmq::broker {
+namespace {
+
+/// Returns the queue or topic that a question names, with the space in which it lies.
+template <class Asked>
+std::optional<OwnedName> name_asked_about(Namespace space, const Asked& question) {
+    if constexpr (requires { question.queue; }) {
+        return owned_name(space, question.queue);
+    } else if constexpr (std::is_same_v<Asked, Describe>) {
+        if (question.kind != Kind::subscription) return std::nullopt;
+        return owned_name(space_of(space, Kind::topic), question.topic);
+    } else if constexpr (requires { question.topic; }) {
+        if (question.topic.empty()) return std::nullopt;
+        return owned_name(space_of(space, Kind::topic), question.topic);
+    } else if constexpr (std::is_same_v<Asked, ListSchedules> ||
+                         std::is_same_v<Asked, ListSchedulePage>) {
+        if (space == Namespace{}) return std::nullopt;  // A leader asks for those of its shard.
+        return rest_of(space);
+    } else {
+        return std::nullopt;
+    }
+}
+
+/// Names that depart or stay together.
+struct Bundle {
+    std::vector<std::size_t> places{};  // among the loads
+    std::uint64_t weight = 0;
+    bool must_stay = false;
+};
+
+/// Divides loads into bundles: by namespace, and then the heaviest one ever more finely.
+class Departure {
+public:
+    explicit Departure(const std::vector<NameLoad>& loads) : loads_(loads) {
+        weigh();
+        std::map<OwnedName, std::vector<std::size_t>> by_namespace;
+        for (std::size_t place = 0; place < loads_.size(); ++place)
+            by_namespace[rest_of(loads_[place].name.space)].push_back(place);
+        for (auto& entry : by_namespace) add(std::move(entry.second), false);
+    }
+
+    std::vector<NameLoad> choose() {
+        auto best = pick();
+        while (smaller_side(best) * 4 < total_ && divide_heaviest()) {
+            auto finer = pick();
+            // Dividing costs redirects or links between shards, so it must gain something.
+            if (best.empty() || smaller_side(finer) > smaller_side(best) + total_ / 20)
+                best = std::move(finer);
+        }
+        std::vector<NameLoad> departing;
+        for (const auto& bundle : best) list(bundle, departing);
+        std::ranges::sort(departing, {}, &NameLoad::name);
+        return departing;
+    }
+
+private:
+    bool is_rest(std::size_t place) const { return loads_[place].name.name.empty(); }
+
+    /// Stored bytes and recent messages count alike; the number of names decides among idle ones.
+    void weigh() {
+        std::uint64_t bytes = 0, messages = 0;
+        for (const auto& load : loads_) {
+            bytes += load.stored_bytes;
+            messages += load.recent_messages;
+        }
+        const auto share = [](std::uint64_t part, std::uint64_t whole) {
+            const auto fraction = static_cast<double>(part) / static_cast<double>(whole + 1);
+            return static_cast<std::uint64_t>(fraction * 1e12);
+        };
+        for (std::size_t place = 0; place < loads_.size(); ++place) {
+            const auto& load = loads_[place];
+            weights_.push_back(share(load.stored_bytes, bytes) +
+                               share(load.recent_messages, messages) +
+                               share(is_rest(place) ? 0 : 1, loads_.size() * 20));
+            total_ += weights_.back();
+        }
+    }
+
+    /// The rest of a namespace would take everything along, so it leaves only with the whole.
+    void add(std::vector<std::size_t> places, bool is_part) {
+        Bundle bundle{std::move(places)};
+        for (const auto place : bundle.places) {
+            bundle.weight += weights_[place];
+            bundle.must_stay |= is_part && is_rest(place);
+        }
+        bundles_.push_back(std::move(bundle));
+    }
+
+    std::vector<std::vector<std::size_t>> linked_sets(const Bundle& bundle) const {
+        std::map<OwnedName, std::size_t> place_of;
+        for (const auto place : bundle.places) place_of[loads_[place].name] = place;
+        std::vector<std::size_t> parents(loads_.size());
+        std::iota(parents.begin(), parents.end(), std::size_t{0});
+        const auto root_of = [&parents](std::size_t at) {
+            while (parents[at] != at) at = parents[at] = parents[parents[at]];
+            return at;
+        };
+        for (const auto place : bundle.places)
+            for (const auto& link : loads_[place].links)
+                if (const auto target = place_of.find(link); target != place_of.end())
+                    parents[root_of(place)] = root_of(target->second);
+        std::map<std::size_t, std::vector<std::size_t>> by_root;
+        for (const auto place : bundle.places) by_root[root_of(place)].push_back(place);
+        std::vector<std::vector<std::size_t>> sets;
+        sets.reserve(by_root.size());
+        for (auto& entry : by_root) sets.push_back(std::move(entry.second));
+        return sets;
+    }
+
+    /// Returns false if it is a single name.
+    bool divide_heaviest() {
+        const auto heaviest = std::ranges::max_element(bundles_, {}, &Bundle::weight);
+        if (heaviest == bundles_.end() || heaviest->places.size() == 1) return false;
+        const auto whole = *heaviest;
+        bundles_.erase(heaviest);
+        auto sets = linked_sets(whole);
+        if (sets.size() == 1) {
+            for (const auto place : whole.places) add({place}, true);
+        } else {
+            for (auto& set : sets) add(std::move(set), true);
+        }
+        return true;
+    }
+
+    /// Takes each bundle, the heaviest first, that brings the sum closer to a half.
+    std::vector<Bundle> pick() {
+        std::ranges::stable_sort(bundles_, std::ranges::greater{}, &Bundle::weight);
+        std::vector<Bundle> taken;
+        std::uint64_t sum = 0;
+        for (const auto& bundle : bundles_) {
+            if (bundle.must_stay || bundle.weight == 0 || 2 * sum + bundle.weight >= total_)
+                continue;
+            sum += bundle.weight;
+            taken.push_back(bundle);
+        }
+        return taken;
+    }
+
+    std::uint64_t smaller_side(const std::vector<Bundle>& taken) const {
+        std::uint64_t sum = 0;
+        for (const auto& bundle : taken) sum += bundle.weight;
+        return std::min(sum, total_ - sum);
+    }
+
+    /// The rest of a namespace stands for all of it.
+    void list(const Bundle& bundle, std::vector<NameLoad>& departing) const {
+        const auto rest =
+            std::ranges::find_if(bundle.places, [this](std::size_t at) { return is_rest(at); });
+        if (rest == bundle.places.end()) {
+            for (const auto place : bundle.places) departing.push_back(loads_[place]);
+            return;
+        }
+        NameLoad all{loads_[*rest].name};
+        for (const auto place : bundle.places) {
+            all.stored_bytes += loads_[place].stored_bytes;
+            all.recent_messages += loads_[place].recent_messages;
+        }
+        departing.push_back(std::move(all));
+    }
+
+    const std::vector<NameLoad>& loads_;
+    std::vector<std::uint64_t> weights_;
+    std::uint64_t total_ = 0;
+    std::vector<Bundle> bundles_;
+};
+
+}  // namespace
+
+OwnedName owned_name(Namespace space, std::string_view name) {
+    const auto kind = kind_of(space);
+    if (kind == Kind::subscription) name = name.substr(0, name.rfind('.'));
+    if (name.empty()) return rest_of(space);
+    const bool is_topic = kind == Kind::topic || kind == Kind::subscription;
+    OwnedName owned{space_of(space, is_topic ? Kind::topic : Kind::queue), std::string(name)};
+    for (auto& letter : owned.name)
+        if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+    return owned;
+}
+
+std::optional<OwnedName> owned_name_of(const Command& command) {
+    return std::visit(
+        [&command]<class Wanted>(const Wanted& action) -> std::optional<OwnedName> {
+            if constexpr (std::is_same_v<Wanted, AddSchedule> ||
+                          std::is_same_v<Wanted, RemoveSchedule>) {
+                return rest_of(command.space);
+            } else if constexpr (requires { action.topic; }) {
+                return owned_name(space_of(command.space, Kind::topic), action.topic);
+            } else if constexpr (requires { action.queue; }) {
+                return owned_name(command.space, action.queue);
+            } else {
+                return std::nullopt;
+            }
+        },
+        command.action);
+}
+
+std::optional<OwnedName> owned_name_of(const Query& query) {
+    return std::visit(
+        [&query](const auto& question) { return name_asked_about(query.space, question); },
+        query.question);
+}
+
+ShardId owner_of(const Owners& owners, const OwnedName& name) {
+    auto found = owners.find(name);
+    if (found == owners.end()) found = owners.find(rest_of(name.space));
+    return found == owners.end() ? first_shard : found->second;
+}
+
+std::vector<ShardId> owners_of(const Owners& owners, Namespace space) {
+    std::set<ShardId> shards{owner_of(owners, rest_of(space))};
+    for (const auto kind : {Kind::queue, Kind::topic}) {
+        const OwnedName first{space_of(space, kind)};
+        for (auto at = owners.lower_bound(first);
+             at != owners.end() && at->first.space == first.space; ++at)
+            shards.insert(at->second);
+    }
+    return {shards.begin(), shards.end()};
+}
+
+bool merge_owners(Owners& owners, const Owners& others) {
+    bool has_changed = false;
+    for (const auto& [name, shard] : others) {
+        const auto [known, is_new] = owners.try_emplace(name, shard);
+        has_changed |= is_new || known->second < shard;
+        known->second = std::max(known->second, shard);
+    }
+    return has_changed;
+}
+
+bool is_among(const std::vector<OwnedName>& names, const OwnedName& name) {
+    return std::ranges::binary_search(names, name) ||
+           std::ranges::binary_search(names, rest_of(name.space));
+}
+
+std::vector<NameLoad> choose_departure(const std::vector<NameLoad>& loads) {
+    return Departure(loads).choose();
+}
+
+}  // namespace cmq::broker
