@@ -303,6 +303,16 @@ const std::vector<Row>& cluster_rows() {
           "replicas that must have a message on disk before the send is acknowledged; with all, "
           "sends are refused while a replica is missing"},
          copies()},
+        {{"cluster.replicas", "3 or 5", "",
+          "nodes that hold each shard; further nodes become spares; it is used once, and after "
+          "that "
+          "cmq cluster set --replicas changes the number"},
+         [](Draft& draft, const std::string& text) -> Status {
+             if (text != "3" && text != "5")
+                 return fail(Code::invalid, '"' + text + "\" is not 3 or 5");
+             draft.options.replicas = text == "3" ? 3 : 5;
+             return {};
+         }},
     };
     return table;
 }
@@ -470,6 +480,8 @@ Status check_whole(const Draft& draft, std::string_view file) {
                                " are the same");
     if (!options.advertise.empty() && !net::Endpoint::parse(with_name(options.advertise, "name")))
         return missing("cluster.advertise is not like https://host:port");
+    if (options.replicas != 0 && !options.peer_port)
+        return missing("cluster.replicas needs cluster.peer_port");
     if (draft.keys_file.empty()) return missing("keys is needed; cmq init makes a first key");
     if (const auto reachable = check_reachable(options); !reachable)
         return missing(reachable.error().message);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/text.h"
 #include "cluster/rpc/notices.h"
 #include "engine/members/membership.h"
 #include "node/identity/setup.h"
@@ -14,6 +15,26 @@ namespace {
 
 /// A list does not wait long for a silent node: it only lacks what that node knows.
 constexpr std::chrono::seconds last_use_timeout{1};
+/// For all shards of a namespace to say whether it is empty.
+constexpr std::chrono::seconds namespace_deletion_timeout{10};
+
+/// Returns the namespace that a DeleteNamespace names; nothing: the call is another one.
+std::optional<std::string> namespace_to_delete(const cluster::Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    const auto* deletion =
+        command ? std::get_if<broker::DeleteNamespace>(&command->action) : nullptr;
+    return deletion ? std::optional(deletion->space) : std::nullopt;
+}
+
+/// `text` is a name or a number. Returns null if there is no such namespace.
+const broker::NamespaceView* namespace_in_copy(const broker::DirectoryCopy& copy,
+                                               std::string_view text) {
+    const auto number = parse_digits(text);
+    for (const auto& view : copy.tenants.namespaces)
+        if (number ? view.number.value == *number : equal_ignoring_case(view.name, text))
+            return &view;
+    return nullptr;
+}
 
 void set_last_use(broker::KeyView& view, std::uint64_t second) {
     if (second != 0) view.last_used = stamp_of(static_cast<std::int64_t>(second) * 1'000);
@@ -54,8 +75,10 @@ private:
 void KeyCalls::serve(cluster::Call call, engine::Continuation done) const {
     auto secret = add_secret(call);
     const engine::Continuation answered = [*this, secret = std::move(secret), client = call.client,
+                                           deleted = namespace_to_delete(call),
                                            done = std::move(done)](broker::Answer heard) {
         if (!heard.outcome) return done(std::move(heard));
+        if (deleted && has_shards()) return await_deletion(*deleted, done);
         if (auto* changed = std::get_if<broker::KeyChanged>(&*heard.outcome))
             changed->secret = secret;
         complete(*std::move(heard.outcome), client, done);
@@ -131,19 +154,61 @@ void KeyCalls::survey(LogIndex index, const std::vector<std::string>& ids,
 
 void KeyCalls::answer(LogIndex index, std::vector<std::string> ids,
                       cluster::Answered answered) const {
-    keys_.when_current(
-        index, [*this, asked = std::move(ids), then = std::move(answered)](bool is_so) {
-            if (!is_so) return then(fail(Code::timed_out, "this node lacks the change"));
-            const auto table = keys_.keyring().table();
-            std::string seconds;
-            for (const auto& id : asked) {
-                const auto* key = table->find(id);
-                const auto used = key ? key->secret->last_used() : std::nullopt;
-                Encoder(seconds).varint(
-                    used ? static_cast<std::uint64_t>(milliseconds_of(*used) / 1'000) : 0);
-            }
-            then(std::move(seconds));
-        });
+    when_in_force(index, [*this, asked = std::move(ids), then = std::move(answered)](bool is_so) {
+        if (!is_so) return then(fail(Code::timed_out, "this node lacks the change"));
+        const auto table = keys_.keyring().table();
+        std::string seconds;
+        for (const auto& id : asked) {
+            const auto* key = table->find(id);
+            const auto used = key ? key->secret->last_used() : std::nullopt;
+            Encoder(seconds).varint(
+                used ? static_cast<std::uint64_t>(milliseconds_of(*used) / 1'000) : 0);
+        }
+        then(std::move(seconds));
+    });
+}
+
+void KeyCalls::when_in_force(LogIndex index, Keys::Then then) const {
+    const auto has_adopted = [index](const cluster::LocalShard& local,
+                                     const broker::DirectoryCopy&) {
+        if (!local.leads || local.label.shard == broker::first_shard) return true;
+        return local.directory && local.directory->head.version >= index;
+    };
+    keys_.when_current(index, [*this, index, has_adopted, next = std::move(then)](bool is_so) {
+        if (!is_so || index == LogIndex{} || !has_shards()) return next(is_so);
+        sharding_->when(has_adopted, key_change_timeout, next);
+    });
+}
+
+/// The first shard's leader tells which version of the directory has the namespace closed.
+void KeyCalls::await_deletion(std::string text, engine::Continuation done) const {
+    using broker::Reason;
+    const auto ended = [*this, text, then = std::move(done)](bool is_decided) {
+        const auto copy = sharding_->directory();
+        if (is_decided && !namespace_in_copy(*copy, text))
+            return then({broker::Reply{broker::Done{}}, {}});
+        const broker::Refusal in_use{Reason::namespace_in_use,
+                                     "a shard still has its queues, topics or schedules"};
+        const broker::Refusal undecided{
+            Reason::shard_unavailable,
+            "the namespace is closed, and will be deleted once its shards have found it empty"};
+        then({tl::unexpected(is_decided ? in_use : undecided), {}});
+    };
+    const auto described = [*this, ended, name = std::move(text)](const broker::Answer& answer) {
+        if (!answer.outcome) return ended(false);
+        const auto closed_at = std::get<broker::ShardState>(*answer.outcome).report.adopted;
+        const auto is_over = [name, closed_at](const cluster::LocalShard&,
+                                               const broker::DirectoryCopy& copy) {
+            const auto* view = namespace_in_copy(copy, name);
+            return copy.head.version >= closed_at &&
+                   (!view || std::ranges::count(copy.head.layout.closing, view->number) == 0);
+        };
+        sharding_->when(is_over, namespace_deletion_timeout, ended);
+    };
+    cluster::Call describe{engine::ClusterRequest{broker::DescribeShard{}}};
+    describe.shard = broker::first_shard;
+    router_.ask(
+        std::make_shared<cluster::OwnErrand>(clock_.steady(), std::move(describe), described));
 }
 
 bool KeyCalls::hear(std::string_view request, const cluster::Responder& reply) const {

@@ -7,6 +7,9 @@
 //     question   cluster::keys_mark | index | count, {id}
 //     answer     {second of the last use; 0: none}, once the node's keys are as of `index`
 //
+// The leader of a shard other than the first answers once its state has adopted the change, too:
+// apply would refuse a new key until then.
+//
 // Numbers and texts as in base/bytes.h.
 #pragma once
 
@@ -19,15 +22,21 @@
 #include "cluster/route/router.h"
 #include "node/keys/keys.h"
 #include "node/neighbours.h"
+#include "node/shards/sharding.h"
 
 namespace cmq::node {
 
 /// Any thread. It has no state of its own, so its callbacks keep a copy.
 class KeyCalls {
 public:
-    /// `neighbours` null: there are no other nodes.
-    KeyCalls(Keys& keys, cluster::Router& router, Neighbours* neighbours, const Clock& clock)
-        : keys_(keys), router_(router), neighbours_(neighbours), clock_(clock) {}
+    /// `neighbours` and `sharding` null: there are no other nodes.
+    KeyCalls(Keys& keys, cluster::Router& router, Neighbours* neighbours, Sharding* sharding,
+             const Clock& clock)
+        : keys_(keys),
+          router_(router),
+          neighbours_(neighbours),
+          sharding_(sharding),
+          clock_(clock) {}
 
     /// Carries out a call that concerns keys or namespaces. An imported key brings its secret in
     /// `sealed_secret`, not encrypted yet. `done` keeps alive what the call points into.
@@ -49,10 +58,15 @@ private:
     void survey(LogIndex index, const std::vector<std::string>& ids,
                 std::function<void(Surveyed)> done) const;
     void answer(LogIndex index, std::vector<std::string> ids, cluster::Answered answered) const;
+    void when_in_force(LogIndex index, Keys::Then then) const;
+    /// Waits until the namespace that `text` names, which was closed, is deleted or open again.
+    void await_deletion(std::string text, engine::Continuation done) const;
+    bool has_shards() const { return sharding_ && sharding_->directory(); }
 
     Keys& keys_;
     cluster::Router& router_;
     Neighbours* const neighbours_;
+    Sharding* const sharding_;
     const Clock& clock_;
 };
 

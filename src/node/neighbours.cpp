@@ -55,8 +55,9 @@ cluster::Links::Handlers Neighbours::handlers() {
     handlers.on_message = [this](raft::NodeId from, std::string_view bytes) {
         on_message(from, bytes);
     };
-    handlers.on_call = [this](raft::NodeId, std::string request, const cluster::Responder& reply) {
-        on_call(std::move(request), reply);
+    handlers.on_call = [this](raft::NodeId from, std::string request,
+                              const cluster::Responder& reply) {
+        on_call(from, std::move(request), reply);
     };
     handlers.on_bulk = [this](raft::NodeId from, const std::string& request,
                               const cluster::Responder& reply) { on_bulk(from, request, reply); };
@@ -122,8 +123,8 @@ void Neighbours::end_calls_at(Steady deadline) {
     for (const auto& node : nodes()) links_->hurry(node.node, cluster::Stream::calls, deadline);
 }
 
-void Neighbours::on_call(std::string request, const cluster::Responder& reply) {
-    if (engine_.load() && takes_calls_) return on_call_(std::move(request), reply);
+void Neighbours::on_call(raft::NodeId from, std::string request, const cluster::Responder& reply) {
+    if (engine_.load() && takes_calls_) return on_call_(from, std::move(request), reply);
     (void)reply.fail({Code::unreachable, "this node is starting, or stops"});
 }
 

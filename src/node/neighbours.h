@@ -46,7 +46,8 @@ public:
     ~Neighbours();
 
     /// `on_call` handles what other nodes forward for their clients, on any thread.
-    using OnCall = std::function<void(std::string request, const cluster::Responder& reply)>;
+    using OnCall = std::function<void(raft::NodeId from, std::string request,
+                                      const cluster::Responder& reply)>;
     void serve(engine::Engine& engine, OnCall on_call);
 
     /// For a node that stops: refuses further calls, so that the callers ask another node.
@@ -73,7 +74,7 @@ private:
 
     cluster::Links::Handlers handlers();
     void on_message(raft::NodeId from, std::string_view bytes);
-    void on_call(std::string request, const cluster::Responder& reply);
+    void on_call(raft::NodeId from, std::string request, const cluster::Responder& reply);
     void on_bulk(raft::NodeId from, const std::string& request, const cluster::Responder& reply);
     Status admit(raft::NodeId node, std::string_view key);
     void dismissed(raft::NodeId by);

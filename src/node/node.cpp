@@ -133,6 +133,9 @@ Status Node::Parts::start_neighbours() {
     auto joined = CMQ_TRY(with_remedy(read_joined(*files, options.data), options.data));
     if (joined && links.known.nodes.empty()) links.known.nodes = std::move(joined->nodes);
     neighbours = CMQ_TRY(Neighbours::open(*loops, std::move(links), clock));
+    chores.sharding = std::make_unique<Sharding>(
+        Sharding::Options{identity.node, identity.cluster, options.data, options.replicas}, *files,
+        clock);
     return {};
 }
 
@@ -201,6 +204,8 @@ Status Node::Parts::start_engine() {
         if (neighbours) neighbours->know(std::move(directory));
     };
     engine_options.on_tenants = std::bind_front(&Keys::know, keys.get());
+    if (chores.sharding)
+        engine_options.on_shard = std::bind_front(&Sharding::know, chores.sharding.get());
     options.push.private_networks |= options.dev;
     pushing = CMQ_TRY(Pushing::open(options.push, clock));
     engine_options.on_push = [this](engine::PushNews news) {
@@ -223,10 +228,11 @@ Status Node::Parts::start_listeners() {
     const auto& keyring = keys->keyring();
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
+    connect_sharding();
     keys->start(*router, *engine);
     chores.rotation = std::make_unique<Rotation>(Rotation::Ports{
         identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
-        clock, [this] { return use_secrets(); }});
+        clock, [this] { return use_secrets(); }, [this] { return chores.directory(); }});
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
@@ -275,11 +281,25 @@ Status Node::Parts::start_listeners() {
     return {};
 }
 
-/// Whether it can store messages; an error says why not.
+void Node::Parts::connect_sharding() {
+    if (!chores.sharding) return;
+    const auto on_nodes = [this](const broker::DirectoryView& directory) {
+        pushing->know(directory);
+        neighbours->know(directory);
+    };
+    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes});
+}
+
+/// Whether it can store messages, or as a spare have them stored; an error says why not. While the
+/// first shard is down nobody can confirm the keys, so those of the copy must do.
 Status Node::Parts::ready() const {
-    auto can = engine->ready();
+    const auto standing = chores.standing();
+    auto can = standing.is_spare ? Status{} : engine->ready();
+    if (standing.is_spare && phase == Phase::stopped) return fail(Code::busy, "it stops");
+    if (standing.is_spare && !standing.reaches_leader)
+        can = fail(Code::unavailable, "no node leads that it can reach");
     if (can && neighbours) CMQ_TRY(neighbours->seeds().ready());
-    if (can) return keys->ready();
+    if (can) return standing.misses_first ? Status{} : keys->ready();
     if (!neighbours || can.error().code != Code::unavailable) return can;
     if (const auto nodes = neighbours->unreached(); !nodes.empty())
         can.error().message += "; not connected to " + nodes;
@@ -301,6 +321,9 @@ cluster::Router::Options Node::Parts::router_options() {
             [this] { return secrets.root_keys(); },
             [this](std::chrono::milliseconds pause, std::function<void()> task) {
                 loops->post_after(pause, std::move(task));
+            },
+            [this](const engine::ClusterRequest& request, const engine::Continuation& done) {
+                return chores.sharding && chores.sharding->serve(request, done);
             }};
 }
 
@@ -342,16 +365,22 @@ void Node::Parts::tell_where_we_are() {
                          : port_of("http") ? "http://" + at(*port_of("http"))
                                            : std::string("none");
     const auto peers = at(neighbours->port());
-    engine->set_self({identity.node, options.peer_address.empty() ? peers : options.peer_address,
-                      options.advertise.empty() ? listens : options.advertise, options.zone,
-                      neighbours->links().key(), options.name},
-                     neighbours->directory());
-    neighbours->serve(*engine, [this](std::string request, const cluster::Responder& reply) {
-        if (tcp_routes.hear(request) || check_backs->hear(request))
-            return void(reply.send(std::string()));
-        if (key_calls().hear(request, reply) || chores.rotation->hear(request, reply)) return;
-        router->on_call(std::move(request), reply);
-    });
+    const broker::NodeEntry self{identity.node,
+                                 options.peer_address.empty() ? peers : options.peer_address,
+                                 options.advertise.empty() ? listens : options.advertise,
+                                 options.zone,
+                                 neighbours->links().key(),
+                                 options.name};
+    engine->set_self(self, neighbours->directory());
+    chores.sharding->start(self);
+    neighbours->serve(
+        *engine, [this](raft::NodeId from, std::string request, const cluster::Responder& reply) {
+            if (chores.sharding->hear(from, request, reply)) return;
+            if (tcp_routes.hear(request) || check_backs->hear(request))
+                return void(reply.send(std::string()));
+            if (key_calls().hear(request, reply) || chores.rotation->hear(request, reply)) return;
+            router->on_call(std::move(request), reply);
+        });
     tcp_routes.announce(*loops, *neighbours);
     serve_seeds();
 }
@@ -433,6 +462,7 @@ void Node::Parts::show_metrics(const net::Request& request, const net::Responder
 }
 
 bool Node::Parts::led_elsewhere() const {
+    if (chores.directory()) return true;  // other shards, at least
     const auto leader = engine->leader();
     return neighbours && leader != raft::NodeId{} && leader != identity.node;
 }
@@ -492,6 +522,7 @@ void Node::Parts::stop() {
         if (listener.server) listener.server->stop();
     if (engine && led_elsewhere() && !is_removed) drain_listeners(forward_time);
     if (neighbours) neighbours->take_no_calls();
+    if (chores.sharding) chores.sharding->stop();
     if (pushing) pushing->stop();
     if (router) router->stop();
     if (keys) keys->stop();
@@ -509,7 +540,8 @@ void Node::Parts::stop() {
 /// waits for this disk any more. Then sends clients to other nodes, each with the answer to its
 /// next request; until then requests are forwarded.
 void Node::Parts::leave_cluster() {
-    if (!is_removed) engine->leave(hand_over_time);
+    const bool has_no_leader = chores.standing().is_spare && engine->leader() == raft::NodeId{};
+    if (!is_removed) engine->leave(has_no_leader ? std::chrono::milliseconds{0} : hand_over_time);
     for (const auto& listener : listeners)
         if (listener.server) listener.server->dismiss();
     drain_listeners(dismissal_time);

@@ -10,7 +10,7 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
-        return rotation->ask(*wish, done);
+        return chores.rotation->ask(*wish, done);
     router->ask(std::make_shared<cluster::OwnErrand>(
         clock.steady(), cluster::Call{std::get<broker::QueryTrack>(call)}, done));
 }
@@ -55,6 +55,12 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     if (!house) return done(tl::unexpected(house.error()));
     const auto admitted = cluster::admit(*house, request, clock.wall());
     if (!admitted) return done(tl::unexpected(admitted.error()));
+    // A node that joined a new cluster before that would hold a replica, and might be one too many.
+    const bool can_set_replicas =
+        engine->format() >= broker::shard_format ||
+        (neighbours->nodes().size() <= 1 && broker::newest_format() >= broker::shard_format);
+    if (options.replicas != 0 && can_set_replicas && engine->leads() && !chores.directory())
+        return done(fail(Code::unavailable, "cluster.replicas is not in force yet, try again"));
     if (const auto used = engine->format(); request.knows < used)
         return done(tl::unexpected(broker::too_new(used, request.knows)));
     const auto routable = cluster::check_join_is_routable(engine->format(), led_elsewhere());
@@ -96,10 +102,15 @@ Result<SeedService::Options> Node::Parts::seed_options() {
 
 void Node::Parts::serve_seeds() {
     SeedService::Hooks hooks;
-    // The directory that it knows lists this node, so it has then applied its own admission.
+    // The directory that it knows lists this node, so it has then applied its own admission. A
+    // spare counts once the first shard has replicas: it is not empty, and would say so.
     hooks.has_replica = [this] {
         const auto listed_at = neighbours->directory().as_of.value;
         const auto group = engine->figures().group;
+        if (chores.directory()) {
+            const auto standing = chores.standing();
+            return standing.has_joined && (standing.is_spare || group.bodies_lack == raft::Index{});
+        }
         return listed_at > 0 && group.applied >= listed_at && group.bodies_lack == raft::Index{};
     };
     // Only the leader knows who is silent. Without a majority there is none, and nobody is

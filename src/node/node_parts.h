@@ -29,6 +29,7 @@
 #include "node/recurring.h"
 #include "node/rotation.h"
 #include "node/secrets.h"
+#include "node/shards/sharding.h"
 #include "node/tcp_routes.h"
 #include "server/amazon_api.h"
 #include "server/api_figures.h"
@@ -42,8 +43,16 @@ namespace cmq::node {
 
 /// What a node does by itself, each on a thread of its own.
 struct Chores {
+    std::unique_ptr<Sharding> sharding;  // none: alone
     std::unique_ptr<Recurring> recurring;
     std::unique_ptr<Rotation> rotation;
+
+    cluster::SharedDirectory directory() const {
+        return sharding ? sharding->directory() : nullptr;
+    }
+    Sharding::Standing standing() const {
+        return sharding ? sharding->standing() : Sharding::Standing{};
+    }
 };
 
 struct Node::Parts {
@@ -53,8 +62,11 @@ struct Node::Parts {
     Status start_neighbours();
     void open_keys();
     void end_revoked();
-    KeyCalls key_calls() { return {*keys, *router, neighbours.get(), clock}; }
+    KeyCalls key_calls() {
+        return {*keys, *router, neighbours.get(), chores.sharding.get(), clock};
+    }
     Status start_engine();
+    void connect_sharding();
     void on_removed(raft::NodeId by);
     Status renew_node_certificate();
     Status use_secrets();

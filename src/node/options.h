@@ -68,7 +68,8 @@ struct Options {
     bool issues_certificate = false;   // node/listener_certificate.h
     std::vector<std::string> tls_names{};  // for that certificate, besides the usual ones
     std::filesystem::path
-        secrets_file{};  // node/identity/secrets_file.h; empty: they are in `data`
+        secrets_file{};         // node/identity/secrets_file.h; empty: they are in `data`
+    std::int64_t replicas = 0;  // of each shard, unless the cluster has a number already; 0: none
 };
 
 }  // namespace cmq::node

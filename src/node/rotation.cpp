@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <future>
+#include <set>
 
 #include "auth/stored_secrets.h"
 #include "base/bytes.h"
@@ -20,7 +21,7 @@ constexpr unsigned reread_ticks = 10;
 /// A command that was sealed just before a change may be applied after it, so a leader looks again
 /// soon, and now and then from there on.
 constexpr unsigned first_sweep_ticks = 3, sweep_ticks = 60;
-constexpr std::chrono::milliseconds rotation_glance{50};
+constexpr std::chrono::milliseconds rotation_glance{50}, shard_glance{200};
 constexpr std::chrono::seconds member_patience{2};   // for one answer
 constexpr std::chrono::seconds secrets_patience{3};  // for a member to get the new secrets
 constexpr std::chrono::seconds step_patience{10};    // for the members to follow a step
@@ -46,6 +47,17 @@ std::string unready_nodes(const auto& members, const auto& is_ready) {
             names += (names.empty() ? "node " : ", node ") +
                      std::to_string(broker::number_of(node)) + (member ? "" : " (no answer)");
     return names;
+}
+
+/// Returns why a rotation that is in version `version` of the directory cannot end in this shard
+/// yet; empty: it can.
+std::string_view obstacle_in_shard(const broker::ShardReport& report, LogIndex version) {
+    using enum broker::SplitStage;
+    if (report.split && (report.split->stage == frozen || report.split->stage == finished))
+        return "is being split";
+    if (report.adopted < version || report.has_stale_secrets)
+        return "still has secrets under the old root key";
+    return {};
 }
 
 broker::Answer rotation_answer(Result<broker::Rotated> result) {
@@ -149,15 +161,21 @@ void Rotation::tend(unsigned ticks) {
         is_changed_ |= changed.value_or(false);
         if (!changed) then(tl::unexpected(changed.error()));
     }
-    const auto step = ports_.engine.figures().group.state.rotation_step;
-    if (ticks == 0 || is_changed_ || step != followed_) then(follow());
+    if (ticks == 0 || is_changed_ || present_step() != followed_) then(follow());
     if (!ports_.engine.leads() || format < broker::tenant_format) {
         sweep_at_ = sweeps_ = 0;
     } else if (ticks > sweep_at_) {
-        then(reseal());
-        sweep_at_ = ticks + (sweeps_++ == 0 ? first_sweep_ticks : sweep_ticks);
+        const auto swept = reseal();
+        then(swept);
+        if (swept || swept.error().code != Code::unavailable)
+            sweep_at_ = ticks + (sweeps_++ == 0 ? first_sweep_ticks : sweep_ticks);
     }
     if (!done) complain(done.error());
+}
+
+std::uint64_t Rotation::present_step() const {
+    if (const auto copy = ports_.directory()) return copy->head.rotation.step;
+    return ports_.engine.figures().group.state.rotation_step;
 }
 
 /// Without a leader, and during a stop, there is nothing for an operator to do.
@@ -180,7 +198,13 @@ Result<broker::SecretsView> Rotation::look(std::optional<std::string> stale_unde
     });
     if (!seen) return node_stops();
     if (!*seen) return fail(Code::unavailable, "this node is installing a snapshot");
-    return **std::move(seen);
+    auto view = **std::move(seen);
+    if (const auto copy = ports_.directory()) {
+        view.rotation = copy->head.rotation;
+        view.members.clear();
+        for (const auto& row : copy->head.nodes) view.members.push_back(row.node);
+    }
+    return view;
 }
 
 /// Brings this node in line with its state. Only then does it tell others of the step.
@@ -223,13 +247,23 @@ Status Rotation::fetch() {
 
 /// Seals what is plain, and what is under the old root key once this node uses the new one.
 Status Rotation::reseal() {
+    auto shard = broker::first_shard;
+    if (const auto copy = ports_.directory()) {
+        if (!ports_.engine.leads()) return {};
+        const auto& posts = copy->head.layout.posts;
+        if (const auto post = posts.find(ports_.self); post != posts.end())
+            shard = post->second.shard;
+    }
     const bool has_switched = ports_.secrets.held()->active().id() == view_.rotation.to;
     const auto old = has_switched ? view_.rotation.from : std::string();
     std::string last;  // the first value of the previous command
     auto progress = ports_.clock.steady();
     while (true) {
-        const auto stale = CMQ_TRY(look(old)).stale;
+        auto stale = CMQ_TRY(look(old)).stale;
         if (stale.empty()) return {};
+        if (shard != broker::first_shard)
+            std::erase_if(stale, [](const broker::StoredSecret& one) { return !one.key.empty(); });
+        if (stale.empty()) return fail(Code::unavailable, "the first shard is sealing the keys");
         const auto& first = stale.front();
         auto mark = first.key + std::to_string(first.subscription) + first.value;
         if (mark == last) {  // this node has not applied it yet
@@ -247,18 +281,23 @@ Status Rotation::reseal() {
             command.secrets.push_back({secret, xxh3(secret.value)});
             command.secrets.back().secret.value = *std::move(value);
         }
-        CMQ_TRY(propose(std::move(command)));
+        CMQ_TRY(propose(std::move(command), shard));
         last = std::move(mark);
         progress = ports_.clock.steady();
     }
 }
 
-Status Rotation::propose(broker::Action action) {
-    const auto answer = wait_for_value<broker::Answer>(stop_, [&](auto done) {
-        cluster::Call call{broker::Command{{}, std::move(action)}};
+std::optional<broker::Answer> Rotation::ask_leader(cluster::Call call) {
+    return wait_for_value<broker::Answer>(stop_, [&](auto done) {
         ports_.router.ask(std::make_shared<cluster::OwnErrand>(ports_.clock.steady(),
                                                                std::move(call), std::move(done)));
     });
+}
+
+Status Rotation::propose(broker::Action action, ShardId shard) {
+    cluster::Call call{broker::Command{{}, std::move(action)}};
+    if (shard != broker::first_shard) call.shard = shard;
+    const auto answer = ask_leader(std::move(call));
     if (!answer) return node_stops();
     if (answer->outcome) return {};
     const auto& refusal = answer->outcome.error();
@@ -268,8 +307,7 @@ Status Rotation::propose(broker::Action action) {
 
 Rotation::Member Rotation::own() const {
     const auto held = ports_.secrets.held();
-    Member member{held->in_use.is_elsewhere, followed_,
-                  ports_.engine.figures().group.state.rotation_step};
+    Member member{held->in_use.is_elsewhere, followed_, present_step()};
     for (const auto& generation : held->generations) member.ids.push_back(generation.id());
     return member;
 }
@@ -412,11 +450,44 @@ Result<broker::Rotated> Rotation::finish_rotation() {
                             ". Start them, look for secrets_failed in their logs, or "
                             "remove them; then repeat the command");
         if (view_.rotation != next) continue;  // another node was asked, too
-        if (!is_started) CMQ_TRY(reseal());
+        if (!is_started) CMQ_TRY(ports_.directory() ? await_shards() : reseal());
         next.phase = is_started ? RotationPhase::switched : RotationPhase::done;
         CMQ_TRY(advance(next, members));
     }
     return report();
+}
+
+/// Waits until no shard has a secret under the old root key. A shard that has none passes none on
+/// to a later child; an earlier one may not be in the directory yet, so its parent names it.
+Status Rotation::await_shards() {
+    const auto copy = ports_.directory();
+    const auto end = ports_.clock.steady() + step_patience;
+    std::set<ShardId> left{broker::first_shard};
+    for (const auto& [id, entry] : copy->head.layout.shards)
+        if (entry.stage == broker::ShardStage::live) left.insert(id);
+    while (!left.empty()) {
+        if (auto swept = reseal(); !swept && swept.error().code != Code::unavailable) return swept;
+        const auto shard = *left.begin();
+        cluster::Call describe{engine::ClusterRequest{broker::DescribeShard{}}};
+        describe.shard = shard;
+        const auto answer = ask_leader(std::move(describe));
+        if (!answer) return node_stops();
+        const auto* state =
+            answer->outcome ? std::get_if<broker::ShardState>(&*answer->outcome) : nullptr;
+        const auto obstacle =
+            state ? obstacle_in_shard(state->report, copy->head.version) : "has no leader";
+        if (state && obstacle.empty()) {
+            const auto& split = state->report.split;
+            if (split && split->stage == broker::SplitStage::trimmed) left.insert(split->child);
+            left.erase(shard);
+            continue;
+        }
+        if (ports_.clock.steady() >= end)
+            return fail(Code::exists, "shard " + std::to_string(shard.value) + ' ' +
+                                          std::string(obstacle) + "; repeat the command later");
+        if (!pause(shard_glance)) return node_stops();
+    }
+    return {};
 }
 
 /// Waits for the members that answer to follow the present step.

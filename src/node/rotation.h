@@ -6,6 +6,9 @@
 //
 // The leader also seals the secrets of subscriptions from before `tenant_format`.
 //
+// With shards, a node follows its copy of the directory instead of its state. Each shard's leader
+// seals its subscriptions again; keys are sealed in the first shard, and the others adopt them.
+//
 //     question   cluster::secrets_mark | id of a root key, or empty
 //     answer     u8 is_elsewhere | step | applied | count, {id} | the secrets asked for, or empty
 #pragma once
@@ -23,6 +26,7 @@
 #include <vector>
 
 #include "cluster/route/router.h"
+#include "cluster/shards/surroundings.h"
 #include "engine/engine.h"
 #include "node/secrets.h"
 
@@ -40,6 +44,7 @@ public:
         const Clock& clock;
         /// Puts changed secrets to use. It is called again until it succeeds.
         std::function<Status()> on_change;
+        std::function<cluster::SharedDirectory()> directory;  // returns null if there is no copy
     };
     explicit Rotation(Ports ports) : ports_(std::move(ports)) {}
 
@@ -71,7 +76,10 @@ private:
     Status follow();
     Status fetch();
     Status reseal();
-    Status propose(broker::Action action);
+    std::optional<broker::Answer> ask_leader(cluster::Call call);  // nothing: the node stops
+    Status propose(broker::Action action, ShardId shard = broker::first_shard);
+    std::uint64_t present_step() const;
+    Status await_shards();
 
     Member own() const;
     Members ask_members(const std::string& wanted = {});

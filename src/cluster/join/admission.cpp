@@ -31,6 +31,8 @@ bool Admission::learn(broker::DirectoryView directory) {
     if (directory.as_of < known_.as_of) return false;
     const bool is_news = directory.nodes != known_.nodes;
     known_ = std::move(directory);
+    // A spare never hears a leader, which would clear them.
+    std::erase_if(strangers_, [this](raft::NodeId node) { return contains(known_, node); });
     return is_news;
 }
 

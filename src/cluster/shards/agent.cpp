@@ -379,7 +379,7 @@ void ShardAgent::Parts::describe() {
     around.submit(engine::ClusterRequest{broker::DescribeShard{}}, described);
 }
 
-/// A state without a copy is new, or in the middle of an adoption; it gets a complete one.
+/// The state of a shard that began empty has no copy at first, and gets a complete one.
 void ShardAgent::Parts::adopt() {
     if (!lacks_adoption() || around.now() < next_adoption) return;
     const auto present = around.local().directory;

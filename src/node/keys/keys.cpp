@@ -56,6 +56,7 @@ Keys::Keys(Options options, const Clock& clock)
 
 void Keys::know(broker::TenantsView tenants) {
     const std::lock_guard lock(mutex_);
+    if (tenants.as_of < tenants_.as_of) return;
     tenants_ = std::move(tenants);
     rebuild();
 }

@@ -43,7 +43,8 @@ public:
     };
     Keys(Options options, const Clock& clock);
 
-    /// Puts the keys of `tenants` in force before it returns. Called in the group's turn.
+    /// Puts the keys of `tenants` in force before it returns, unless it has newer ones: a state
+    /// that replays its log lags behind the node's copy of the directory.
     void know(broker::TenantsView tenants);
     /// Builds the table again, because the root keys have changed.
     void refresh();

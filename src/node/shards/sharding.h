@@ -63,16 +63,16 @@ public:
 
     /// Calls `see` on the agent's thread; not at all once the node stops.
     void look(std::function<void(const cluster::ShardAgent&)> see);
-    /// Calls `then` once: with true as soon as `holds`, which runs on the agent's thread; with false
-    /// after `timeout`, or when the node stops.
+    /// Calls `then` once: with true as soon as `holds`, which runs on the agent's thread; with
+    /// false after `timeout`, or when the node stops.
     using Condition = std::function<bool(const cluster::LocalShard&, const broker::DirectoryCopy&)>;
     void when(Condition holds, std::chrono::milliseconds timeout, std::function<void(bool)> then);
 
     cluster::SharedDirectory directory() const;  // null: there is no copy
 
     struct Standing {
-        bool is_spare = false;      // it has a copy, and no shard counts on it
-        bool has_joined = false;    // it has its shard's state; a spare: the first shard has replicas
+        bool is_spare = false;    // it has a copy, and no shard counts on it
+        bool has_joined = false;  // it has its shard's state; a spare: the first shard has replicas
         bool misses_first = false;  // these two as in ShardAgent::Contact
         bool reaches_leader = false;
     };
