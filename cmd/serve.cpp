@@ -36,6 +36,7 @@
 #include "node/identity/setup.h"
 #include "node/node.h"
 #include "node/place.h"
+#include "node/shards/renewal.h"
 
 extern "C" const char __executable_start, etext;  // by the linker
 
@@ -123,7 +124,33 @@ struct StartedBroker {
     std::unique_ptr<node::Node> node;  // none: it was stopped while it looked for its cluster
     Served served;
     sigset_t signals;
+    node::Options options{};
 };
+
+/// Why the main thread has stopped waiting.
+enum class ServeEvent : std::uint8_t { stop, release };
+
+/// Opens a node again that its shard has released: it erases its data, and goes on as a spare.
+Status reopen_as_spare(StartedBroker& started) {
+    auto& options = started.options;
+    const auto ports = started.node->ports();
+    options.https_port = ports.https;
+    options.http_port = ports.http;
+    options.tcp_port = ports.tcp;
+    options.tcps_port = ports.tcps;
+    options.peer_port = ports.peer;
+    if (options.read_keys) {
+        // As at a reload, the keys stay if their file is bad.
+        const auto keys = options.read_keys();
+        if (keys) options.keys = *keys;
+        if (!keys) log::error("reload_failed", {{"detail", keys.error().message}});
+    }
+    started.node.reset();
+    started.node = CMQ_TRY(node::Node::open(options));
+    started.served.node = started.node->id();
+    if (options.dev) record_running(started.served);
+    return {};
+}
 
 struct Serve final : Command {
     Serve() : Command("serve", "Run the broker") {}
@@ -313,9 +340,16 @@ struct Serve final : Command {
         if (apart) CMQ_TRY(apart->detach(started->served.data / "cmq.log"));
         service.ready();
         forget_startup_code();
-        wait_for_end(*started->node, started->signals, started->served);
+        Status serving;
+        while (serving && wait_for_end(*started->node, started->signals, started->served) ==
+                              ServeEvent::release) {
+            service.reloading();
+            serving = reopen_as_spare(*started);
+            if (serving) service.ready();
+        }
         service.stopping();
         if (dev) withdraw(started->served);
+        if (!serving) return serving;
         started->node->stop();
         log::info("stopped");
         return {};
@@ -411,7 +445,7 @@ struct Serve final : Command {
         auto served = CMQ_TRY(served_by(options, *node));
         CMQ_TRY(announce(context, served));
         if (dev) record_running(served);
-        return StartedBroker{std::move(node), std::move(served), signals};
+        return StartedBroker{std::move(node), std::move(served), signals, std::move(options)};
     }
 
     /// Makes paths absolute, because the child leaves the working directory.
@@ -434,6 +468,7 @@ struct Serve final : Command {
         auto options = dev ? CMQ_TRY(dev_options()) : CMQ_TRY(configured_options());
         options.version = version();
         options.on_removed = [] { ::kill(::getpid(), SIGTERM); };
+        options.on_released = [] { ::kill(::getpid(), SIGHUP); };
         if (!listen.empty()) options.listen = listen;
         if (!dev) CMQ_TRY(config::check_reachable(options));
         if (!cluster.zone.empty()) options.zone = cluster.zone;
@@ -694,7 +729,7 @@ struct Serve final : Command {
         return access;
     }
 
-    void wait_for_end(node::Node& node, const sigset_t& signals, Served& served) {
+    ServeEvent wait_for_end(node::Node& node, const sigset_t& signals, Served& served) {
         const bool has_context = dev && port_file.empty();
         auto renews_at = clock.steady() + renewal_interval;
         for (;;) {
@@ -702,9 +737,11 @@ struct Serve final : Command {
                 signals, has_context ? context_interval : std::chrono::seconds{renewal_interval},
                 [&](auto patience) { return node.responds(patience); });
             if (number == SIGHUP) {
+                if (node::has_renewal_note(*files, served.data).value_or(false))
+                    return ServeEvent::release;
                 reload(node);
             } else if (number > 0) {
-                return;
+                return ServeEvent::stop;
             } else if (errno == EAGAIN) {
                 if (has_context) keep_context(node, served);
                 if (clock.steady() < renews_at) continue;

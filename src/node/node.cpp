@@ -20,6 +20,7 @@
 #include "node/node_parts.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "node/shards/renewal.h"
 #include "protocol/error_codes.h"
 #include "protocol/tcp.h"
 
@@ -105,6 +106,7 @@ Status Node::Parts::start_neighbours() {
     CMQ_TRY(check_disk(*files, options.data));
     lock = CMQ_TRY(cluster::DirectoryLock::take(*files, options.data, getpid()));
     CMQ_TRY(check_may_start(*files, options.data));
+    CMQ_TRY(finish_renewal(*files, options.data));
     CMQ_TRY(with_remedy(check_may_found(*files, options.data), options.data));
     identity = CMQ_TRY(with_remedy(cluster::open_identity(*files, options.data), options.data));
     loops = std::make_unique<net::Loops>(options.loops);
@@ -287,7 +289,14 @@ void Node::Parts::connect_sharding() {
         pushing->know(directory);
         neighbours->know(directory);
     };
-    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes});
+    auto go_on_as = [this, is_noted = false](NodeId next) mutable {
+        if (is_noted) return;
+        const auto noted = note_renewal(*files, secrets.issuing(), next, clock.wall());
+        if (!noted) return log::warn("node_not_renewed", {{"detail", noted.error().message}});
+        is_noted = true;
+        if (options.on_released) options.on_released();
+    };
+    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes, go_on_as});
 }
 
 /// Whether it can store messages, or as a spare have them stored; an error says why not. While the

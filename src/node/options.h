@@ -70,6 +70,9 @@ struct Options {
     std::filesystem::path
         secrets_file{};         // node/identity/secrets_file.h; empty: they are in `data`
     std::int64_t replicas = 0;  // of each shard, unless the cluster has a number already; 0: none
+    /// Called once, on a thread of the node, when its shard no longer needs it. It is to be stopped
+    /// and opened again, and then is a spare (node/shards/renewal.h).
+    std::function<void()> on_released{};
 };
 
 }  // namespace cmq::node

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cluster/join/join.h"
+#include "engine/members/posts.h"
 #include "node/shards/directory_file.h"
 
 namespace cmq::node {
@@ -277,8 +279,21 @@ void Sharding::hint_leader(ShardId shard, NodeId leader) {
 
 void Sharding::found_shard(engine::ForkOrder order) { ports_->engine.fork(std::move(order)); }
 
+/// The answer is not needed: the new id comes with the directory, also after a crash.
 void Sharding::renew() {
-    if (ports_->renew) ports_->renew();
+    const auto copy = agent_->directory();
+    const auto& listed = copy->head.nodes;
+    if (const auto next = engine::renewed_id(listed, self_); next != NodeId{})
+        return ports_->go_on_as(next);
+    if (engine::successor_of(listed, self_.node) != nullptr) return;  // an operator replaces it
+    const engine::ClusterRequest request{engine::renewal_request(self_, clock_.wall())};
+    const auto answered = [](const broker::Answer& answer) {
+        if (answer.outcome) return;
+        const auto why = cluster::refusal(answer.outcome.error().reason);
+        log::warn("node_not_renewed", {{"detail", why.message}});
+    };
+    ports_->router.ask(
+        std::make_shared<cluster::OwnErrand>(now(), cluster::Call{request}, answered));
 }
 
 void Sharding::fence(engine::ShardLabel repaired, std::function<void(bool)> done) {

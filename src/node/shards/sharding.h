@@ -43,7 +43,8 @@ public:
         cluster::Links& links;
         Keys& keys;
         std::function<void(const broker::DirectoryView&)> on_nodes;
-        std::function<void()> renew{};  // see Surroundings::renew
+        /// This node is released, and the directory lists its next incarnation. Called each second.
+        std::function<void(NodeId)> go_on_as;
     };
 
     /// Reads the copy on disk. The node does without a damaged one until it gets the next.
