@@ -32,6 +32,8 @@
 
 namespace cmq::broker {
 
+class Stripes;  // broker/queue/stripes.h
+
 /// Kinds of rows in the checkpoint. Values are part of the format.
 enum class Table : std::uint8_t {
     state = 1,
@@ -180,9 +182,8 @@ public:
     /// Whether the entry at `index` may still hold a body that someone can receive. Coarse: by
     /// stripes of 64 indexes. The log may drop other entries once this state is flushed.
     bool live(LogIndex index) const;
-    /// For each stripe, the bit width of its number of messages that may still be received.
-    std::vector<std::uint8_t> magnitudes(LogIndex first, LogIndex last) const;
-    LogIndex first_live() const;  // nothing below is live; past the last entry when nothing is
+    const Stripes& stripes() const;  // how many live messages each stripe has
+    LogIndex first_live() const;     // nothing below is live; past the last entry when nothing is
 
     /// Write-behind, one flush at a time. `begin_flush` fixes what is written: every change up to
     /// applied(). The caller then takes the rows in slices while apply goes on; a record that

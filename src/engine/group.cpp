@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "broker/codec.h"
+#include "broker/queue/stripes.h"
 #include "engine/core/entry.h"
 #include "engine/core/positions.h"
 #include "engine/storage/track_files.h"
@@ -362,14 +363,14 @@ void Group::flush() {
     const auto now = context_.now();
     auto& state = context_.state;
     auto& flushes = context_.flushes;
-    const WriteBehind::Mark mark{bodies_.lack(), context_.formats.in_force()};
+    const WriteBehind::Mark mark{bodies_.lack(), context_.formats.in_force(), cleared_bytes()};
     if (flushes.is_due(state, mark, context_.disk.is_low(), now))
         flushes.begin(state,
                       {context_.applied,
                        raft::configuration_at(consensus_.raft(), context_.applied.index),
                        {},
                        bodies_.lack()},
-                      tidy_after_flush(), mark, now);
+                      tidy_after_flush(mark), mark, now);
     const bool is_planted = context_.options.planted == Planted::flush_ahead_of_log;
     const auto own_log = is_planted ? context_.applied.index : consensus_.raft().durable;
     if (auto job = flushes.go_on(state, own_log, now)) context_.ports.flush(*std::move(job));
@@ -379,20 +380,33 @@ void Group::flush() {
         flushes.hurry(now);
 }
 
-LiveStripes Group::live_stripes() const {
-    const auto first = context_.state.first_live();
-    return {first, context_.state.magnitudes(first, context_.applied.index)};
+/// Once large queues were emptied, this figure changes. That starts a flush at once, after which
+/// the segments go that were kept for followers. A leader first waits until all are in sync.
+std::uint64_t Group::cleared_bytes() const {
+    constexpr std::uint64_t least = 1U << 20;
+    const auto before = context_.flushes.mark().cleared_bytes;
+    const auto cleared = context_.state.stripes().cleared_bytes();
+    if (cleared - before < std::max(least, context_.options.flush_log_bytes / 8)) return before;
+    const auto is_in_sync = [](const raft::Peer& peer) {
+        return peer.copy == raft::Peer::Copy::in;
+    };
+    return std::ranges::all_of(consensus_.raft().leading.peers, is_in_sync) ? cleared : before;
 }
 
 /// What followers may still ask for stays, within bounds; beyond them they get a snapshot (D3c).
-Tidy Group::tidy_after_flush() const {
-    Tidy tidy{.durable_applied = context_.applied.index,
-              .live = live_stripes(),
-              .needed_after = snapshots_.needed_after()};
+Tidy Group::tidy_after_flush(const WriteBehind::Mark& mark) const {
+    Tidy tidy{
+        .durable_applied = context_.applied.index,
+        .live = {context_.applied.index.value / live_stripe + 1, context_.state.stripes().counts()},
+        .needed_after = snapshots_.needed_after()};
     tidy.thins = context_.formats.in_force() >= broker::remainder_format;
     const bool feeds = !consensus_.raft().configuration().incoming.empty();
     if (feeds || !consensus_.others().empty())
         tidy.keep_log_bytes = context_.options.keep_log_bytes;
+    if (mark.cleared_bytes == context_.flushes.mark().cleared_bytes) return tidy;
+    tidy.keep_log_bytes = 0;
+    for (const auto& peer : consensus_.raft().leading.peers)
+        tidy.needed_after = std::min(tidy.needed_after.value_or(peer.match), peer.match);
     return tidy;
 }
 

@@ -89,8 +89,8 @@ private:
     void stop();
 
     void flush();
-    LiveStripes live_stripes() const;
-    Tidy tidy_after_flush() const;
+    std::uint64_t cleared_bytes() const;
+    Tidy tidy_after_flush(const WriteBehind::Mark& mark) const;
     void flushed(const Flushed& event);
 
     void take_chunk(raft::NodeId from, SnapshotChunk chunk, BulkReply reply) const;

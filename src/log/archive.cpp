@@ -264,6 +264,10 @@ Result<bool> Archive::tidy_up(raft::Group group, Settled settled, const Live& li
     return parts_->tidy_up({group, settled, live, thinned});
 }
 
+std::uint64_t Archive::thinned_slice_bytes() const {
+    return parts_->settling && parts_->settling->thinned.lives ? slice_bytes : 0;
+}
+
 void Archive::each_body_file(raft::Group group,
                              const std::function<void(std::uint64_t, const Range&)>& take) const {
     for (const auto& [number, file] : parts_->all) {

@@ -60,6 +60,9 @@ public:
     Result<bool> tidy_up(raft::Group group, Settled settled, const Live& live,
                          Thinned* thinned = nullptr);
 
+    /// How much tidy_up has just copied, if it is in the middle of a file to be thinned; else 0.
+    std::uint64_t thinned_slice_bytes() const;
+
     /// Passes `take` the range of `group` in each body file that can be tidied. For fetched bodies
     /// use bodies_of(group).
     void each_body_file(raft::Group group,

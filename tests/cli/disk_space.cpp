@@ -62,6 +62,34 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("deleting one of two interleaved queues gives its space back") {
+        SmallDisk disk(256);
+        const Broker broker(disk.path() / "data");
+        constexpr std::uintmax_t turns = 32, body_bytes = 900'000;
+        const std::string body(body_bytes, 'x');
+        for (const auto* queue : {"orders", "returns"})
+            REQUIRE(broker.cmq({"queue", "create", queue, "--max-message-size", "1MiB"}).status ==
+                    0);
+        for (std::uintmax_t turn = 0; turn < turns; ++turn)
+            for (const auto* queue : {"orders", "returns"})
+                REQUIRE(broker.cmq({"send", queue, "-"}, body).status == 0);
+        const auto log_bytes = [&] {
+            std::uintmax_t sum = 0;
+            for (const auto& file : std::filesystem::directory_iterator(broker.data() / "log")) {
+                std::error_code is_gone;  // or it is the folder of the pool
+                if (const auto size = file.file_size(is_gone); !is_gone) sum += size;
+            }
+            return sum;
+        };
+        constexpr std::uintmax_t live = turns * body_bytes, active_segment = 10'000'000;
+        REQUIRE(log_bytes() > live * 13 / 10 + active_segment);
+        REQUIRE(broker.cmq({"queue", "delete", "returns", "--yes"}).status == 0);
+        while (log_bytes() > live * 13 / 10 + active_segment) std::this_thread::sleep_for(100ms);
+        const auto drained = broker.cmq({"receive", "orders", "--drain", "-o", "template={id}"});
+        CHECK_MESSAGE(drained.status == 0, drained.err);
+        CHECK(std::ranges::count(drained.out, '\n') == 32);
+    }
+
     SCENARIO("a busy broker keeps the files of its log for reuse, until the disk fills up") {
         SmallDisk disk(256);
         Broker broker(disk.path() / "data");

@@ -16,10 +16,10 @@ namespace {
 constexpr std::size_t body_bytes = 4'000;
 constexpr unsigned batch = 16, one_of = 1'000;
 
-/// Segments and checkpoints as in production.
+/// Segments and checkpoints as in production, unless `settings` differ.
 class Shift {
 public:
-    Shift() : machine_(disk_, clock_, {}, 1) {
+    explicit Shift(const Machine::Settings& settings = {}) : machine_(disk_, clock_, settings, 1) {
         REQUIRE(machine_.start());
         broker::AttributeChanges changes;
         changes.visibility_timeout = 43'200;
@@ -59,6 +59,20 @@ public:
             ask(broker::Send{"orders", 0, {}, {texts.begin(), texts.end()}});
         }
     }
+    /// Sends to "orders" and to a new queue in turn; that gets `others` messages each time.
+    void interleave(const char* queue, unsigned turns, unsigned others, std::size_t other_bytes) {
+        broker::AttributeChanges changes;
+        changes.max_message_bytes = broker::max_message_bytes.most;
+        REQUIRE(ask(broker::CreateQueue{queue, changes}).outcome);
+        const std::string body(other_bytes, 'o');
+        const std::vector<std::string_view> bodies(others, body);
+        for (unsigned turn = 0; turn < turns; ++turn) {
+            for (unsigned at = 0; at < batch; ++at) staying_.insert(text_of(sent_ + at));
+            send(batch);
+            REQUIRE(ask(broker::Send{queue, 0, {}, bodies}).outcome);
+        }
+    }
+    void remove(const char* queue) { REQUIRE(ask(broker::DeleteQueue{queue}).outcome); }
     void consume_all() {
         while (consume()) continue;
     }
@@ -136,6 +150,23 @@ TEST_SUITE("simulation") {
         shift.pass(1min);
         MESSAGE("living ", shift.living_bytes(), ", on disk ", shift.bytes_of_old_files());
         CHECK(shift.bytes_of_old_files() <= 3 * shift.living_bytes());
+        CHECK_FALSE(damage_on(shift.disk()));
+        shift.receive_rest();
+    }
+
+    SCENARIO("deleting one of two interleaved queues frees its part of the disk") {
+        unsigned others = batch;
+        SUBCASE("their messages have the same size") {}
+        SUBCASE("the deleted one has few, large messages") { others = 1; }
+        Machine::Settings settings;
+        settings.log.segment_bytes = 2 << 20;
+        Shift shift(settings);
+        shift.interleave("returns", 128, others, batch * body_bytes / others);
+        shift.pass(2min);
+        REQUIRE(shift.bytes_of_old_files() > shift.living_bytes() * 16 / 10);
+        shift.remove("returns");
+        shift.pass(2min);  // Nothing is sent meanwhile.
+        CHECK(shift.bytes_of_old_files() <= shift.living_bytes() * 13 / 10);
         CHECK_FALSE(damage_on(shift.disk()));
         shift.receive_rest();
     }

@@ -334,9 +334,7 @@ bool State::live(LogIndex index) const {
     return index > applied() || parts_->core.store.stripes.live(index);
 }
 
-std::vector<std::uint8_t> State::magnitudes(LogIndex first, LogIndex last) const {
-    return parts_->core.store.stripes.magnitudes(first, std::min(last, applied()));
-}
+const Stripes& State::stripes() const { return parts_->core.store.stripes; }
 
 LogIndex State::first_live() const {
     const auto first = parts_->core.store.stripes.first_live();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace cmq::broker {
 namespace {
@@ -66,6 +67,10 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born) {
     if (target <= queue.floors.retention) return;
     if (!store.watched.empty()) report_floor(store, queue, target);
     store.flush.touch(queue);
+    if (target == queue.next) {
+        queue.due.clearing_bytes = 0;
+        for (const auto& [number, chunk] : queue.chunks) queue.due.clearing_bytes += chunk.bytes;
+    }
     for_each_part(store, queue, queue.floors.retention, target,
                   [&](Chunk& chunk, const Tally part) { queue.recount(chunk, part, {}); });
     queue.floors.retention = target;
@@ -161,6 +166,7 @@ std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget) {
         const auto start = std::max(queue.swept.rewind, queue.swept.retention);
         queue.swept.rewind = sweep_blocks(store, queue, start, queue.floors.rewind, budget);
         queue.rewinds.forget_below(queue.swept.rewind);
+        store.stripes.note_cleared(std::exchange(queue.due.clearing_bytes, 0));
     }
     lower_rewind_floor(store, queue, now);
     return std::max<std::int64_t>(budget, 0);

@@ -57,8 +57,9 @@ struct Due {
     Stamp attend = never;  // from its subscription: it ends, or moves messages (catalog/topics.h)
     Stamp listed = never;  // its place in Core::due
     bool woken = false;    // is in Core::woken
-    bool is_foreign = false;  // then nothing is due; see apply/apply_shards.h
-    Arrivals arrivals{};      // since this state was loaded; replicas may differ
+    std::uint64_t clearing_bytes = 0;  // what it held when it was emptied, until that is swept
+    bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
+    Arrivals arrivals{};               // since this state was loaded; replicas may differ
 };
 
 /// Messages from `from` on count as ready since `since` at the earliest: a rewind brought them

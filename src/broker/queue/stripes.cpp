@@ -1,8 +1,5 @@
 #include "broker/queue/stripes.h"
 
-#include <algorithm>
-#include <bit>
-
 #include "base/hash.h"
 #include "base/result.h"
 
@@ -51,17 +48,10 @@ bool Stripes::live(LogIndex index) const {
     return at != pages_.end() && at->second.counts[stripe % page_stripes] > 0;
 }
 
-std::vector<std::uint8_t> Stripes::magnitudes(LogIndex first, LogIndex last) const {
-    const auto begin = first.value / stripe_indexes, end = last.value / stripe_indexes + 1;
-    std::vector<std::uint8_t> all(begin < end ? end - begin : 0);
-    for (auto at = pages_.lower_bound(begin / page_stripes); at != pages_.end(); ++at) {
-        const auto base = at->first * page_stripes;
-        if (base >= end) break;
-        for (auto stripe = std::max(base, begin); stripe < std::min(base + page_stripes, end);
-             ++stripe)
-            all[stripe - begin] =
-                static_cast<std::uint8_t>(std::bit_width(at->second.counts[stripe - base]));
-    }
+std::map<std::uint64_t, std::vector<std::uint32_t>> Stripes::counts() const {
+    std::map<std::uint64_t, std::vector<std::uint32_t>> all;
+    for (const auto& [number, page] : pages_)
+        all[number * page_stripes].assign(page.counts.begin(), page.counts.end());
     return all;
 }
 

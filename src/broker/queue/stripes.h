@@ -22,10 +22,13 @@ public:
     void subtract(LogIndex index, std::uint32_t messages);
 
     bool live(LogIndex index) const;
-    /// For each stripe from that of `first` to that of `last`: the bit width of its count; 0:
-    /// nothing lives there. Takes one pass.
-    std::vector<std::uint8_t> magnitudes(LogIndex first, LogIndex last) const;
+    /// Returns the counts of each page, under the number of its first stripe.
+    std::map<std::uint64_t, std::vector<std::uint32_t>> counts() const;
     std::optional<LogIndex> first_live() const;  // the first index of the first stripe with any
+
+    /// The bytes of the queues that were emptied at once and are swept, since the state was loaded.
+    std::uint64_t cleared_bytes() const { return cleared_bytes_; }
+    void note_cleared(std::uint64_t bytes) { cleared_bytes_ += bytes; }
 
     Status load(const Row& row);
     std::uint64_t hash(std::uint64_t seed) const;
@@ -45,6 +48,7 @@ private:
     Flush& flush_;
     std::map<std::uint64_t, Page> pages_;
     Page* latest_ = nullptr;  // the page changed last; most changes are near each other
+    std::uint64_t cleared_bytes_ = 0;
 };
 
 }  // namespace cmq::broker

@@ -56,12 +56,13 @@ struct ReadRange {
 };
 /// How much of the log lives, as of a flush.
 struct LiveStripes {
-    raft::Index first;  // nothing below is live
-    /// For each stripe of `live_stripe` indexes, from that of `first` on: how many bits it takes to
-    /// write the number of messages in it that somebody can still receive.
-    std::vector<std::uint8_t> magnitudes;
+    /// How many stripes of `live_stripe` indexes the flush covers. Later ones count as live.
+    std::uint64_t known = 0;
+    /// The messages that somebody can still receive, for runs of stripes, under the number of the
+    /// first. Stripes that are in no run have none.
+    std::map<std::uint64_t, std::vector<std::uint32_t>> counts{};
     bool any(raft::Index from, raft::Index to) const;
-    std::uint64_t most(raft::Index at) const;  // upper bound of the live messages in its stripe
+    std::uint64_t count(raft::Index at) const;  // of its stripe
 };
 inline constexpr std::uint64_t live_stripe = 64;
 /// After a flush: what the log may drop.
@@ -73,9 +74,15 @@ struct Tidy {
     bool thins = false;                       // every node can read remainders of entries
     log::Archive::Thinned thinned{};          // by the last search (engine/storage/stragglers.h)
 };
+/// The live messages of some entries. One that lies in several queues counts once.
+struct LiveSize {
+    std::uint64_t bytes = 0;               // as in broker/quotas.h
+    std::uint64_t sized = 0, unsized = 0;  // messages; those of old formats have no size
+};
 /// The answer to FindLiving.
 struct FoundLiving {
     log::Archive::Thinned thinned;
+    std::function<LiveSize(raft::Index first, raft::Index last)> measure{};
 };
 /// Which of the entries of these stripes, up to `last`, are in no sealed file?
 struct FindMissing {

@@ -25,6 +25,7 @@ public:
     struct Mark {
         raft::Index bodies_lack;
         broker::FormatVersion format;
+        std::uint64_t cleared_bytes = 0;  // as in broker::Stripes; it is not stored
         friend bool operator==(const Mark&, const Mark&) = default;
     };
     /// `durable` and `mark` are those of the checkpoint.
@@ -50,6 +51,7 @@ public:
 
     bool is_under_way() const { return is_under_way_; }
     bool waits_for_room() const { return waits_for_room_; }
+    const Mark& mark() const { return mark_; }
     const Position& durable() const { return durable_; }
 
 private:

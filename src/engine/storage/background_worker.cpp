@@ -1,6 +1,7 @@
 #include "engine/storage/background_worker.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/log.h"
@@ -17,6 +18,9 @@ constexpr std::chrono::hours scrub_interval{24};
 constexpr std::chrono::minutes scrub_age{5};
 /// After a change of segment, until the commits that waited for it are written.
 constexpr std::chrono::milliseconds change_pause{20};
+/// A log without commits for so long is idle: no consumer is at work, and nobody waits for the
+/// disk.
+constexpr std::chrono::seconds idle_time{3};
 
 Status unless_full(const Error& error) {
     if (error.code == Code::disk_full) return {};
@@ -93,20 +97,18 @@ Result<BodiesFound> find_bodies(log::Archive& archive, raft::Group group,
 }  // namespace
 
 bool LiveStripes::any(raft::Index from, raft::Index to) const {
-    const auto base = first.value / live_stripe;
-    const auto last = to.value / live_stripe;
-    for (auto stripe = std::max(from.value / live_stripe, base); stripe <= last; ++stripe) {
-        if (stripe - base >= magnitudes.size()) return true;  // younger than the flush
-        if (magnitudes[stripe - base] > 0) return true;
-    }
+    for (auto stripe = from.value / live_stripe; stripe <= to.value / live_stripe; ++stripe)
+        if (count({stripe * live_stripe}) > 0) return true;
     return false;
 }
 
-std::uint64_t LiveStripes::most(raft::Index at) const {
-    const auto stripe = at.value / live_stripe, base = first.value / live_stripe;
-    if (stripe < base) return 0;
-    if (stripe - base >= magnitudes.size()) return UINT32_MAX;
-    return (std::uint64_t{1} << magnitudes[stripe - base]) - 1;
+std::uint64_t LiveStripes::count(raft::Index at) const {
+    const auto stripe = at.value / live_stripe;
+    if (stripe >= known) return UINT32_MAX;
+    const auto after = counts.upper_bound(stripe);
+    if (after == counts.begin()) return 0;
+    const auto& [first, run] = *std::prev(after);
+    return stripe - first < run.size() ? run[stripe - first] : 0;
 }
 
 BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock, Options options,
@@ -185,6 +187,7 @@ Status BackgroundWorker::on(raft::Group group, FoundLiving& job) {
     if (found == groups_.end()) return {};  // the group has another state by now
     auto& tidying = found->second;
     tidying.finds_living = false;
+    tidying.stragglers.choose(archive_, job, circumstances());
     if (!tidying.tidy) tidying.tidy = std::exchange(tidying.done, {});
     if (tidying.tidy) tidying.tidy->thinned = std::move(job.thinned);
     return {};
@@ -243,10 +246,26 @@ Status BackgroundWorker::fill_pool() {
 Status BackgroundWorker::limit_pool() {
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
-    const bool has_plenty = usage->room.free_bytes / 2 >= options_.disk_reserve_bytes;
+    free_bytes_ = usage->room.free_bytes;
+    const bool is_short = circumstances().is_space_short;
     const auto limited =
-        archive_.keep_extra_files(has_plenty ? pace_.recent_segments(clock_.steady()) : 0);
+        archive_.keep_extra_files(is_short ? 0 : pace_.recent_segments(clock_.steady()));
     return limited ? limited : unless_full(limited.error());
+}
+
+Stragglers::Circumstances BackgroundWorker::circumstances() const {
+    const auto now = clock_.steady();
+    return {now, free_bytes_, free_bytes_ / 2 < options_.disk_reserve_bytes,
+            now - last_commit_ >= idle_time};
+}
+
+void BackgroundWorker::look_for_dead_bytes(raft::Group group, Tidying& tidying,
+                                           const Tidy& latest) {
+    if (tidying.finds_living) return;
+    auto wanted = tidying.stragglers.look(archive_, latest, circumstances());
+    if (!wanted) return;
+    tidying.finds_living = true;
+    ports_.state({group, *std::move(wanted)});
 }
 
 Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
@@ -259,12 +278,13 @@ Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
         return tidy.live.any(from, to);
     };
     const auto more = archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned);
-    if (more && *more) return {};
-    if (more && !tidying.finds_living)
-        if (auto wanted = tidying.stragglers.look(archive_, tidy)) {
-            tidying.finds_living = true;
-            ports_.state({group, *std::move(wanted)});
-        }
+    if (more && *more) {
+        const auto given = circumstances();
+        if (!given.is_space_short && !given.is_idle)
+            tidy_from_ = given.now + pace_.rest_after(archive_.thinned_slice_bytes(), given.now);
+        return {};
+    }
+    if (more) look_for_dead_bytes(group, tidying, tidy);
     if (!more && more.error().code == Code::disk_full) {
         tidy_from_ = clock_.steady() + room_interval;
         return {};
@@ -304,11 +324,15 @@ Status BackgroundWorker::look_around(std::uint64_t commits) {
     if (fill_from_ == Steady::max()) fill_from_ = {};
     CMQ_TRY(scrub_daily());
     if (marked_commits_ != commits) {  // the mark is for power cuts; an idle log needs none
+        last_commit_ = clock_.steady();
         const auto marked = archive_.sync_mark();
         if (!marked) CMQ_TRY(unless_full(marked.error()));
         if (marked) marked_commits_ = commits;
     }
     CMQ_TRY(limit_pool());
+    for (auto& [group, tidying] : groups_)  // An idle log has no flush that would lead to a look.
+        if (!tidying.tidy && tidying.done && tidying.stragglers.is_due(circumstances()))
+            look_for_dead_bytes(group, tidying, *tidying.done);
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
     ports_.tell_all(usage->room);

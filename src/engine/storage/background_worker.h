@@ -2,7 +2,7 @@
 // own.
 //
 //     reads entries for answers, for followers, and for nodes that lack bodies
-//     tidies: deletes files that hold nothing live, and rewrites those that hold little
+//     tidies: deletes files that hold nothing live, and rewrites those that are partly dead
 //     fills and trims the pool of files from which the log takes its next segment
 //     checks free disk space once a second, and reads everything once a day to find damage
 #pragma once
@@ -70,6 +70,8 @@ private:
     Status fill_pool();
     Status limit_pool();
     Status tidy(raft::Group group, Tidying& tidying);
+    Stragglers::Circumstances circumstances() const;
+    void look_for_dead_bytes(raft::Group group, Tidying& tidying, const Tidy& latest);
     Status scrub_daily();
 
     log::Archive& archive_;
@@ -79,13 +81,15 @@ private:
     std::vector<BackgroundWork> put_off_;  // for lack of disk space
     std::map<raft::Group, Tidying> groups_;
     raft::Group tidied_last_;
-    Steady tidy_from_;  // after a lack of disk space
+    Steady tidy_from_;  // after a lack of disk space, or a slice that is paced
     Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
     Steady filled_at_;  // when its last piece began
     Pace pace_{options_.segment_bytes};
     Steady next_scrub_;
-    std::uint64_t last_to_scrub_;       // the last file of that round
-    std::uint64_t marked_commits_ = 0;  // when the mark was synced last
+    std::uint64_t last_to_scrub_;           // the last file of that round
+    std::uint64_t marked_commits_ = 0;      // when the mark was synced last
+    Steady last_commit_ = clock_.steady();  // as of the last look
+    std::uint64_t free_bytes_ = UINT64_MAX;
 };
 
 }  // namespace cmq::engine

@@ -26,8 +26,16 @@ std::uint64_t Pace::recent_segments(Steady now) const {
 std::uint64_t Pace::piece_bytes(Steady last, Steady now) const {
     const std::chrono::duration<double> time =
         std::clamp<Steady::duration>(now - last, pause, piece_time_max);
-    const auto rate = std::max(bytes_per_second_min, lead_over_log * log_bytes_per_second(now));
-    return static_cast<std::uint64_t>(rate * time.count());
+    return static_cast<std::uint64_t>(bytes_per_second(now) * time.count());
+}
+
+Steady::duration Pace::rest_after(std::uint64_t bytes, Steady now) const {
+    const std::chrono::duration<double> time{static_cast<double>(bytes) / bytes_per_second(now)};
+    return std::chrono::duration_cast<Steady::duration>(time);
+}
+
+double Pace::bytes_per_second(Steady now) const {
+    return std::max(bytes_per_second_min, lead_over_log * log_bytes_per_second(now));
 }
 
 /// Judged by the last segment, or by the active one once that has taken longer.

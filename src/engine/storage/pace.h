@@ -1,4 +1,4 @@
-// engine/storage/pace.h: how fast spare files of the log are written. Pure.
+// engine/storage/pace.h: how fast spare files are written, and old ones rewritten. Pure.
 //
 // A commit waits for whatever the disk was given before it. So spare files are written in
 // small pieces with pauses between them, only somewhat faster than the log uses them up.
@@ -23,11 +23,14 @@ public:
     std::uint64_t recent_segments(Steady now) const;
     /// The size of the next piece if the one before began at `last`. Never 0.
     std::uint64_t piece_bytes(Steady last, Steady now) const;
+    /// How long to rest after `bytes` of a body file were rewritten, to keep the same pace.
+    Steady::duration rest_after(std::uint64_t bytes, Steady now) const;
 
     /// Between two pieces. Half of it, with smaller pieces, did not lower the latency.
     static constexpr std::chrono::milliseconds pause{4};
 
 private:
+    double bytes_per_second(Steady now) const;
     double log_bytes_per_second(Steady now) const;
 
     std::uint64_t segment_bytes_;

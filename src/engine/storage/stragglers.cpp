@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <bit>
+#include <chrono>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "base/log.h"
+#include "broker/codec.h"
 #include "broker/queue/block.h"
 #include "broker/queue/stripes.h"
+#include "broker/quotas.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {
@@ -17,14 +21,38 @@ namespace {
 constexpr std::uint64_t living_max = 1'000'000;
 /// New files that are sampled at one look: the background worker has more to do.
 constexpr unsigned samples_max = 16;
-constexpr unsigned rests_after_failure = 100;
+/// A file is rewritten if less of it is live. The first keeps old files within 1.25 times that.
+constexpr std::uint64_t usual_live_percent = 80, tight_live_percent = 90;
+/// Segments' worth that is copied after one search. Newer files wait meanwhile.
+constexpr std::uint64_t copied_segments_max = 16;
+/// A file that would be empty within this time is left alone.
+constexpr std::chrono::duration<double> dying_time{120};
+/// A search reads the blocks of all messages. So those without a likely gain are this far apart,
+/// and a second more for each so many messages.
+constexpr std::chrono::seconds search_pause{5};
+constexpr std::uint64_t messages_a_pause_second = 100'000;
 
 raft::Index stripe_of(raft::Index index) { return {index.value - index.value % live_stripe}; }
 
-using Living = std::vector<broker::BodyAt>;
+struct LiveBody {
+    raft::Index index{};
+    std::uint32_t slot = 0;
+    std::uint32_t bytes = 0;  // 0: not known
+};
+using Living = std::vector<LiveBody>;
 
 auto bodies_at(const Living& living, raft::Index index) {
-    return std::ranges::equal_range(living, index, {}, &broker::BodyAt::index);
+    return std::ranges::equal_range(living, index, {}, &LiveBody::index);
+}
+
+LiveSize size_between(const Living& living, raft::Index first, raft::Index last) {
+    LiveSize size;
+    for (auto body = std::ranges::lower_bound(living, first, {}, &LiveBody::index);
+         body != living.end() && body->index <= last; ++body) {
+        size.bytes += body->bytes;
+        ++(body->bytes > 0 ? size.sized : size.unsized);
+    }
+    return size;
 }
 
 /// Returns what is left of an entry if only its bodies in `living` are kept.
@@ -53,7 +81,8 @@ public:
             if (!std::ranges::binary_search(stripes_, stripe_of(extent.index))) continue;
             for (; bits != 0; bits &= bits - 1) {
                 const auto offset = static_cast<std::uint32_t>(std::countr_zero(bits));
-                living_.push_back({extent.index, extent.slot + offset - extent.offset});
+                const auto bytes = offset < block.sizes.size() ? block.sizes[offset] : 0;
+                living_.push_back({extent.index, extent.slot + offset - extent.offset, bytes});
             }
         }
         return {};
@@ -64,11 +93,10 @@ public:
         if (counted_.hash(0) != known_.hash(0))
             return fail(Code::corrupt,
                         "the counts of live messages by log entry are not those of the blocks");
-        const auto place = [](const broker::BodyAt& body) {
-            return std::pair(body.index, body.slot);
-        };
+        const auto place = [](const LiveBody& body) { return std::pair(body.index, body.slot); };
         std::ranges::sort(living_, {}, place);
-        const auto again = std::ranges::unique(living_);  // a message may lie in several queues
+        // A message may lie in several queues.
+        const auto again = std::ranges::unique(living_, {}, place);
         living_.erase(again.begin(), again.end());
         return std::move(living_);
     }
@@ -82,79 +110,171 @@ private:
 
 }  // namespace
 
-std::map<std::uint64_t, Stragglers::File> Stragglers::files_in(const log::Archive& archive,
-                                                               const Tidy& tidy) const {
-    std::map<std::uint64_t, File> files;
+std::uint64_t Stragglers::File::estimate() const {
+    if (measured_count == 0)
+        return count * static_cast<std::uint64_t>(sample.value_or(Sample{}).message_bytes);
+    return static_cast<std::uint64_t>(
+        static_cast<double>(measured_bytes) *
+        (static_cast<double>(count) / static_cast<double>(measured_count)));
+}
+
+void Stragglers::each_stripe(
+    const log::Archive& archive,
+    const std::function<void(std::uint64_t, const log::Stripe&)>& take) const {
     for (const auto group : {group_, log::bodies_of(group_)})
         archive.each_body_file(group, [&](std::uint64_t number, const log::Range& range) {
-            auto& file = files[number];
             for (const auto& stripe : range.stripes) {
                 if (stripe.first > range.last) break;
-                if (file.bytes == 0) file.first = stripe.first;
-                file.bytes += stripe.bytes;
-                file.living += tidy.live.most(stripe.first);
+                take(number, {stripe.first, std::min(stripe.last, range.last), stripe.bytes});
             }
         });
-    return files;
 }
 
-/// A file that was rewritten holds only what was live then, which tells the size of a message.
-void Stragglers::learn(Known& known, const File& file) {
-    if (known.rests > 0) --known.rests;
-    const auto lived = std::exchange(known.lived, 0);
-    if (lived == 0) return;
-    if (file.bytes < known.bytes) {
-        known.message_bytes = file.bytes / lived + 1;
-    } else {
-        known.rests = rests_after_failure;
+/// Brings `files_` up to the archive and the flush. A new file counts as dying until the next
+/// flush.
+void Stragglers::update(const log::Archive& archive, const Tidy& tidy, Steady now) {
+    std::map<std::uint64_t, File> present;
+    each_stripe(archive, [&](std::uint64_t number, const log::Stripe& stripe) {
+        auto& file = present[number];
+        if (file.bytes == 0) file.first = stripe.first;
+        file.bytes += stripe.bytes;
+        file.count += tidy.live.count(stripe.first);
+        file.seen = now;
+    });
+    for (auto& [number, file] : present) {
+        const auto found = files_.find(number);
+        if (found == files_.end()) continue;
+        const auto& before = found->second;
+        const auto died = static_cast<double>(before.count - std::min(before.count, file.count));
+        const std::chrono::duration<double> time = now - before.seen;
+        file.is_dying = died * dying_time.count() > static_cast<double>(file.count) * time.count();
+        if (tidy.durable_applied == flushed_) {  // The same counts tell nothing new.
+            file.is_dying = before.is_dying;
+            file.seen = before.seen;
+        }
+        if (file.bytes == before.bytes) file.sample = before.sample;
+        file.measured_count = before.measured_count;
+        file.measured_bytes = before.measured_bytes;
+        file.rewritten_bytes = before.rewritten_bytes;
     }
+    files_ = std::move(present);
+    flushed_ = tidy.durable_applied;
 }
 
-/// Estimates the size of a message from the first entry that has any.
-std::uint64_t Stragglers::message_bytes(log::Archive& archive, const File& file) const {
+/// Looks at the first entry that has any message.
+Stragglers::Sample Stragglers::sample_of(log::Archive& archive, const File& file) const {
     for (auto index = file.first; index.value < file.first.value + live_stripe; ++index.value) {
         const auto entry = archive.read(group_, index);
         if (!entry || entry->kind != raft::Kind::command) continue;
         const auto bodies = read_bodies(*entry->payload, broker::newest_format());
-        if (bodies && !bodies->empty()) return entry->payload->size() / bodies->size();
+        if (!bodies || bodies->empty()) continue;
+        auto overhead = std::ssize(*entry->payload);
+        for (const auto& [slot, body, block] : *bodies) {
+            const auto properties = broker::decode_properties(block);
+            overhead -= broker::stored_size(body, properties ? *properties : broker::Properties{});
+        }
+        return {std::ssize(*entry->payload) / std::ssize(*bodies), overhead / std::ssize(*bodies)};
     }
-    return 1;
+    return {};
 }
 
-std::optional<FindLiving> Stragglers::look(log::Archive& archive, const Tidy& tidy) {
-    if (!tidy.thins) return {};
-    FindLiving wanted;
-    std::uint64_t all = 0, gain = 0, living = 0;
+/// A rewrite that gained less than was expected, or met damage, is not repeated until more has
+/// died.
+bool Stragglers::is_worth_rewriting(const File& file, const Circumstances& given) const {
+    const auto live = file.estimate();
+    const auto percent = given.is_space_short ? tight_live_percent : usual_live_percent;
+    return live < file.bytes / 100 * percent && live + segment_bytes_ / 1'024 <= file.bytes &&
+           live < file.rewritten_bytes / 100 * tight_live_percent &&
+           live + segment_bytes_ / 2 < given.free_bytes;
+}
+
+/// Returns the files that seem worth rewriting, or have changed since they were measured.
+Stragglers::Ranking Stragglers::rank_suspects(log::Archive& archive, const Circumstances& given) {
+    Ranking suspects;
     unsigned samples = 0;
-    const auto files = files_in(archive, tidy);
-    for (const auto& [number, file] : files) {
-        all += file.bytes;
-        if (file.living == 0) continue;  // it will be dropped
-        auto& known = known_[number];
-        learn(known, file);
-        if (known.message_bytes == 0 && samples++ < samples_max)
-            known.message_bytes = message_bytes(archive, file);
-        if (known.message_bytes == 0 || known.rests > 0) continue;
-        const auto needed = file.living * known.message_bytes;
-        if (needed + needed / 2 >= file.bytes || living + file.living > living_max) continue;
+    for (auto& [number, file] : files_) {
+        if (file.count == 0 || file.count > living_max || file.bytes <= segment_bytes_ / 1'024)
+            continue;
+        if (file.count == file.measured_count && !is_worth_rewriting(file, given)) continue;
+        const bool is_left_alone = file.is_dying && !given.is_idle;
+        if (!is_left_alone && !file.sample && samples++ < samples_max)
+            file.sample = sample_of(archive, file);
+        if (is_left_alone || !file.sample) {
+            next_look_ = given.now;
+            continue;
+        }
+        suspects.emplace(static_cast<double>(file.estimate()) / static_cast<double>(file.bytes),
+                         number);
+    }
+    return suspects;
+}
+
+std::optional<FindLiving> Stragglers::look(log::Archive& archive, const Tidy& tidy,
+                                           const Circumstances& given) {
+    next_look_ = Steady::max();
+    was_space_short_ = given.is_space_short;
+    if (!tidy.thins) return {};
+    update(archive, tidy, given.now);
+    FindLiving wanted;
+    std::uint64_t living = 0;
+    bool gains = false;
+    for (const auto& [share, number] : rank_suspects(archive, given)) {
+        const auto& file = files_.at(number);
+        if (living + file.count > living_max) continue;
+        living += file.count;
+        gains |= is_worth_rewriting(file, given);
         wanted.files.insert(number);
-        living += file.living;
-        gain += file.bytes - needed;
     }
-    std::erase_if(known_, [&](const auto& entry) { return !files.contains(entry.first); });
-    if (gain < std::max(worth_bytes_, all / 4)) return {};
-    for (const auto number : wanted.files) {
-        known_[number].lived = files.at(number).living;
-        known_[number].bytes = files.at(number).bytes;
+    if (wanted.files.empty()) return {};
+    if (!gains && given.now < next_search_) {
+        next_look_ = std::min(next_look_, next_search_);
+        return {};
     }
-    for (const auto group : {group_, log::bodies_of(group_)})
-        archive.each_body_file(group, [&](std::uint64_t number, const log::Range& range) {
-            if (!wanted.files.contains(number)) return;
-            for (const auto& stripe : range.stripes)
-                wanted.stripes.push_back(stripe_of(stripe.first));
-        });
+    std::uint64_t all = 0;
+    for (const auto& [number, file] : files_) all += std::min(file.count, living_max);
+    next_search_ = given.now + search_pause +
+                   std::chrono::seconds(static_cast<std::int64_t>(all / messages_a_pause_second));
+    searched_ = wanted.files;
+    each_stripe(archive, [&](std::uint64_t number, const log::Stripe& stripe) {
+        if (wanted.files.contains(number)) wanted.stripes.push_back(stripe_of(stripe.first));
+    });
     std::ranges::sort(wanted.stripes);
     return wanted;
+}
+
+void Stragglers::choose(const log::Archive& archive, FoundLiving& found,
+                        const Circumstances& given) {
+    const auto searched = std::exchange(searched_, {});
+    std::map<std::uint64_t, std::int64_t> live_bytes;
+    each_stripe(archive, [&](std::uint64_t number, const log::Stripe& stripe) {
+        if (!searched.contains(number)) return;
+        const auto size = found.measure(stripe.first, stripe.last);
+        const auto sample = files_.at(number).sample.value_or(Sample{});
+        live_bytes[number] += static_cast<std::int64_t>(size.bytes) +
+                              static_cast<std::int64_t>(size.sized) * sample.overhead_bytes +
+                              static_cast<std::int64_t>(size.unsized) * sample.message_bytes;
+    });
+    for (const auto number : searched) found.thinned.files.erase(number);
+    Ranking worth;
+    for (const auto& [number, bytes] : live_bytes) {
+        auto& file = files_.at(number);
+        file.measured_count = file.count;
+        file.measured_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 1));
+        if (is_worth_rewriting(file, given))
+            worth.emplace(static_cast<double>(bytes) / static_cast<double>(file.bytes), number);
+    }
+    std::uint64_t copied = 0;
+    for (const auto& [share, number] : worth) {
+        if (copied >= copied_segments_max * segment_bytes_) break;
+        auto& file = files_.at(number);
+        copied += file.measured_bytes;
+        file.rewritten_bytes = file.measured_bytes;
+        found.thinned.files.insert(number);
+    }
+}
+
+bool Stragglers::is_due(const Circumstances& given) const {
+    return given.is_idle && (given.now >= next_look_ || given.is_space_short != was_space_short_);
 }
 
 Result<FoundLiving> find_living(CheckpointWriter& checkpoint, FindLiving wanted,
@@ -171,7 +291,10 @@ Result<FoundLiving> find_living(CheckpointWriter& checkpoint, FindLiving wanted,
     const auto remainder = [living, newest](const raft::Entry& entry) {
         return leave(entry, *living, newest);
     };
-    return FoundLiving{{std::move(wanted.files), lives, remainder}};
+    const auto measure = [living](raft::Index first, raft::Index last) {
+        return size_between(*living, first, last);
+    };
+    return FoundLiving{{std::move(wanted.files), lives, remainder}, measure};
 }
 
 }  // namespace cmq::engine

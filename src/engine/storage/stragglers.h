@@ -1,12 +1,13 @@
-// engine/storage/stragglers.h: rewrites body files of which little is live, and keeps only that.
+// engine/storage/stragglers.h: rewrites body files that are partly dead, and keeps what is live.
 //
-// One live message keeps its whole entry, and the 63 others of its stripe: if one message of a
-// thousand stays, the log would be hundreds of times larger than what is live. So after a round of
-// tidying the background worker looks for files that are mostly dead; the state writer, which has
-// the checkpoint, finds the live messages in them; and the next round leaves out all others
-// (engine/core/entry.h, remainder).
+// One live message keeps its whole entry, and the 63 others of its stripe. So one message of a
+// thousand keeps a hundred times its size, and deleting one of two interleaved queues frees
+// nothing. The counts by stripe tell the background worker in which files messages have died, but
+// not how many bytes. The state writer, which has the checkpoint, finds the live messages in those
+// files and their sizes. The next round of tidying rewrites the files that are worth it, and leaves
+// out all other messages (engine/core/entry.h, remainder).
 //
-//     background worker: look --FindLiving--> state writer: find_living --FoundLiving--> tidy_up
+//     look --FindLiving--> state writer: find_living --FoundLiving--> choose --> tidy_up
 //
 // A message that is gone never comes back, and one that is moved keeps its body where it is. So the
 // messages that are live in a checkpoint are all that anybody will ever ask of these files. A
@@ -31,30 +32,59 @@ namespace cmq::engine {
 class Stragglers {
 public:
     Stragglers(raft::Group group, std::uint64_t segment_bytes)
-        : group_(group), worth_bytes_(segment_bytes / 64) {}
+        : group_(group), segment_bytes_(segment_bytes) {}
 
-    /// Returns which files to search; nothing: too little would be gained, as of the last flush.
-    std::optional<FindLiving> look(log::Archive& archive, const Tidy& tidy);
+    struct Circumstances {
+        Steady now{};
+        std::uint64_t free_bytes = 0;
+        bool is_space_short = false;
+        bool is_idle = false;  // The log gets no commits.
+    };
+
+    /// Returns which files to search, as of the flush of `tidy`; nothing: none now.
+    std::optional<FindLiving> look(log::Archive& archive, const Tidy& tidy,
+                                   const Circumstances& given);
+    /// Takes the files that are not to be rewritten now out of the result of a search.
+    void choose(const log::Archive& archive, FoundLiving& found, const Circumstances& given);
+    /// Whether the log is idle, and another look at the same flush may find something.
+    bool is_due(const Circumstances& given) const;
 
 private:
-    struct Known {
-        std::uint64_t message_bytes = 0;  // what one takes of the file, on average; 0: not known
-        std::uint64_t lived = 0;          // live messages when it was chosen; 0: it was not
-        std::uint64_t bytes = 0;          // its size then
-        unsigned rests = 0;               // looks to skip, after it could not be rewritten
+    /// From one entry of a file.
+    struct Sample {
+        std::int64_t message_bytes = 1;
+        std::int64_t overhead_bytes = 0;  // of each message, beside its size in the state
     };
     struct File {
         std::uint64_t bytes = 0;
-        std::uint64_t living = 0;  // messages, at most
-        raft::Index first;
+        raft::Index first{};
+        std::uint64_t count = 0;  // of live messages in its stripes, at the last look
+        Steady seen{};
+        bool is_dying = true;  // so fast that it will soon be dropped whole
+        std::optional<Sample> sample{};
+        std::uint64_t measured_count = 0, measured_bytes = 0;  // by the last search; 0: none
+        std::uint64_t rewritten_bytes = UINT64_MAX;  // `measured_bytes` at its last rewrite
+
+        std::uint64_t estimate() const;  // of its live bytes
     };
-    std::map<std::uint64_t, File> files_in(const log::Archive& archive, const Tidy& tidy) const;
-    static void learn(Known& known, const File& file);
-    std::uint64_t message_bytes(log::Archive& archive, const File& file) const;
+    /// Files by their live share, the deadest first.
+    using Ranking = std::multimap<double, std::uint64_t>;
+
+    void update(const log::Archive& archive, const Tidy& tidy, Steady now);
+    Sample sample_of(log::Archive& archive, const File& file) const;
+    bool is_worth_rewriting(const File& file, const Circumstances& given) const;
+    Ranking rank_suspects(log::Archive& archive, const Circumstances& given);
+    void each_stripe(const log::Archive& archive,
+                     const std::function<void(std::uint64_t, const log::Stripe&)>& take) const;
 
     raft::Group group_;
-    std::uint64_t worth_bytes_;             // the least that a search must gain
-    std::map<std::uint64_t, Known> known_;  // by file
+    std::uint64_t segment_bytes_;
+    std::map<std::uint64_t, File> files_;  // by number
+    raft::Index flushed_{};                // as of which they were counted
+    std::set<std::uint64_t> searched_;     // by the search that is under way
+    Steady next_search_{};                 // unless a file seems worth rewriting
+    Steady next_look_ = Steady::max();     // of an idle log
+    bool was_space_short_ = false;         // at the last look
 };
 
 /// Finds the live messages by reading all blocks.

@@ -418,6 +418,7 @@ TEST_SUITE("unit/engine") {
         while (!sealed) fill(first, 1);
         BackgroundWorker worker(archive, clock, {options.segment_bytes},
                                 {[](auto, auto) {}, [](auto) {}, [](auto) {}, {}});
+        clock.pass(10s);  // An idle log is rewritten without pauses.
         const auto tidy = [&](raft::Group group) {
             Tidy all{};
             all.durable_applied = last[group].index;
@@ -430,7 +431,7 @@ TEST_SUITE("unit/engine") {
         };
         auto early = tidy(first);
         early.durable_applied = {1};
-        early.live = {{0}, {0, 0, 0}};  // of the 191 entries at most that it can know, none
+        early.live = {3};  // of the 191 entries at most that it can know, none
         REQUIRE(worker.run({first, std::move(early)}));
         work();
         for (const auto group : {first, second}) REQUIRE(worker.run({group, tidy(group)}));

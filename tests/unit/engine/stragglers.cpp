@@ -72,6 +72,9 @@ TEST_SUITE("unit/engine") {
             }
         }
         CHECK(left == 1);
+        const auto size = found->measure({0}, {100});
+        CHECK(size.sized == 3);
+        CHECK(size.bytes == 3 * 99);
     }
 
     SCENARIO("nothing is left out by a checkpoint that contradicts itself") {
