@@ -15,7 +15,7 @@
 namespace cmq::cluster {
 namespace {
 
-using broker::Reason;
+using Reason = broker::Reason;
 using PartAnswers = std::vector<broker::Answer>;
 using AskPart = std::function<void(Call, engine::Continuation)>;
 
@@ -81,10 +81,21 @@ std::optional<WantedPage> page_wanted_by(const Call& call) {
 struct NamedLink {
     broker::Namespace space{};  // the customer's
     std::string_view target{};
+    std::string_view field{};  // that names it; empty: it is to take dead letters
     /// Only for the dead-letter queue of a queue:
     std::string_view source{};
     const broker::AttributeChanges* changes = nullptr;
 };
+
+/// Without a protocol the subscription keeps its own; then what is no URL must be a queue.
+void name_target(NamedLink& link, const broker::Endpoint& to,
+                 const broker::SubscriptionChanges& changes) {
+    const bool is_queue = to.protocol == broker::Protocol::queue ||
+                          (to.protocol == broker::Protocol{} && !to.address.empty() &&
+                           to.address.find(':') == std::string_view::npos);
+    link.target = is_queue ? to.address : changes.dead_letters.value_or("");
+    if (is_queue) link.field = "endpoint";
+}
 
 std::optional<NamedLink> link_named_by(const Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
@@ -98,17 +109,23 @@ std::optional<NamedLink> link_named_by(const Call& call) {
         link.source = set->queue;
         link.changes = &set->attributes;
     } else if (const auto* subscribe = std::get_if<broker::Subscribe>(&action)) {
-        link.target = subscribe->attributes.dead_letters.value_or("");
+        name_target(link, subscribe->to, subscribe->attributes);
     } else if (const auto* change = std::get_if<broker::SetSubscription>(&action)) {
-        link.target = change->attributes.dead_letters.value_or("");
+        name_target(link, change->to.value_or(broker::Endpoint{}), change->attributes);
     } else if (const auto* move = std::get_if<broker::MoveMessages>(&action)) {
         link.target = move->to;
+        link.field = "targetQueueName";
     } else if (const auto* schedule = std::get_if<broker::AddSchedule>(&action)) {
         link.target = schedule->queue;
     }
     if (link.changes && command->space == link.space)
         link.target = link.changes->dead_letters.value_or("");
     return link.target.empty() ? std::nullopt : std::optional(link);
+}
+
+bool moves_clock(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command && std::holds_alternative<broker::MoveClock>(command->action);
 }
 
 const broker::RemoveNode* removal_in(const Call& call) {
@@ -322,10 +339,11 @@ void FanOut::begin() {
             if (!answers.front().outcome) return ports_.done(answers.front());
             finish_with_sources(*std::move(answers.front().outcome));
         });
-    // What happened before a split stays with the parent, so any shard may have a part.
+    // What happened before a split stays with the parent, so any shard may have records of it.
     std::vector<Call> calls;
     for (const auto shard : routes.live_shards()) calls.push_back(part_for(shard));
     ask_all(calls, [this](PartAnswers& answers) {
+        if (moves_clock(*call_)) return ports_.done(answers.front());
         if (const auto* audit = question_in<broker::ListAudit>(*call_))
             return finish(merged_audit(answers, audit->limit));
         finish(merged_trace(answers, std::get<broker::QueryTrack>(call_->what).limit));
@@ -542,6 +560,8 @@ void FanOut::add_sources(broker::Namespace space, const std::vector<broker::Queu
                          std::function<void()> then) {
     const auto& routes = *ports_.routes;
     const auto shards = routes.shards_of(space);
+    // A view shows what the client may see; the rules for links count all sources.
+    const bool is_shown = std::holds_alternative<broker::Query>(call_->what);
     const auto deadline = ports_.clock->steady() + sources_timeout;
     std::vector<Call> calls;
     std::vector<broker::QueueView*> targets;  // of each call
@@ -553,12 +573,10 @@ void FanOut::add_sources(broker::Namespace space, const std::vector<broker::Queu
                 broker::Query sources{broker::space_of(space, kind),
                                       broker::ListQueues{{}, 0, whole_list, view->name}};
                 sources.is_follow_up = true;
-                // A view shows what the client may see; the rules for links count all sources.
-                const bool is_shown = std::holds_alternative<broker::Query>(call_->what);
                 auto call = is_shown ? *call_ : Call{};
                 call.what = std::move(sources);
                 call.shard = shard;
-                call.deadline = deadline;
+                if (is_shown) call.deadline = deadline;
                 calls.push_back(std::move(call));
                 targets.push_back(view);
             }
@@ -641,8 +659,7 @@ void FanOut::check_target(const NamedLink& link) {
                 return refuse(Reason::delay_out_of_range, "retention");
         }
         if (target) return ports_.done(std::nullopt);
-        if (std::holds_alternative<broker::MoveMessages>(action))
-            return refuse(Reason::queue_missing, "targetQueueName");
+        if (!link.field.empty()) return refuse(Reason::queue_missing, std::string(link.field));
         refuse(Reason::dead_letters,
                "there is no queue \"" + std::string(link.target) + "\" to take them");
     });
@@ -713,7 +730,7 @@ bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
     if (!routes.is_scaled() || call.shard != ShardId{}) return false;
     if (page_wanted_by(call)) return true;  // Only its shard knows whether there is another.
     if (!routes.has_several_shards()) return false;
-    if (std::holds_alternative<broker::QueryTrack>(call.what) ||
+    if (std::holds_alternative<broker::QueryTrack>(call.what) || moves_clock(call) ||
         question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call))
         return true;
     if (removal_in(call)) return routes.shard_of(call) != broker::first_shard;

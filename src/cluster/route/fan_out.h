@@ -5,6 +5,7 @@
 //     the view of a queue         gets the sources of dead letters that other shards have
 //     a link to another queue     is checked by queries before its command is sent
 //     the removal of a node       first from its shard, then from the directory
+//     a move of the clock         in every shard
 //
 // The parts are read one by one, not at the same instant.
 #pragma once
