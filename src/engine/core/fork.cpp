@@ -26,10 +26,6 @@ std::string first_commands(const ForkOrder& order) {
 
 }  // namespace
 
-raft::Configuration first_configuration(const ForkOrder& order) {
-    return {order.voters, {}, {}, order.shard, {}};
-}
-
 std::vector<raft::Entry> fork_entries(const ForkOrder& order) {
     std::vector<raft::Entry> entries;
     auto index = order.index;

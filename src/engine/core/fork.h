@@ -36,7 +36,9 @@ struct ForkProgress {
     bool is_settled = false;
 };
 
-raft::Configuration first_configuration(const ForkOrder& order);
+inline raft::Configuration first_configuration(const ForkOrder& order) {
+    return {order.voters, {}, {}, order.shard, {}};
+}
 
 /// The entries after `order.index`. They have the term after `order.term`.
 std::vector<raft::Entry> fork_entries(const ForkOrder& order);

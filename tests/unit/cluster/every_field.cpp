@@ -52,6 +52,15 @@ void constrain(cluster::Call& call) {
 }
 void constrain(engine::SnapshotChunk& chunk) {
     chunk.base.configuration = {{raft::NodeId{1}, raft::NodeId{3}}, {raft::NodeId{2}}};
+    if (chunk.label.shard == ShardId{}) chunk.label = {};
+}
+void constrain(engine::ForkOrder& order) {
+    order.shard = std::max(order.shard, ShardId{2});
+    order.voters = {raft::NodeId{1}, raft::NodeId{3}};
+    order.secret.clear();  // only an order from the node itself has one
+}
+void constrain(engine::ForkProgress& progress) {
+    progress.has_forked = progress.has_forked || progress.is_settled;
 }
 void constrain(engine::DirectoryFound& found) {
     found.directory.next_number = 0;                             // only a node's own state tells it

@@ -50,6 +50,8 @@ TEST_SUITE("unit/log") {
         auto toc = toc_with({located(5, 2), located(6, 2), located(3, 4)});
         toc.hard.emplace_back(one, raft::HardState{{9}, {8}});
         toc.bases.emplace_back(one, raft::Base{{4}, {3}, 2, {{{1}}, {{2}}}});
+        const raft::Configuration sharded{{NodeId{1}}, {}, {NodeId{3}}, ShardId{2}, ShardEpoch{1}};
+        toc.bases.emplace_back(one, raft::Base{{5}, {3}, 2, sharded});
         const auto decoded = decode_toc(encode(toc, name), name);
         REQUIRE(decoded);
         CHECK(decoded->entries == toc.entries);
