@@ -161,7 +161,7 @@ public:
         std::uint64_t next_node_number = 0;  // 0 before the directory is founded
         LogIndex tenants{};                  // TenantsView::as_of
         LogIndex directory{};                // ShardView::version
-        std::uint64_t outboxes = 0;          // rises whenever an outbox may have become busy
+        std::uint64_t outboxes = 0;  // rises whenever an outbox may have become busy or idle
     };
     Revisions revisions() const;
 

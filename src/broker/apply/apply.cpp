@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "base/text.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/limits.h"
@@ -78,6 +79,7 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
     if (queue && attributes.sqs_redrive && queue->attributes.dead_letters == to)
         return std::nullopt;  // The policy outlives the queue that it names.
     const auto* target = core.find(space, to);
+    if (!target && may_exist(core, space, to)) return std::nullopt;  // The router has checked it.
     if (!target) return refused("there is no queue \"" + to + "\" to take them");
     if (core.format >= jobs_format) {
         if (queue && queue->attributes.dead_letters == to) return std::nullopt;

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
 #include "broker/limits.h"
@@ -205,6 +206,7 @@ Queue& Core::create(Namespace space, std::string_view name) {
 namespace {
 
 void add_to_indexes(Core& core, Queue& queue) {
+    if (is_outbox(queue)) return core.shards.outboxes.add(queue.space, queue.name, queue.id());
     core.names.emplace(QueueName{queue.space, queue.name}, &queue);
     core.dead_letter_sources.add(queue);
     auto& siblings = core.queues_of[queue.space];
@@ -213,6 +215,8 @@ void add_to_indexes(Core& core, Queue& queue) {
 }
 
 void remove_from_indexes(Core& core, const Queue& queue) {
+    if (is_outbox(queue)) return core.shards.outboxes.remove(queue.space, queue.name);
+    core.shards.outboxes.note_change();  // It may leave an orphan.
     core.names.erase(QueueName{queue.space, queue.name});
     core.dead_letter_sources.remove(queue);
     auto& siblings = core.queues_of.at(queue.space);

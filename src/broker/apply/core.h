@@ -269,8 +269,8 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
-/// The queue, or the subscription's queue, that a dead letter in `queue` came from; null: it is
-/// gone.
+/// The queue, or the subscription's queue, that a dead letter in `queue` came from, or the
+/// outbox that leads there; null: it is gone.
 Queue* source_of(Core& core, const Queue& queue, const Origin& origin);
 
 /// Appends messages to `queue`, ready at once.

@@ -137,6 +137,7 @@ Status Core::load() {
     CMQ_TRY(load_others(*this));
     CMQ_TRY(topics.load(rows));
     CMQ_TRY(streams.load(rows));
+    CMQ_TRY(shards.outboxes.load(rows));
     CMQ_TRY(schedules.load(rows));
     CMQ_TRY(tenants.load(rows));
     CMQ_TRY(audit_log.load(rows));

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "broker/apply/apply_audit.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
@@ -61,7 +62,7 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
     auto& listing = is_new ? cached.emplace() : *cached;
     if (is_new) {
         for (auto& [id, queue] : core.queues)
-            if (queue.space == space && !queue.ended && !queue.is_foreign())
+            if (queue.space == space && !queue.ended && !queue.is_foreign() && !is_outbox(queue))
                 listing.all.push_back(&queue);
         std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
             return std::tie(a->created, a->name) < std::tie(b->created, b->name);
@@ -172,7 +173,8 @@ TopicView look_at(Core& core, const Topic& topic, Stamp now) {
     TopicView view{look_at(core, core.queues.at(topic.id().value), now), topic.routes.type(),
                    topic.subscriptions.size()};
     for (const auto& [id, subscription] : topic.subscriptions)
-        view.queue.ready += core.waiting_for(subscription).tally.undeleted;
+        view.queue.ready +=
+            core.waiting_for(subscription).tally.undeleted + count_under_way(core, subscription);
     return view;
 }
 
@@ -211,6 +213,7 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
                           subscription.dead_lettered};
     if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
+    view.queue.ready += count_under_way(core, subscription);
     if (view.protocol == Protocol::queue && view.failure.empty() &&
         core.shards.serves(space_of(waiting.space, Kind::queue), view.address) &&
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
@@ -438,8 +441,10 @@ Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question)
     if (ids.empty() || ids.size() > selected_max) return refuse(Reason::out_of_range, "msgId");
     std::ranges::sort(ids);
     const auto floors = view_at(core.store, queue, now).floors;
-    const auto start =
-        std::max({question.from, floors.retention, first_with_id(core.store, queue, ids.front())});
+    // A message that came from a younger shard is stored under a lower id than clients see.
+    const bool may_be_lower = ids.back().value >> shard_shift > core.shards.group;
+    const auto first = may_be_lower ? 0 : first_with_id(core.store, queue, ids.front());
+    const auto start = std::max({question.from, floors.retention, first});
     Peeked peeked;
     auto number = next_block(queue, start / block_messages);
     for (int blocks = 0; number; number = next_block(queue, *number + 1), ++blocks) {
@@ -556,6 +561,8 @@ Outcome answer(Core& core, const Query& query, Stamp now) {
                 return list_namespaces(core, query.key, now, question);
             } else if constexpr (std::is_same_v<Asked, ListAudit>) {
                 return list_audit(core, query.key, now, question);
+            } else if constexpr (std::is_same_v<Asked, ReadOutbox>) {
+                return read_outbox(core, question, now);
             } else if constexpr (std::is_same_v<Asked, ListKeys>) {
                 return list_keys(core, query.key, now, question);
             } else {

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_shards.h"
 
 namespace cmq::broker {
@@ -83,7 +84,7 @@ void ShardView::add_to(ShardReport& report) const {
     report.still_in_use.clear();
     for (const auto space : layout().closing)
         if (is_recovering() || is_in_use(core, space)) report.still_in_use.push_back(space);
-    report.queues = report.messages = report.stored_bytes = 0;
+    report.queues = report.messages = report.stored_bytes = report.outbox_messages = 0;
     std::uint64_t names = 0;
     for (const auto& [number, queue] : core.queues) {
         if (queue.ended || queue.is_foreign()) continue;
@@ -91,6 +92,7 @@ void ShardView::add_to(ShardReport& report) const {
         if (kind == Kind::queue) ++report.queues;
         if (kind == Kind::queue || kind == Kind::topic) ++names;
         report.messages += queue.tally.undeleted;
+        if (is_outbox(queue)) report.outbox_messages += queue.tally.undeleted;
         report.stored_bytes += queue.stored_bytes();
     }
     report.can_split = names >= 2;

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/result.h"
 #include "broker/apply/apply_audit.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
@@ -303,7 +304,8 @@ TenantsView State::tenants() const { return parts_->core.tenants.view(); }
 State::Revisions State::revisions() const {
     const auto& directory = parts_->core.directory;
     return {directory.changes(), directory.is_founded() ? number_of(directory.next_number()) : 0,
-            parts_->core.tenants.as_of(), parts_->core.shards.own().version};
+            parts_->core.tenants.as_of(), parts_->core.shards.own().version,
+            parts_->core.shards.outboxes.revision()};
 }
 
 std::optional<Stamp> State::next_due() const {

@@ -5,6 +5,7 @@
 #include <set>
 #include <span>
 
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/core.h"
 #include "broker/repair/audit.h"
 #include "broker/repair/known_topics.h"
@@ -249,7 +250,9 @@ private:
                 for (const auto& extent : block.extents) {
                     const auto* send = send_at({extent.index, extent.slot});
                     const bool is_envelope = send && send->has_envelope && extent.slot > send->slot;
-                    first_ids[extent.index] = extent.shown().value - (extent.slot - is_envelope);
+                    if (send ? !send->is_delivery : extent.earlier == 0)
+                        first_ids[extent.index] =
+                            extent.shown().value - (extent.slot - is_envelope);
                     last_id_ = std::max(last_id_, extent.first.value + extent.count - 1);
                 }
         std::vector<std::uint64_t> ids;
@@ -281,7 +284,9 @@ private:
         std::vector<QueueId> waiting;
         for (const auto& [id, found] : queues_) {
             const auto kind = kind_of(found.queue.space);
-            if (found.nameless || found.queue.ended || kind == Kind::queue) continue;
+            if (found.nameless || found.queue.ended || kind == Kind::queue ||
+                is_outbox(found.queue))
+                continue;
             if (kind == Kind::topic && !topics_.has_topic(QueueId{id})) {
                 topics_.restore(QueueId{id});
                 mended_.forgotten.push_back("whether topic " + found.queue.name +
@@ -471,6 +476,9 @@ private:
                                         ", if anything did");
             return;
         }
+        if (is_outbox(queue))
+            mended_.forgotten.push_back("some of the messages on their way to " +
+                                        std::string(destination_of(queue)));
         if (takes_dead_letters(queues_, queue))
             mended_.forgotten.push_back("some of the dead letters in queue " + queue.name);
         bool is_filtered = false;  // its lost blocks get all that was published
@@ -639,7 +647,8 @@ private:
         topics_.write(rows_);
         std::set<Namespace> in_use;
         for (const auto& [id, found] : queues_)
-            if (!found.queue.ended) in_use.insert(space_of(found.queue.space, Kind::queue));
+            if (!found.queue.ended && !is_outbox(found.queue))
+                in_use.insert(space_of(found.queue.space, Kind::queue));
         for (auto& loss : salvage_tenants(rows_, core_, std::move(in_use)))
             mended_.forgotten.push_back(std::move(loss));
         keep_readable_audit(rows_, mended_);
@@ -647,6 +656,11 @@ private:
             rows_.drop(Table::stream);
             mended_.forgotten.push_back(
                 "how far other clusters have pushed: what was under way may come again");
+        }
+        if (!Outboxes(scratch).load(rows_)) {
+            rows_.drop(Table::outbox);
+            mended_.forgotten.emplace_back(
+                "how far other shards have delivered: what was under way may come again");
         }
         if (!Schedules(scratch).load(rows_)) {
             rows_.drop(Table::schedule);

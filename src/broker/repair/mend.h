@@ -34,6 +34,7 @@ struct LoggedSend {
     bool may_skip_ids = false;
     std::uint8_t priority = 0;
     std::vector<std::uint32_t> sizes{};  // of each body, as stored_size counts it
+    bool is_delivery = false;            // from an outbox: clients know its messages by other ids
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };

@@ -7,6 +7,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "broker/shards/outboxes.h"
+
 namespace cmq::broker {
 namespace {
 
@@ -176,6 +178,11 @@ private:
 }  // namespace
 
 OwnedName owned_name(Namespace space, std::string_view name) {
+    if (const auto outbox = parse_outbox_name(space, name)) {
+        if (outbox->kind == OutboxSource::schedule) return rest_of(space);
+        if (outbox->kind == OutboxSource::queue) space = space_of(space, Kind::queue);
+        name = outbox->source;
+    }
     const auto kind = kind_of(space);
     if (kind == Kind::subscription) name = name.substr(0, name.rfind('.'));
     if (name.empty()) return rest_of(space);

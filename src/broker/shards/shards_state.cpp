@@ -15,6 +15,7 @@ Shards::Shards(std::uint64_t its_group, Flush& flush)
     : group(its_group),
       adopting(flush, Table::shard, adopting_section),
       closers(flush, Table::shard, closer_section),
+      outboxes(flush),
       own_(flush, Table::shard, own_section),
       layout_(flush, Table::shard, layout_section),
       owner_rows_(flush, Table::owner, 0) {}
@@ -123,7 +124,8 @@ Status Shards::load(Rows& rows) {
 }
 
 std::uint64_t Shards::hash(std::uint64_t seed) const {
-    return closers.hash(adopting.hash(owner_rows_.hash(layout_.hash(own_.hash(seed)))));
+    return closers.hash(
+        adopting.hash(owner_rows_.hash(layout_.hash(own_.hash(outboxes.hash(seed))))));
 }
 
 }  // namespace cmq::broker

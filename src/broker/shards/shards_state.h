@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "broker/shards/outboxes.h"
 #include "broker/shards/owners.h"
 #include "broker/tenants/row_table.h"
 
@@ -94,6 +95,7 @@ public:
     const std::uint64_t group;                         // of the log, as in the state's row
     RowTable<DirectoryChange, shard_format> adopting;  // the commands before the last, from 0
     RowTable<std::string, shard_format> closers;  // Command::caller, by the namespace that closes
+    Outboxes outboxes;  // `load` leaves it out: a repair can do without its rows
     std::uint64_t layout_changes = 0, owner_changes = 0;  // since this state was loaded
 
 private:

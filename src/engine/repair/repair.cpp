@@ -76,6 +76,11 @@ const broker::RunSchedule* run_in(const broker::Command& command) {
     return run && !run->bodies.empty() ? run : nullptr;
 }
 
+/// Decoding the command has checked them.
+broker::Properties properties_of(const broker::DeliverOutbox& delivery) {
+    return broker::decode_properties(delivery.block).value_or(broker::Properties{});
+}
+
 /// Returns nothing unless the command has bodies for a queue or topic that is known.
 std::optional<broker::LoggedSend> logged(const broker::Command& command,
                                          const ScheduleTargets& schedules, broker::BodyAt first,
@@ -98,6 +103,17 @@ std::optional<broker::LoggedSend> logged(const broker::Command& command,
                                   false,
                                   false,
                                   send->properties.priority};
+    if (const auto* delivery = std::get_if<broker::DeliverOutbox>(&command.action)) {
+        if (count == 0 || broker::kind_of(command.space) != broker::Kind::queue)
+            return std::nullopt;
+        broker::LoggedSend send{
+            command.space, std::string(delivery->queue), first.index, first.slot, count, born};
+        const auto properties = properties_of(*delivery);
+        send.group = properties.group;
+        send.priority = properties.priority;
+        send.is_delivery = true;
+        return send;
+    }
     const auto* run = run_in(command);
     const auto found = run ? schedules.find(run->id) : schedules.end();
     if (found == schedules.end()) return std::nullopt;
@@ -110,6 +126,8 @@ std::vector<std::uint32_t> stored_sizes(const broker::Action& action) {
     broker::Properties properties;
     if (const auto* send = std::get_if<broker::Send>(&action)) properties = send->properties;
     if (const auto* sent = std::get_if<broker::Publish>(&action)) properties = sent->properties;
+    if (const auto* delivery = std::get_if<broker::DeliverOutbox>(&action))
+        properties = properties_of(*delivery);
     const auto& bodies = broker::bodies_of(action);
     std::vector<std::uint32_t> sizes;
     sizes.reserve(bodies.size());
