@@ -131,7 +131,9 @@ struct ReplicaReport {
 
 /// What a shard's leader knows. It is made after a majority has confirmed the leader.
 struct ShardReport {
-    ShardId shard{};
+    ShardId shard {
+        std::vector<ShardId> known_owners{};  // all that its table names, rising
+    };
     ShardEpoch epoch{};
     NodeId leader{};
     std::uint64_t term = 0, commit = 0;

@@ -134,7 +134,8 @@ auto members(MaybeConst<ReplicaReport> auto& v) {
 auto members(MaybeConst<ShardReport> auto& v) {
     return std::tie(v.shard, v.epoch, v.leader, v.term, v.commit, v.adopted, v.members, v.split,
                     v.still_in_use, v.queues, v.messages, v.stored_bytes, v.outbox_messages,
-                    v.busy_percent, v.can_split, v.has_stale_secrets, v.is_recovering);
+                    v.busy_percent, v.can_split, v.has_stale_secrets, v.is_recovering,
+                    v.known_owners);
 }
 auto members(MaybeConst<NodeReport> auto& v) {
     return std::tie(v.self, v.knows, v.version, v.disk_bytes, v.used_bytes, v.shard);

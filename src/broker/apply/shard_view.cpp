@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "broker/apply/apply_outboxes.h"
@@ -81,6 +82,9 @@ void ShardView::add_to(ShardReport& report) const {
     report.adopted = version();
     report.split = split();
     report.is_recovering = is_recovering();
+    std::set<ShardId> named;
+    for (const auto& [name, owner] : owners()) named.insert(owner);
+    report.known_owners.assign(named.begin(), named.end());
     report.still_in_use.clear();
     for (const auto space : layout().closing)
         if (is_recovering() || is_in_use(core, space)) report.still_in_use.push_back(space);

@@ -104,17 +104,25 @@ bool is_silent_for(const broker::ShardReport& report, NodeId node, std::chrono::
     return member != nullptr && std::chrono::milliseconds{member->silent_ms} >= time;
 }
 
-bool are_members_in_sync(const broker::ShardReport& report) {
-    return std::ranges::all_of(report.members, [](const broker::ReplicaReport& member) {
-        return member.view.in_sync || member.is_incoming ||
-               member.view.endpoint == engine::copier_endpoint;
-    });
+/// Whether the shard can do without the data of a node that has left: its members are in sync. A
+/// minority may be lost instead, as that node may be the only one that can take their place.
+bool needs_no_old_data(const broker::ShardReport& report, std::chrono::seconds lost_after) {
+    std::size_t in_sync = 0, lost = 0;
+    for (const auto& member : report.members) {
+        if (member.is_incoming || member.view.endpoint == engine::copier_endpoint) continue;
+        if (!member.view.in_sync && !is_silent_for(report, member.view.id, lost_after))
+            return false;
+        ++(member.view.in_sync ? in_sync : lost);
+    }
+    return in_sync > lost;
 }
 
-/// Whether `child` has, or may yet get, names of the shard that reports.
+/// Whether `child` has, or may yet get, names of the shard that reports. After a repair the record
+/// of that split may be lost, and only the owners tell.
 bool is_giving_to(const broker::ShardReport& report, ShardId child) {
-    return report.split && report.split->child == child &&
-           report.split->stage != SplitStage::cancelled;
+    const auto& split = report.split;
+    return std::ranges::count(report.known_owners, child) > 0 ||
+           (split && split->child == child && split->stage != SplitStage::cancelled);
 }
 
 /// Whether a child of `parent` is planned, or abandoned and its founders are not released yet.
@@ -295,19 +303,21 @@ LayoutStep LayoutRules::record_epoch(const Report& report) const {
     entry->epoch = report.epoch;
     step.shards[report.shard] = *std::move(entry);
     for (const auto& [child, planned] : head_.layout.shards) {
-        if (planned.parent != report.shard || planned.stage != ShardStage::planned) continue;
+        if (planned.parent != report.shard || planned.stage != ShardStage::planned ||
+            is_giving_to(report, child))
+            continue;
         step.shards[child] = planned;
         step.shards[child].stage = ShardStage::abandoned;
     }
     return step;
 }
 
-/// A node that has left may erase its data only while all that stay are in sync.
 LayoutStep LayoutRules::record_departures(const Report& report) const {
     if (current_report(report.shard) == nullptr) return {};
     auto step = change();
     for (const auto* row : nodes_with_duty(head_, report.shard, Duty::leaving))
-        if (reported_member(report, row->node) == nullptr && are_members_in_sync(report))
+        if (reported_member(report, row->node) == nullptr &&
+            needs_no_old_data(report, heal_after()))
             step.posts[row->node] = {report.shard, Duty::released};
     for (const auto* row : nodes_with_duty(head_, report.shard, Duty::replica)) {
         const bool is_replaced = engine::successor_of(head_.nodes, row->node) != nullptr &&
@@ -355,7 +365,8 @@ LayoutStep LayoutRules::close_namespaces() const {
     return step;
 }
 
-/// Whichever of the two is in sync first stays, unless the newcomer is in a better zone.
+/// Whichever of the two is in sync first stays, unless the newcomer is in a better zone. A silent
+/// newcomer is waited for if nobody else could take that place.
 LayoutStep LayoutRules::end_relief(const Report& report) const {
     const auto shard = report.shard;
     const auto* newcomer = reliever_in(shard);
@@ -369,10 +380,12 @@ LayoutStep LayoutRules::end_relief(const Report& report) const {
         return stays;
     }
     const auto others = all_but(all_but(replicas, old), newcomer);
-    const bool is_needless =
-        is_reported_in_sync(report, old->node) && !spreads_better(others, *newcomer, *old);
-    const auto patience = std::min(heal_after(), newcomer_silence_max);
-    if (!is_needless && !is_silent_for(report, newcomer->node, patience)) return {};
+    const bool is_old_back = is_reported_in_sync(report, old->node);
+    const bool is_needless = is_old_back && !spreads_better(others, *newcomer, *old);
+    const bool is_given_up =
+        (is_old_back || !spares_.empty()) &&
+        is_silent_for(report, newcomer->node, std::min(heal_after(), newcomer_silence_max));
+    if (!is_needless && !is_given_up) return {};
     return assign(newcomer->node, {shard, Duty::leaving});
 }
 
