@@ -57,7 +57,7 @@ auto members(MaybeConst<Usage> auto& v) {
     return std::tie(v.queues, v.topics, v.keys, v.stored_bytes);
 }
 auto members(MaybeConst<NamespaceView> auto& v) {
-    return std::tie(v.number, v.name, v.created, v.quotas, v.usage);
+    return std::tie(v.number, v.name, v.created, v.quotas, v.usage, v.shards);
 }
 auto members(MaybeConst<NamespaceList> auto& v) { return std::tie(v.total, v.namespaces); }
 auto members(MaybeConst<LinkView> auto& v) { return std::tie(v.kind, v.from, v.to); }

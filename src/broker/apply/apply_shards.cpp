@@ -83,18 +83,23 @@ std::optional<std::string> obstacle_to_split(const Core& core, const BeginSplit&
     return std::nullopt;
 }
 
-/// Returns `names`, sorted, with the single names that the rest of a namespace takes along.
+/// Returns `names`, sorted. The rest of a namespace stands for all that this shard owns of it.
 tl::expected<std::vector<OwnedName>, Refusal> departing_names(const Shards& shards,
                                                               const std::vector<OwnedName>& names) {
-    std::set<OwnedName> all;
-    for (const auto& given : names) {
-        const auto name = owned_name(given.space, given.name);
-        if (shards.objection_to(name))
-            return refuse(Reason::cannot_split, "it does not own all of these names");
+    std::set<OwnedName> wanted, all, spaces;
+    for (const auto& given : names) wanted.insert(owned_name(given.space, given.name));
+    for (const auto& [name, owner] : shards.owners()) {
+        if (owner != shards.id() || !wanted.contains(rest_of(name.space))) continue;
         all.insert(name);
+        spaces.insert(rest_of(name.space));
     }
-    for (const auto& [name, owner] : shards.owners())
-        if (owner == shards.id() && all.contains(rest_of(name.space))) all.insert(name);
+    for (const auto& name : wanted) {
+        if (!shards.objection_to(name)) {
+            all.insert(name);
+        } else if (!spaces.contains(name)) {
+            return refuse(Reason::cannot_split, "it does not own all of these names");
+        }
+    }
     return std::vector<OwnedName>(all.begin(), all.end());
 }
 
@@ -269,9 +274,11 @@ Outcome on(Core& core, const Context& context, const EndRecovery& command) {
     own.is_recovering = false;
     // The lost entries may have repeated the split with other names, so only the owners count.
     if (auto& split = own.split; split && split->stage < SplitStage::finished) {
-        const bool has_forked = std::ranges::any_of(
-            shards.owners(), [&split](const auto& entry) { return entry.second == split->child; });
-        split->stage = has_forked ? SplitStage::finished : SplitStage::cancelled;
+        std::vector<OwnedName> given;
+        for (const auto& [name, owner] : shards.owners())
+            if (owner == split->child) given.push_back(name);
+        split->stage = given.empty() ? SplitStage::cancelled : SplitStage::finished;
+        if (!given.empty()) split->names = std::move(given);
     }
     if (shards.is_first()) core.tenants.set_as_of(shards.version_at(context.index));
     mark_foreign(core);

@@ -127,7 +127,7 @@ Row Core::row() const {
 }
 
 Status Core::load() {
-    const auto own_row = load_state(*this);
+    auto own_row = load_state(*this);
     if (!own_row && own_row.error().code != Code::corrupt) return own_row;
     CMQ_TRY(shards.load(rows));  // A repair needs it even if that row is damaged.
     if (!own_row) return own_row;

@@ -24,26 +24,20 @@ struct Swept {
 };
 
 /// Counts the messages of the last five to ten minutes, to tell which queues are busy.
-class Arrivals {
-public:
+struct Arrivals {
+    std::int64_t period = 0;  // of `latest`
+    std::uint64_t latest = 0, earlier = 0;
+
+    static std::int64_t period_of(Stamp time) { return milliseconds_of(time) / 300'000; }
     void add(std::uint64_t count, Stamp now) {
-        if (const auto period = period_of(now); period != period_) {
-            earlier_ = period == period_ + 1 ? latest_ : 0;
-            latest_ = 0;
-            period_ = period;
-        }
-        latest_ += count;
+        if (const auto present = period_of(now); present != period)
+            *this = {present, 0, present == period + 1 ? latest : 0};
+        latest += count;
     }
     std::uint64_t recent(Stamp now) const {
-        const auto age = period_of(now) - period_;
-        return (age <= 1 ? latest_ : 0) + (age <= 0 ? earlier_ : 0);
+        const auto age = period_of(now) - period;
+        return (age <= 1 ? latest : 0) + (age <= 0 ? earlier : 0);
     }
-
-private:
-    static std::int64_t period_of(Stamp time) { return milliseconds_of(time) / 300'000; }
-
-    std::int64_t period_ = 0;
-    std::uint64_t latest_ = 0, earlier_ = 0;
 };
 
 /// When there is something to do, beside the leases and delays that end.

@@ -99,6 +99,16 @@ void keep_readable_audit(RowMap& rows, Mended& mended) {
     }
 }
 
+/// Ids of queues tell of the shard, too, so the loss of all its rows is noticed.
+bool knows_its_shard(std::uint64_t group, RowMap& rows, const Options& options) {
+    if (Flush scratch; !Shards(group, scratch).load(rows)) return false;
+    RowMap few;
+    for (const auto table : {Table::state, Table::shard, Table::owner}) few.write(rows.scan(table));
+    Core core(group, few, options);
+    return !core.load() || !few.read(Table::state, Key{}) ||
+           core.next_queue == core.shards.in_own_range(core.next_queue);
+}
+
 class Mender {
 public:
     Mender(std::uint64_t group, RowMap& rows, const Evidence& evidence, const Options& options)
@@ -775,7 +785,7 @@ private:
 
 Result<Mended> mend(std::uint64_t group, RowMap& rows, const Evidence& evidence,
                     const Options& options) {
-    if (Flush scratch; !Shards(group, scratch).load(rows))
+    if (!knows_its_shard(group, rows, options))
         return fail(Code::corrupt,
                     "this node has lost which shard owns what, and a guess could give a queue two "
                     "owners: replace the node, or restore a backup");

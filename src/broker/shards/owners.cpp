@@ -103,7 +103,7 @@ private:
         std::vector<std::size_t> parents(loads_.size());
         std::iota(parents.begin(), parents.end(), std::size_t{0});
         const auto root_of = [&parents](std::size_t at) {
-            while (parents[at] != at) at = parents[at] = parents[parents[at]];
+            for (; parents[at] != at; at = parents[at]) parents[at] = parents[parents[at]];
             return at;
         };
         for (const auto place : bundle.places)

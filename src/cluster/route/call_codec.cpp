@@ -123,6 +123,9 @@ auto members(is<broker::RewindPeeked> auto& r) { return std::tie(r.to, r.count);
 auto first_members(is<broker::NodeEntry> auto& r) {
     return std::tie(r.node, r.peer_address, r.endpoint, r.zone, r.key);
 }
+auto first_members(is<broker::NamespaceView> auto& r) {
+    return std::tie(r.number, r.name, r.created, r.quotas, r.usage);
+}
 auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
 auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
 auto first_members(is<broker::NodeView> auto& r) {
@@ -232,7 +235,7 @@ public:
         if (version_ >= shard_answers) put_each(std::tie(view.shards, view.settings));
     }
     void put(const broker::NamespaceView& view) {
-        put_members(view);
+        put_each(first_members(view));
         if (version_ >= shard_answers) put(view.shards);
     }
     void put(const broker::Refusal& refusal) {
@@ -386,7 +389,7 @@ public:
         if (version_ >= shard_answers) get_each(std::tie(view.shards, view.settings));
     }
     void get(broker::NamespaceView& view) {
-        get_members(view);
+        get_each(first_members(view));
         if (version_ >= shard_answers) get(view.shards);
     }
     void get(broker::Refusal& refusal) {
