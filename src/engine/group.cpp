@@ -234,33 +234,32 @@ void Group::serve(Submit event) {
     auto& done = event.done;
     if (const auto reason = event.permit ? event.permit->objection() : std::nullopt)
         return commands_.refuse(done, *reason);
-    std::visit(
-        Overloaded{[&](Proposal& one) {
-                       one.permit = event.permit;
-                       if (auto refusal = splits_.objection_to(one.command); refusal && done)
-                           return done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
-                       receives_.expect(one);
-                       commands_.submit(std::move(one), std::move(done));
-                   },
-                   [&](Look& one) {
-                       one.permit = event.permit;
-                       if (std::holds_alternative<broker::Watch>(one.query.question))
-                           return watches_.submit(std::move(one), std::move(done));
-                       const bool counts =
-                           std::holds_alternative<broker::CountQueues>(one.query.question);
-                       if (counts) done = receives_.counting(std::move(done));
-                       commands_.submit(std::move(one), std::move(done));
-                   },
-                   [&](Poll& one) {
-                       one.permit = event.permit;
-                       receives_.submit(std::move(one), event.ticket, std::move(done));
-                   },
-                   [&](ClusterRequest& one) {
-                       if (const auto* describe = std::get_if<broker::DescribeShard>(&one))
-                           return shard_watch_.describe(*describe, std::move(done));
-                       administration_.submit(std::move(one), std::move(done));
-                   }},
-        event.request);
+    if (auto refusal = splits_.objection_to(event.request); refusal && done)
+        return done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
+    std::visit(Overloaded{[&](Proposal& one) {
+                              one.permit = event.permit;
+                              receives_.expect(one);
+                              commands_.submit(std::move(one), std::move(done));
+                          },
+                          [&](Look& one) {
+                              one.permit = event.permit;
+                              if (std::holds_alternative<broker::Watch>(one.query.question))
+                                  return watches_.submit(std::move(one), std::move(done));
+                              const bool counts =
+                                  std::holds_alternative<broker::CountQueues>(one.query.question);
+                              if (counts) done = receives_.counting(std::move(done));
+                              commands_.submit(std::move(one), std::move(done));
+                          },
+                          [&](Poll& one) {
+                              one.permit = event.permit;
+                              receives_.submit(std::move(one), event.ticket, std::move(done));
+                          },
+                          [&](ClusterRequest& one) {
+                              if (const auto* describe = std::get_if<broker::DescribeShard>(&one))
+                                  return shard_watch_.describe(*describe, std::move(done));
+                              administration_.submit(std::move(one), std::move(done));
+                          }},
+               event.request);
 }
 
 /// A node that stops ignores messages, as if it were gone already, unless it leads: others wait for

@@ -91,7 +91,8 @@ void Bodies::take(MissingFound event) {
 raft::NodeId Bodies::who_has_them() {
     const auto leader = raft::leader(consensus_.raft());
     if (leader != raft::NodeId{} && leader != consensus_.raft().self) return leader;
-    if (consensus_.label().shard == ShardId{}) return {};
+    const bool has_shards = group_.state.shard().layout().settings.replicas != 0;
+    if (has_shards && consensus_.label().shard == ShardId{}) return {};
     return missing_.next_of(consensus_.others());
 }
 

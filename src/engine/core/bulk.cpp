@@ -29,7 +29,7 @@ void put(Encoder& out, const ForkOrder& order) {
 }
 
 void put(Encoder& out, const ForkProgress& progress) {
-    out.u8(progress.is_settled ? 2 : progress.has_forked ? 1 : 0);
+    out.u8(progress.is_settled ? std::uint8_t{2} : static_cast<std::uint8_t>(progress.has_forked));
 }
 
 void put(Encoder& out, const BodiesWanted& wanted) {

@@ -17,12 +17,21 @@ constexpr std::chrono::milliseconds split_interval{50}, frozen_interval{5};
 /// Of a split that chooses by itself: its command has to fit into one message.
 constexpr std::size_t departing_max = 10'000;
 
+/// Questions are left to the state, which they do not change.
+std::optional<broker::OwnedName> name_in(const Request& request) {
+    if (const auto* poll = std::get_if<Poll>(&request))
+        return broker::owned_name(poll->space, poll->queue);
+    const auto* proposal = std::get_if<Proposal>(&request);
+    if (!proposal) return {};
+    const auto command = broker::decode(proposal->command);
+    return command ? broker::owned_name_of(*command) : std::nullopt;
+}
+
 }  // namespace
 
-std::optional<broker::Refusal> Splits::objection_to(std::string_view command) const {
+std::optional<broker::Refusal> Splits::objection_to(const Request& request) const {
     if (!is_frozen_ && thawed_.empty()) return {};
-    const auto decoded = broker::decode(command);
-    const auto name = decoded ? broker::owned_name_of(*decoded) : std::nullopt;
+    const auto name = name_in(request);
     const auto shard = group_.state.shard();
     const auto& split = shard.split();
     if (!name || !split) return {};
@@ -59,7 +68,6 @@ void Splits::advance() {
     feed();
     if (group_.now() < look_at_ || !commands_.is_open()) return;
     const auto at = situation();
-    is_frozen_ = at.split && at.split->stage == broker::SplitStage::frozen;  // in the checkpoint?
     look_at_ = at.now + (is_frozen_ ? frozen_interval : split_interval);
     plant(at);
     while (auto step = splitter_.next(at)) {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <optional>
-#include <string_view>
 
 #include "engine/serve/commands.h"
 #include "engine/split/splitter.h"
@@ -17,10 +16,12 @@ inline constexpr std::chrono::milliseconds thaw_delay{100};
 class Splits {
 public:
     Splits(GroupContext& group, Consensus& consensus, Commands& commands)
-        : group_(group), consensus_(consensus), commands_(commands) {}
+        : group_(group), consensus_(consensus), commands_(commands) {
+        entry_applied();  // the checkpoint may have a frozen split
+    }
 
-    /// Returns the refusal of an encoded command whose name is frozen, or has just thawed.
-    std::optional<broker::Refusal> objection_to(std::string_view command) const;
+    /// Returns the refusal of a command or receive whose name is frozen, or has just thawed.
+    std::optional<broker::Refusal> objection_to(const Request& request) const;
 
     void entry_applied();
     void advance();
