@@ -8,6 +8,7 @@
 #include "node/identity/joined.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
+#include "node/shards/directory_file.h"
 #include "store/inspecting_files.h"
 
 namespace cmq::node {
@@ -379,7 +380,9 @@ Status renew_membership(store::Files& files, const fs::path& data,
 }
 
 /// The list of nodes may be of a later entry than a new state, and would then never be replaced.
+/// So may the copy of the directory, which the state or another node gives back.
 Status outdate_nodes(store::Files& files, const fs::path& data) {
+    CMQ_TRY(remove_durably(files, directory_file(data)));
     auto known = read_nodes(files, data);
     if (!known && known.error().code != Code::corrupt) return tl::unexpected(known.error());
     if (!known || known->nodes.empty()) return {};  // a start does without it

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/rpc/notices.h"
+#include "engine/members/posts.h"
 
 namespace cmq::node {
 namespace {
@@ -165,10 +166,8 @@ void Rotation::tend(unsigned ticks) {
     if (!ports_.engine.leads() || format < broker::tenant_format) {
         sweep_at_ = sweeps_ = 0;
     } else if (ticks > sweep_at_) {
-        const auto swept = reseal();
-        then(swept);
-        if (swept || swept.error().code != Code::unavailable)
-            sweep_at_ = ticks + (sweeps_++ == 0 ? first_sweep_ticks : sweep_ticks);
+        then(reseal());
+        sweep_at_ = ticks + (sweeps_++ == 0 ? first_sweep_ticks : sweep_ticks);
     }
     if (!done) complain(done.error());
 }
@@ -202,7 +201,9 @@ Result<broker::SecretsView> Rotation::look(std::optional<std::string> stale_unde
     if (const auto copy = ports_.directory()) {
         view.rotation = copy->head.rotation;
         view.members.clear();
-        for (const auto& row : copy->head.nodes) view.members.push_back(row.node);
+        for (const auto& row : copy->head.nodes)
+            if (engine::post_of(copy->head.layout, row.node).duty != broker::Duty::released)
+                view.members.push_back(row.node);
     }
     return view;
 }
@@ -250,20 +251,15 @@ Status Rotation::reseal() {
     auto shard = broker::first_shard;
     if (const auto copy = ports_.directory()) {
         if (!ports_.engine.leads()) return {};
-        const auto& posts = copy->head.layout.posts;
-        if (const auto post = posts.find(ports_.self); post != posts.end())
-            shard = post->second.shard;
+        shard = engine::post_of(copy->head.layout, ports_.self).shard;
     }
     const bool has_switched = ports_.secrets.held()->active().id() == view_.rotation.to;
     const auto old = has_switched ? view_.rotation.from : std::string();
     std::string last;  // the first value of the previous command
     auto progress = ports_.clock.steady();
     while (true) {
-        auto stale = CMQ_TRY(look(old)).stale;
+        const auto stale = CMQ_TRY(look(old)).stale;
         if (stale.empty()) return {};
-        if (shard != broker::first_shard)
-            std::erase_if(stale, [](const broker::StoredSecret& one) { return !one.key.empty(); });
-        if (stale.empty()) return fail(Code::unavailable, "the first shard is sealing the keys");
         const auto& first = stale.front();
         auto mark = first.key + std::to_string(first.subscription) + first.value;
         if (mark == last) {  // this node has not applied it yet

@@ -8,6 +8,7 @@
 #include "cluster/shards/coordinator.h"
 #include "cluster/shards/courier.h"
 #include "cluster/shards/recovery.h"
+#include "engine/members/posts.h"
 
 namespace cmq::cluster {
 namespace {
@@ -26,11 +27,6 @@ constexpr std::size_t adoption_bytes_max = std::size_t{192} << 10;
 
 LogIndex version_or_zero(const SharedDirectory& copy) {
     return copy ? copy->head.version : LogIndex{};
-}
-
-broker::NodePost post_in_copy(const broker::DirectoryCopy& copy, NodeId node) {
-    const auto found = copy.head.layout.posts.find(node);
-    return found == copy.head.layout.posts.end() ? broker::NodePost{} : found->second;
 }
 
 const broker::ShardState* shard_state_in(const broker::Answer& answer) {
@@ -322,7 +318,7 @@ NodeId ShardAgent::Parts::next_candidate() {
     if (!copy) return {};
     std::vector<NodeId> first, others;
     for (const auto& row : copy->head.nodes) {
-        const auto post = post_in_copy(*copy, row.node);
+        const auto post = engine::post_of(copy->head.layout, row.node);
         if (row.node == around.self().node || post.duty == broker::Duty::spare ||
             post.duty == broker::Duty::released)
             continue;
@@ -408,7 +404,7 @@ void ShardAgent::Parts::do_duty() {
     if (around.now() < next_duty) return;
     next_duty = around.now() + report_interval;
     const auto self = around.self().node;
-    const auto post = post_in_copy(*copy, self);
+    const auto post = engine::post_of(copy->head.layout, self);
     if (post.duty == broker::Duty::released) return around.renew();
     const auto& shards = copy->head.layout.shards;
     const auto found = shards.find(post.shard);
@@ -444,12 +440,6 @@ void ShardAgent::Parts::serve(NodeId from, const DirectoryNews&, const Reply& re
 
 /// A founder of the repaired shard's child must not fork after it has said that it has not.
 void ShardAgent::Parts::serve(NodeId, const Census& census, const Reply& reply) {
-    take(around.local().directory);
-    const auto post = copy ? post_in_copy(*copy, around.self().node) : broker::NodePost{};
-    if (post.duty != broker::Duty::incoming) return answer_census(reply);
-    const auto child = copy->head.layout.shards.find(post.shard);
-    if (child == copy->head.layout.shards.end() || child->second.parent != census.shard)
-        return answer_census(reply);
     around.fence({census.shard, census.epoch}, [this, reply](bool is_fenced) {
         if (is_fenced) return answer_census(reply);
         reply(fail(Code::unavailable, "this node is installing a snapshot"));
@@ -459,6 +449,7 @@ void ShardAgent::Parts::serve(NodeId, const Census& census, const Reply& reply) 
 /// A leader's owners count only if a majority has confirmed that it still leads.
 void ShardAgent::Parts::answer_census(const Reply& reply) {
     const auto& local = around.local();
+    take(local.directory);
     CensusAnswer counted{local.label.shard};
     if (local.directory) counted.owners = local.directory->owners;
     if (copy) counted.directory = change_since({});

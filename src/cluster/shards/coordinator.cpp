@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "broker/shards/owners.h"
+#include "engine/members/posts.h"
 
 namespace cmq::cluster {
 namespace {
@@ -27,8 +28,7 @@ broker::Answer wish_refused(broker::Reason reason, std::string field = {}) {
 }
 
 bool is_released_in(const broker::ShardLayout& layout, NodeId node) {
-    const auto post = layout.posts.find(node);
-    return post != layout.posts.end() && post->second.duty == broker::Duty::released;
+    return engine::post_of(layout, node).duty == broker::Duty::released;
 }
 
 void log_layout_change(const broker::ChangeLayout& change) {
@@ -46,7 +46,8 @@ void log_layout_change(const broker::ChangeLayout& change) {
 
 /// Returns what would leave `parent` for `names`; with none, the parent's own choice.
 tl::expected<std::vector<broker::NameLoad>, std::string> departure_from(
-    const broker::ShardState& parent, const std::vector<broker::OwnedName>& names) {
+    const broker::ShardState& parent, const std::vector<broker::OwnedName>& names,
+    const std::vector<broker::NamespaceView>& namespaces) {
     const auto shard = "shard " + std::to_string(parent.report.shard.value);
     if (names.empty()) {
         auto chosen = broker::choose_departure(parent.loads);
@@ -59,11 +60,19 @@ tl::expected<std::vector<broker::NameLoad>, std::string> departure_from(
                 (name.name.empty() ? "namespace " + std::to_string(name.space.value)
                                    : '"' + name.name + '"') +
                 " belongs to shard " + std::to_string(owner.value) + ", not to " + shard);
+    const auto stays = [&](const broker::OwnedName& name) {
+        return broker::owner_of(parent.owners, name) == parent.report.shard &&
+               std::ranges::count(names, name) == 0 &&
+               std::ranges::count(names, broker::rest_of(name.space)) == 0;
+    };
+    const auto rest_stays = [&stays](const broker::NamespaceView& view) {
+        return stays(broker::rest_of(view.number));
+    };
+    if (std::ranges::none_of(parent.owners, stays, &broker::Owners::value_type::first) &&
+        std::ranges::none_of(namespaces, rest_stays))
+        return tl::unexpected("nothing would stay in " + shard);
     auto departing = parent.loads;
-    std::erase_if(departing, [&names](const broker::NameLoad& load) {
-        const broker::OwnedName rest{broker::space_of(load.name.space, broker::Kind::queue), {}};
-        return std::ranges::count(names, load.name) + std::ranges::count(names, rest) == 0;
-    });
+    std::erase_if(departing, [&stays](const broker::NameLoad& load) { return stays(load.name); });
     return departing;
 }
 
@@ -251,6 +260,7 @@ void Coordinator::plan(const broker::PlanShard& wish, engine::Continuation done)
     if (!directory_) return done(wish_refused(broker::Reason::not_leader));
     if (wishes_.size() >= wishes_max) return done(wish_refused(broker::Reason::throttled));
     wishes_.push_back({wish, std::move(done)});
+    for (auto& name : wishes_.back().what.names) name = broker::owned_name(name.space, name.name);
     is_due_ = true;
 }
 
@@ -295,10 +305,11 @@ void Coordinator::preview(Wish wish) {
 void Coordinator::previewed(Wish wish, const broker::ShardState* parent) {
     is_busy_ = false;
     is_due_ = true;
+    if (!directory_) return wish.done(wish_refused(broker::Reason::not_leader));
     if (!parent || parent->report.shard != wish.what.parent)
         return wish.done(wish_refused(broker::Reason::shard_unavailable,
                                       "shard " + std::to_string(wish.what.parent.value)));
-    auto departing = departure_from(*parent, wish.what.names);
+    auto departing = departure_from(*parent, wish.what.names, directory_->tenants.namespaces);
     if (!departing) return wish.done(wish_refused(broker::Reason::cannot_split, departing.error()));
     wish.preview = broker::ShardPlan{{}, {}, *std::move(departing), parent->report.stored_bytes};
     wishes_.push_front(std::move(wish));

@@ -91,7 +91,7 @@ public:
     virtual void found_shard(engine::ForkOrder order) = 0;  // on this node's empty log
     /// This node is released: it gets a new incarnation, erases its data, and goes on as a spare.
     virtual void renew() = 0;
-    /// Makes this incoming node ignore epochs of its parent before `repaired`, unless it has
+    /// Makes an incoming node ignore epochs of its parent before `repaired`, unless it has
     /// forked. `local` is current when `done` is called with true; false: it could not be done now.
     virtual void fence(engine::ShardLabel repaired, std::function<void(bool)> done) = 0;
 };

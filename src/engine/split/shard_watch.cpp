@@ -60,9 +60,7 @@ ShardWatch::Marks ShardWatch::marks() const {
                   0};
     const auto shard = group_.state.shard();
     if (shard.layout().settings.replicas == 0) return current;
-    // A repaired first shard has a new version, and may have old contents.
-    const bool is_behind = shard.is_recovering() && shard.id() == broker::first_shard;
-    if (!is_behind) current.directory = shard.version();
+    current.directory = shard.version();
     if (current.leads) current.outboxes = group_.state.revisions().outboxes;
     return current;
 }

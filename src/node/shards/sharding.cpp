@@ -174,9 +174,7 @@ Sharding::Standing Sharding::standing() const {
 void Sharding::publish() {
     const auto& copy = agent_->directory();
     if (!copy) return;
-    const auto& posts = copy->head.layout.posts;
-    const auto found = posts.find(options_.self);
-    const auto own = found == posts.end() ? broker::NodePost{} : found->second;
+    const auto own = engine::post_of(copy->head.layout, options_.self);
     const auto contact = agent_->contact();
     const bool is_replica = own.duty == broker::Duty::replica;
     const bool is_member = local_.label.shard == own.shard;
