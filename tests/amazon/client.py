@@ -24,8 +24,12 @@ def only(*drivers):
     return mark
 
 
+# With two shards, tests/cluster/routing.cpp has given these names to each in turn, so that links cross between them.
+CROSSING_NAMES = (f"crossing{1000 + place}" for place in range(int(os.environ.get("CMQ_TEST_CROSSING_NAMES", "0"))))
+
+
 def fresh_name():
-    return f"n{secrets.token_hex(6)}"
+    return next(CROSSING_NAMES, f"n{secrets.token_hex(6)}")
 
 
 def arn_of(service, name):

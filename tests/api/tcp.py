@@ -1,6 +1,6 @@
 """CMQ's TCP protocol as the public Java client speaks it, byte by byte, with the standard library only.
 
-Usage: tcp.py HOST:PORT SECRET_ID SECRET_KEY 0 TLS-PORT
+Usage: tcp.py HOST:PORT SECRET_ID SECRET_KEY 0 TLS-PORT [NODES]
 The broker also knows the key AKIDother, with the secret "other".
 """
 
@@ -359,7 +359,9 @@ async def with_actions(tcp):
     done = await tcp.ask(2000, 250, b"Action=GetQueueAttributes&queueName=q")
     check("any action comes in a packet", json.loads(done[250][0])["code"] == 0)
     done = await tcp.ask(2000, 250, b"Action=QueryQueueRoute&queueName=q")
-    check("and a route has a host", json.loads(done[250][0])["addr"] == [f"{host}:{port_of['tcp']}"])
+    own, *others = json.loads(done[250][0])["addr"]
+    nodes = int(sys.argv[6]) if len(sys.argv) > 6 else 1
+    check("and a route has a host", own == f"{host}:{port_of['tcp']}" and len(others) == nodes - 1)
     done = await tcp.ask(2000, 250, b"Action=Nothing")
     check("one that is none has its error", json.loads(done[250][0])["code"] == 4000)
 

@@ -409,7 +409,8 @@ void FanOut::ask_all(const std::vector<Call>& calls, Then then) {
         for (std::size_t place = 0; place < answers.size(); ++place) {
             const auto& answer = answers[place];
             if (is_unanswered(answer) || is_refused_for(answer, Reason::moved))
-                return refuse(Reason::shard_unavailable, std::to_string(shards[place].value));
+                return refuse(Reason::shard_unavailable,
+                              "shard " + std::to_string(shards[place].value));
             if (!answer.outcome) return ports_.done(answer);
         }
         next(answers);
@@ -617,7 +618,8 @@ void FanOut::list_namespaces() {
                 if (const auto* part = reply_in<broker::NamespaceList>(answer)) {
                     add_shard_usage(std::get<broker::NamespaceList>(reply_), *part);
                 } else if (is_unanswered(answer)) {
-                    return refuse(Reason::shard_unavailable, std::to_string(shards[place].value));
+                    return refuse(Reason::shard_unavailable,
+                                  "shard " + std::to_string(shards[place].value));
                 } else if (!is_refused_for(answer, Reason::namespace_missing)) {  // not adopted yet
                     return ports_.done(answer);
                 }
