@@ -370,7 +370,8 @@ void ShardAgent::Parts::describe() {
         if (!state) return;
         description.latest = state->report;
         description.at = now;
-        report_soon(reporting.target);
+        const bool is_first = state->report.shard == broker::first_shard;
+        report_soon(is_first ? around.self().node : reporting.target);
     };
     around.submit(engine::ClusterRequest{broker::DescribeShard{}}, described);
 }
