@@ -30,7 +30,9 @@ std::string host_of(int node) { return "127.0.0." + std::to_string(node); }
 
 class IdenticalNodes {
 public:
-    IdenticalNodes() {
+    IdenticalNodes() : IdenticalNodes("") {}
+    /// `settings` are more lines of the section "cluster".
+    explicit IdenticalNodes(const std::string& settings) {
         const auto ports = net::free_ports("127.0.0.1", 2);
         REQUIRE(ports);
         port_ = std::to_string(ports->front());
@@ -53,7 +55,7 @@ public:
                                          "\ncluster:\n  secrets: secret/cluster"
                                          "\n  advertise: https://127.0.0.{name}:" +
                                          port_ + "\n  peer_port: " + peer_port +
-                                         "\n  seeds:" + seeds + '\n');
+                                         "\n  seeds:" + seeds + '\n' + settings);
     }
 
     std::string path(const std::string& name) const { return (directory_.path() / name).string(); }
@@ -196,10 +198,43 @@ void form(Clusters& clusters, const std::array<Order, 3>& orders) {
     }
 }
 
+/// Waits until five nodes are ready: three replicas and two spares. Returns the spares.
+std::vector<int> await_two_spares(const IdenticalNodes& nodes) {
+    for (const int node : {1, 2, 3, 4, 5}) nodes.await_page(node, "\"ready\":true");
+    std::vector<int> spares;
+    await("there are two spares", [&] {
+        const auto status =
+            nodes.cmq(1, {"cluster", "status", "-o", "template={role} {address} {state}"}).out;
+        spares.clear();
+        for (const int node : {1, 2, 3, 4, 5})
+            if (has(status, "spare " + host_of(node) + ':')) spares.push_back(node);
+        return spares.size() == 2 && count(status, "\n") == 5 && count(status, " up\n") == 5;
+    });
+    return spares;
+}
+
+/// `nodes` are five with `cluster.replicas: 3`, of which the last two are no seeds.
+void check_spares(IdenticalNodes& nodes) {
+    const auto spares = await_two_spares(nodes);
+    nodes.store_message();
+    nodes.check_has_message(spares.front());
+    nodes.wipe({spares.front()});
+    nodes.check_has_message(spares.front());
+
+    // A spare has no messages, but is not empty: no second cluster is founded beside it.
+    std::vector<int> replicas{1, 2, 3, 4, 5};
+    for (const int spare : await_two_spares(nodes)) std::erase(replicas, spare);
+    nodes.wipe(replicas);
+    nodes.await_page(replicas.front(), "could not join through");
+    CHECK(nodes.foundings() == 1);
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
     SCENARIO("identical nodes form one cluster, and any one that is wiped joins it again") {
+        IdenticalNodes with_spares("  replicas: 3\n");
+        for (const int node : {5, 4, 3, 2, 1}) with_spares.start(node);
         Clusters clusters;
         form(clusters, {Order{1, 2, 3}, Order{2, 3, 1}, Order{3, 1, 2}});
         std::array expected{first_members, first_members, first_members};
@@ -215,6 +250,7 @@ TEST_SUITE("cluster") {
             clusters.at(at).check_has_message(static_cast<int>(at) + 1);
             CHECK(clusters.at(at).foundings() == 1);
         }
+        check_spares(with_spares);
     }
 
     SCENARIO("identical nodes form one cluster in the other orders, and never a second one") {
@@ -283,6 +319,8 @@ TEST_SUITE("cluster") {
                  {usual + "seeds: [[a:1]]}", "cluster.seeds needs a list of values"},
                  {usual + "seeds: [a:1, a:2, a:3, a:4, a:5, a:6, a:7, a:8, a:9, a:10]}",
                   "at most 9 seeds"},
+                 {usual + "replicas: 4}", "cluster.replicas: \"4\" is not 3 or 5"},
+                 {"cluster: {replicas: 3}", "cluster.replicas needs cluster.peer_port"},
                  {usual + "name: a b}", "cluster.name: \"a b\" is not"},
                  {"tls: {names: [cmq]}", "tls.names is for a certificate that the node issues"}}) {
             const auto file =

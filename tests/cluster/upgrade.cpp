@@ -131,6 +131,29 @@ void check_imported_keys(const chaos::Nodes& nodes) {
     });
 }
 
+/// Adds three spares, and gives them the namespace of `tenant`.
+void split_off_tenant(chaos::Nodes& nodes) {
+    const auto command = [&nodes](std::vector<std::string> words) {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, {.environment = nodes.environment()});
+    };
+    const auto set = command({"cluster", "set", "--replicas", "3"});
+    REQUIRE_MESSAGE(set.status == 0, set.err);
+    for (int spare = 0; spare < 3; ++spare) nodes.add();
+    await("the spares have reported", [&] {
+        return command({"cluster", "split", "1", "--namespace", "2", "--dry-run"}).status == 0;
+    });
+    const auto split = command({"cluster", "split", "1", "--namespace", "2"});
+    REQUIRE_MESSAGE(split.status == 0, split.err);
+    await("the new shard has the queue", [&] {
+        const auto status = nodes.status();
+        return status && status->shards.size() == 2 && status->shards.back().queues == 1;
+    });
+    auto client = client::Client::open(as_tenant(nodes.broker({0})));
+    REQUIRE(client);
+    CHECK(client->queue("load"));
+}
+
 void check_refused(const Outcome& outcome) {
     CHECK(outcome.status == 7);
     CHECK_MESSAGE(outcome.err.find(too_old) != std::string::npos, outcome.err);
@@ -184,10 +207,13 @@ TEST_SUITE("cluster") {
         nodes.await_in_sync();
         nodes.stop(2);
         CHECK(run({cmq_binary(), "verify", data}).status == 0);
+        nodes.start(2);
+        nodes.await_in_sync();
+        split_off_tenant(nodes);
     }
 
     /// `make test-upgrade` builds the release and names it in CMQ_RELEASE_BINARY.
-    SCENARIO("the last release is replaced on three nodes under load" *
+    SCENARIO("the last release is replaced on three nodes under load, and then splits" *
              doctest::skip(std::getenv("CMQ_RELEASE_BINARY") == nullptr)) {
         const std::string release = std::getenv("CMQ_RELEASE_BINARY");
         chaos::Nodes nodes(std::vector(3, place_of(release)));
@@ -219,6 +245,7 @@ TEST_SUITE("cluster") {
             lead_for_a_while(nodes, node);
             replace_program(nodes, node);  // loads a checkpoint of the newest format
         }
+        split_off_tenant(nodes);
 
         const auto report = load.finish();
         MESSAGE("format " << before << " to " << newest << ": " << chaos::text_of(report));

@@ -48,6 +48,8 @@ TEST_SUITE("unit/config") {
         CHECK(options->peer_address == "ten:7803");
         CHECK(folder.parse(least)->copies == raft::Copies::in_sync);
         CHECK_FALSE(folder.parse(least)->peer_port);
+        CHECK(options->replicas == 0);
+        CHECK(folder.parse(least + "cluster: {peer_port: 7803, replicas: 5}\n")->replicas == 5);
         CHECK(folder.complaint(least + "cluster: {copies: some}\n")
                   .find("in-sync, majority or all") != std::string::npos);
         CHECK(folder.complaint(least + "listen: 0.0.0.0\ncluster: {peer_port: 7803}\n")

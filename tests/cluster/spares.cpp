@@ -1,0 +1,193 @@
+// Real processes: spares, and the directory of keys and namespaces across two shards.
+
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "client/connection.h"
+#include "tests/support/good.h"
+#include "tests/support/shards.h"
+#include "tests/support/text.h"
+
+using namespace cmq;
+using namespace cmq::support;
+using namespace std::chrono_literals;
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+/// A client of the command line that knows one node.
+struct Caller {
+    std::map<std::string, std::string> environment{};
+
+    Outcome operator()(Words words) const {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, {.environment = environment});
+    }
+    nlohmann::json json(Words words) const {
+        words.insert(words.end(), {"-o", "json"});
+        return nlohmann::json::parse(good((*this)(std::move(words))).out);
+    }
+    Caller with(const std::string& variable, const std::string& value) const {
+        auto other = *this;
+        other.environment[variable] = value;
+        return other;
+    }
+    /// Returns a client with a new key.
+    Caller with_key(Words options) const {
+        options.insert(options.begin(), {"key", "create"});
+        const auto key = json(std::move(options));
+        auto other = with("CMQ_SECRET_ID", key.at("secret_id").get<std::string>())
+                         .with("CMQ_SECRET_KEY", key.at("secret_key").get<std::string>());
+        other.environment.erase("CMQ_SECRET_KEY_FILE");
+        return other;
+    }
+    void check_round_trip(const std::string& body) const {
+        good((*this)({"send", "orders", body}));
+        CHECK(has(good((*this)({"receive", "orders"})).out, body));
+    }
+};
+
+constexpr int unauthenticated_status = 6;
+
+/// Three replicas and four spares, at first.
+struct SevenNodes {
+    Caller at(chaos::Number node, const Caller& caller) const {
+        return caller.with("CMQ_ENDPOINT", cluster.nodes().url(node, "https"));
+    }
+    double metric(chaos::Number node, const std::string& name) const {
+        const auto url = cluster.nodes().url(node, "http");
+        auto connection = client::Connection::open(*client::parse_endpoint(url), {});
+        REQUIRE(connection);
+        const auto page = connection->get("/metrics", {60s});
+        REQUIRE(page);
+        const auto line = page->body.find('\n' + name + ' ');
+        REQUIRE(line != std::string::npos);
+        return std::stod(page->body.substr(line + name.size() + 2));
+    }
+
+    Shards cluster{7};
+    Caller boss{cluster.nodes().environment()};
+    TemporaryDirectory files;
+};
+
+void check_three_replicas(const SevenNodes& site) {
+    const auto spares = site.cluster.nodes_of(0), replicas = site.cluster.nodes_of(1);
+    REQUIRE(spares.size() == 4);
+    REQUIRE(replicas.size() == 3);
+    std::map<chaos::Number, double> before;
+    for (chaos::Number node = 0; node < 7; ++node)
+        before[node] = site.metric(node, "cmq_log_bytes_written_total");
+    good(site.boss({"queue", "create", "orders"}));
+    const std::string body(10'000, 'x');
+    for (const auto spare : spares) {
+        good(site.at(spare, site.boss)({"health", "--wait", "60s"}));
+        site.at(spare, site.boss).check_round_trip(body);
+    }
+    for (const auto node : replicas)
+        site.cluster.nodes().await("the replica has the messages", [&] {
+            return site.metric(node, "cmq_log_bytes_written_total") >= before[node] + 40'000;
+        });
+    for (const auto spare : spares) {
+        CHECK(site.metric(spare, "cmq_log_bytes_written_total") == before[spare]);
+        CHECK(site.metric(spare, "cmq_applied_index") == 0);
+        const auto file = site.cluster.nodes().data(spare) / "directory.db";
+        CHECK(std::filesystem::status(file).permissions() == std::filesystem::perms{0600});
+    }
+}
+
+void check_revocation(const SevenNodes& site, const Caller& team) {
+    const auto worker = team.with_key({"--allow", "inspect:orders"});
+    good(worker({"queue", "show", "orders"}));
+    const auto id = worker.environment.at("CMQ_SECRET_ID");
+    CHECK(team.json({"key", "disable", id}).at("lacking").empty());
+    for (chaos::Number node = 0; node < 7; ++node)
+        CHECK(site.at(node, worker)({"queue", "show", "orders"}).status == unauthenticated_status);
+}
+
+void check_namespace_deletion(const Caller& boss) {
+    good(boss({"namespace", "create", "brief", "--shard", "2"}));
+    const auto leave = [&boss](const Caller& admin) {
+        good(boss({"key", "delete", admin.environment.at("CMQ_SECRET_ID"), "--yes"}));
+        return boss({"namespace", "delete", "brief"});
+    };
+    const auto first = boss.with_key({"--namespace", "brief", "--role", "admin"});
+    good(first({"queue", "create", "notes"}));
+    const auto refused = leave(first);
+    CHECK_MESSAGE(has(refused.err, "a shard still has"), refused.err);
+
+    const auto second = boss.with_key({"--namespace", "brief", "--role", "admin"});
+    good(second({"queue", "delete", "notes", "--yes"}));
+    good(leave(second));
+    CHECK_FALSE(has(good(boss({"namespace", "list"})).out, "brief"));
+}
+
+void check_each_shard_alone(SevenNodes& site, const Caller& boss, const Caller& team) {
+    auto& nodes = site.cluster.nodes();
+    const auto first = site.cluster.nodes_of(1), second = site.cluster.nodes_of(2);
+    const auto spare = site.cluster.spare();
+    for (const auto node : first) nodes.kill(node);
+    team.check_round_trip("without the first shard");
+
+    // These two have only their disks to tell them the keys, and where the queue is.
+    for (const auto node : {spare, second.front()}) {
+        nodes.kill(node);
+        nodes.start(node);
+    }
+    for (const auto node : {spare, second.front()}) {
+        good(site.at(node, team)({"health", "--wait", "60s"}));
+        site.at(node, team).check_round_trip("after a restart");
+    }
+
+    for (const auto node : first) nodes.start(node);
+    site.cluster.await_settled();
+    for (const auto node : second) nodes.kill(node);
+    boss.check_round_trip("without the second shard");
+    for (const auto node : second) nodes.start(node);
+    site.cluster.await_settled();
+}
+
+/// A node can still open what was sealed under the previous root key, so it takes two rotations to
+/// show that the second shard has sealed its secret again.
+void check_rotation(const SevenNodes& site, Caller boss, Caller team) {
+    good(team({"topic", "create", "news"}));
+    good(team({"subscribe", "news", "hook", "--to", site.cluster.nodes().url(0, "http"),
+               "--secret-file", site.files.write("secret", "signs-pushes")}));
+    for (const auto* name : {"first.pem", "second.pem"}) {
+        const auto started = boss.json({"cluster", "rotate", "start"});
+        const auto both = site.files.write(name, started.at("ca").get<std::string>());
+        boss = boss.with("CMQ_CA_FILE", both);
+        team = team.with("CMQ_CA_FILE", both);
+        const auto finished = boss.json({"cluster", "rotate", "finish"});
+        CHECK(finished.at("phase") == "done");
+        CHECK(finished.at("nodes").size() + finished.at("lacking").size() == 7);
+    }
+    CHECK(team.json({"subscription", "show", "news.hook"}).at("secret") == "signs-pushes");
+    team.check_round_trip("with new secrets");
+}
+
+}  // namespace
+
+TEST_SUITE("cluster") {
+    SCENARIO("spares store nothing, and two shards share keys but do not depend on each other") {
+        SevenNodes site;
+        check_three_replicas(site);
+
+        REQUIRE(site.cluster.add_shard() == 2);
+        const auto boss = site.at(site.cluster.spare(), site.boss);
+        good(boss({"namespace", "create", "team", "--shard", "2"}));
+        const auto team = boss.with_key({"--namespace", "team", "--role", "admin"});
+        good(team({"queue", "create", "orders"}));
+        CHECK(site.metric(site.cluster.leader_of(2), "cmq_queues") == 1);
+
+        check_revocation(site, team);
+        check_namespace_deletion(boss);
+        check_each_shard_alone(site, boss, team);
+        check_rotation(site, boss, team);
+    }
+}
