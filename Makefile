@@ -195,6 +195,7 @@ soak: $(BUILD)/cmq_test
 	HOURS=$(HOURS) JOBS=$(shell nproc) $< --test-case='*keeps its promises through every trouble*'
 	SEEDS=$(RAFT) $< --test-suite='simulation/raft' --test-case='*every promise*,*whatever order*'
 	SEEDS=500 $< --test-case='*a split survives a crash*'
+	SEEDS=100 $< --test-case='*a fleet restores three replicas*,*a fleet that heals*'
 	TURN=3 $< --test-case='*rule of consensus*,*rule of a whole cluster*,*is missed*,*planted*,*ends whose state*'
 # Simulated clusters take ten times as long then: one hour of them.
 # A race in a process that is killed later is told by its end.
