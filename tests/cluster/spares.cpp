@@ -183,7 +183,9 @@ TEST_SUITE("cluster") {
         good(boss({"namespace", "create", "team", "--shard", "2"}));
         const auto team = boss.with_key({"--namespace", "team", "--role", "admin"});
         good(team({"queue", "create", "orders"}));
-        CHECK(site.metric(site.cluster.leader_of(2), "cmq_queues") == 1);
+        const auto holder = site.cluster.leader_of(2);
+        site.cluster.nodes().await("the second shard has the queue",
+                                   [&] { return site.metric(holder, "cmq_queues") == 1; });
 
         check_revocation(site, team);
         check_namespace_deletion(boss);
