@@ -241,6 +241,8 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     if (!reached) return tl::unexpected(reached.error());
     core.track(**reached, {}, Happening::purged);
     clear(core, **reached, context.now);
+    if (const auto* subscription = core.topics.subscription((*reached)->id()))
+        purge_under_way(core, *subscription);
     core.feed(**reached);
     core.reschedule(**reached);
     return Done{};

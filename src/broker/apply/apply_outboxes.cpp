@@ -38,6 +38,14 @@ Queue* find_outbox(Core& core, Namespace space, const OutboxName& name) {
     return found == all.end() ? nullptr : &core.queues.at(found->second.value);
 }
 
+/// Returns the outbox to the queue that `subscription` names; null: there is none.
+Queue* outbox_of(Core& core, const Subscription& subscription) {
+    if (subscription.protocol != Protocol::queue) return nullptr;
+    const auto& waiting = core.waiting_for(subscription);
+    return find_outbox(core, waiting.space,
+                       {OutboxSource::subscription, waiting.name, subscription.address});
+}
+
 /// Its messages do not expire: a target that is down for long must still get them.
 Queue& make_outbox(Core& core, Namespace space, const OutboxName& name) {
     auto& outbox = core.create(space_of(space, Kind::subscription), name.text());
@@ -262,10 +270,10 @@ private:
         } else if (!died_in(first_block().origin(first_), name_)) {
             return false;  // A redrive leaves it in the source.
         }
-        const auto retention = feeder_.queue->attributes.retention;
+        const auto kept_for = feeder_.queue->attributes.retention;
         const auto born = first_block().stored(first_).born;
-        return retention == forever ||
-               core_.store.time.aged(born, std::chrono::seconds(retention)) > core_.clock;
+        return kept_for == forever ||
+               core_.store.time.aged(born, std::chrono::seconds(kept_for)) > core_.clock;
     }
 
     /// The first message will never reach the target.
@@ -354,11 +362,16 @@ std::string_view destination_of(const Queue& queue) {
 }
 
 std::uint64_t count_under_way(Core& core, const Subscription& subscription) {
-    if (subscription.protocol != Protocol::queue) return 0;
-    const auto& waiting = core.waiting_for(subscription);
-    const auto* outbox = find_outbox(
-        core, waiting.space, {OutboxSource::subscription, waiting.name, subscription.address});
+    const auto* outbox = outbox_of(core, subscription);
     return outbox ? outbox->tally.undeleted : 0;
+}
+
+void purge_under_way(Core& core, const Subscription& subscription) {
+    auto* outbox = outbox_of(core, subscription);
+    if (outbox == nullptr) return;
+    raise_floor(core.store, *outbox, outbox->next, core.clock);
+    core.reschedule(*outbox);
+    core.shards.outboxes.note_change();
 }
 
 std::vector<OutboxView> ShardView::busy_outboxes() const {

@@ -31,6 +31,7 @@ bool is_outbox(const Queue& queue);
 std::string_view destination_of(const Queue& queue);
 /// How many messages of a subscription are on their way to its queue.
 std::uint64_t count_under_way(Core& core, const Subscription& subscription);
+void purge_under_way(Core& core, const Subscription& subscription);
 
 Outcome on(Core& core, const Context& context, const DeliverOutbox& command);
 Outcome on(Core& core, const Context& context, const ConfirmOutbox& command);
