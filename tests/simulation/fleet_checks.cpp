@@ -159,11 +159,14 @@ bool Fleet::have_applied_all() {
 /// The layout settles first: a queue that is not served yet must not pass for an empty one.
 bool Fleet::comes_to_rest() {
     const auto until = now() + 10min;
+    const auto has_mail = [](const auto& each) {
+        return each->seen.leads && !each->seen.outboxes.empty();
+    };
     bool was_settled = false, is_drained = !options_.customers;
     while (now() < until && !problem_) {
         live(100ms);
         customers_->give_up();
-        was_settled = was_settled || is_settled();
+        was_settled = was_settled || (is_settled() && std::ranges::none_of(nodes_, has_mail));
         if (was_settled && !is_drained) is_drained = customers_->drain();
         if (is_drained && is_settled() && have_applied_all()) return true;
     }

@@ -1,0 +1,233 @@
+// Links whose target is in another shard (broker/apply/apply_outboxes.h).
+
+#include <doctest/doctest.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/simulation/fleet.h"
+#include "tests/simulation/shop.h"
+
+namespace {
+
+using namespace cmq;
+using namespace cmq::simulation;
+using namespace std::chrono_literals;
+using broker::first_shard;
+
+using Texts = std::vector<std::string>;
+
+constexpr ShardId target_shard{2};
+constexpr broker::Namespace customer{1};
+
+/// Topic "events" feeds queue "inbox", and the dead letters of "jobs" go to "failed". Both targets
+/// have departed to the second shard.
+class Linked {
+public:
+    explicit Linked(broker::Planted planted = {})
+        : fleet(1, {.nodes = 6, .planted = {.broker = planted}, .customers = false}) {
+        REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
+        for (const auto* queue : {"inbox", "failed"}) run(broker::CreateQueue{queue, {}});
+        run(broker::CreateQueue{"jobs", {.max_receives = 1, .dead_letters = "failed"}});
+        run(broker::CreateTopic{"events", {}});
+        run(broker::Subscribe{"events", "all", {broker::Protocol::queue, "inbox", {}}});
+        REQUIRE(fleet.plan({first_shard, {{customer, "inbox"}, {customer, "failed"}}}));
+        await([this] { return fleet.replicas_of(target_shard).size() == 3 && fleet.is_settled(); });
+    }
+
+    void await(const std::function<bool()>& done) {
+        REQUIRE_MESSAGE(fleet.live_until(1min, done), fleet.problem().value_or(fleet.standing()));
+    }
+
+    /// Asks the first shard's leader, which may issue any command. The request must succeed.
+    broker::Answer ask(engine::Request request) {
+        await([this] { return fleet.leader_of(first_shard) != 0; });
+        const auto given = std::make_shared<std::vector<broker::Answer>>();
+        fleet.ask(fleet.leader_of(first_shard), std::move(request),
+                  [given](broker::Answer answer) { given->push_back(std::move(answer)); });
+        await([&given] { return !given->empty(); });
+        REQUIRE(given->front().outcome.has_value());
+        return given->front();
+    }
+    broker::Reply run(const broker::Action& action) { return *ask(request_of(action)).outcome; }
+    broker::Answer look(const broker::Question& question) {
+        return ask(engine::Look{{customer, question}, nullptr});
+    }
+
+    void publish(const std::string& body, const std::string& group = {}) {
+        run(broker::Publish{"events", {}, {.group = group}, {body}});
+    }
+    broker::Delivery receive(const char* queue) {
+        return std::get<broker::Received>(run(broker::Receive{queue})).deliveries.front();
+    }
+    Texts bodies_in(const char* queue) {
+        Texts texts;
+        for (const auto& body : look(broker::Peek{queue, {}, 0, 100}).bodies)
+            texts.emplace_back(body.text);
+        return texts;
+    }
+    broker::SubscriptionView subscription() {
+        return std::get<broker::SubscriptionView>(
+            *look(broker::GetSubscription{"events", "all"}).outcome);
+    }
+
+    /// What the state of the shard's leader holds; all is 0 while it has none.
+    broker::ShardReport report(ShardId shard) {
+        broker::ShardReport made;
+        if (const auto leader = fleet.leader_of(shard); leader != 0)
+            fleet.view(leader).add_to(made);
+        return made;
+    }
+    void await_delivery() {
+        await([this] {
+            for (const auto shard : {first_shard, target_shard})
+                if (fleet.leader_of(shard) == 0 ||
+                    !fleet.view(fleet.leader_of(shard)).busy_outboxes().empty())
+                    return false;
+            return true;
+        });
+    }
+    void fail_over(ShardId shard) {
+        const auto leader = fleet.leader_of(shard);
+        fleet.cut_power(leader);
+        await([&] { return fleet.leader_of(shard) != 0; });
+        fleet.start(leader);
+        await([this] { return fleet.is_settled(); });
+    }
+
+    Fleet fleet;
+};
+
+/// Returns whether each message arrives once and in order. The source fails over when the target
+/// has a message and the source has not heard so; the target when a message is on its way.
+bool survives_failovers(broker::Planted planted) {
+    Linked linked(planted);
+    Texts published;
+    const auto publish = [&](int count) {
+        for (int at = 0; at < count; ++at) {
+            published.push_back("message " + std::to_string(published.size()));
+            linked.publish(published.back(), std::to_string(published.size() / 2));
+        }
+    };
+    for (int times = 0; times < 2; ++times) {
+        publish(6);
+        linked.await([&] { return linked.report(target_shard).messages >= published.size(); });
+        linked.fail_over(first_shard);
+        publish(6);
+        linked.fail_over(target_shard);
+        linked.await_delivery();
+    }
+    // A backlog whose groups differ goes out as several batches at once.
+    const auto targets = linked.fleet.replicas_of(target_shard);
+    for (const auto node : targets) linked.fleet.cut_off(node);
+    publish(20);
+    linked.fleet.mend_links();
+    linked.await_delivery();
+    CHECK(linked.subscription().delivered == published.size());
+    const bool is_exact = linked.bodies_in("inbox") == published;
+    CHECK(linked.fleet.finish() == std::nullopt);
+    return is_exact;
+}
+
+void check_dead_letters(Linked& linked) {
+    const auto id = std::get<broker::Sent>(linked.run(broker::Send{"jobs", 0, {}, {"job"}})).first;
+    linked.run(broker::ChangeVisibility{"jobs", linked.receive("jobs").handle.value, 0, {}, "bad"});
+    linked.await_delivery();
+    linked.run(broker::MoveMessages{"failed", "nowhere"});  // It returns, as it was.
+    linked.await_delivery();
+    const auto dead = std::get<broker::Peeked>(*linked.look(broker::Peek{"failed", {}}).outcome);
+    REQUIRE(dead.items.size() == 1);
+    CHECK(dead.items[0].id == id);
+    REQUIRE(dead.items[0].origin != nullptr);
+    CHECK(dead.items[0].origin->queue == "jobs");
+    CHECK(dead.items[0].origin->reason == "bad");
+
+    linked.run(broker::MoveMessages{"failed"});
+    linked.await_delivery();
+    const auto again = linked.receive("jobs");
+    CHECK(again.id == id);
+    CHECK(again.origin == nullptr);
+    linked.run(broker::DeleteMessages{"jobs", {again.handle.value}});
+
+    // The ids of the second shard are higher than all under which the first one stores messages.
+    const auto younger =
+        std::get<broker::Sent>(linked.run(broker::Send{"failed", 0, {}, {"young"}})).first;
+    linked.run(broker::MoveMessages{"failed", "jobs"});
+    linked.await_delivery();
+    const std::vector<std::string_view> fillers(16, "filler");
+    for (int times = 0; times < 5; ++times) linked.run(broker::Send{"jobs", 0, {}, fillers});
+    CHECK(linked.look(broker::FindMessages{"jobs", {younger}}).bodies.size() == 1);
+}
+
+void check_subscription(Linked& linked) {
+    linked.run(broker::DeleteQueue{"inbox"});
+    linked.publish("purged");
+    linked.fleet.live(1s);
+    CHECK(linked.subscription().failure == "the queue does not exist");
+    CHECK(linked.subscription().queue.ready == 1);
+    const auto subscriptions = broker::space_of(customer, broker::Kind::subscription);
+    linked.ask(engine::request_of({subscriptions, broker::ClearQueue{"events.all"}}, {}));
+    CHECK(linked.subscription().queue.ready == 0);
+
+    for (const auto& body : Texts{std::string(2'000, 'x'), "first", "second"}) linked.publish(body);
+    linked.run(broker::CreateQueue{
+        "inbox", {.max_messages = 1, .max_message_bytes = 1'024, .any_range = true}});
+    linked.fleet.live(3s);
+    const auto blocked = linked.subscription();
+    CHECK(blocked.failure == "the queue is full");
+    CHECK(blocked.dropped == 1);
+    CHECK(blocked.delivered == 1);
+    CHECK(blocked.queue.ready == 1);
+    CHECK(linked.bodies_in("inbox") == Texts{"first"});
+    CHECK(
+        std::get<broker::SubscriptionList>(*linked.look(broker::ListSubscriptions{{}, {}}).outcome)
+            .subscriptions.size() == 1);
+
+    // The outbox outlives its source until it is empty.
+    linked.run(broker::Unsubscribe{"events", "all"});
+    linked.run(broker::DeleteMessages{"inbox", {linked.receive("inbox").handle.value}});
+    linked.await_delivery();
+    CHECK(linked.bodies_in("inbox") == Texts{"second"});
+}
+
+void check_schedule(Linked& linked) {
+    const auto schedule = [&linked] {
+        return std::get<broker::ScheduleList>(*linked.look(broker::ListSchedules{}).outcome)
+            .schedules.at(0);
+    };
+    const auto run_once = [&] {
+        const auto before = schedule();
+        linked.run(broker::RunSchedule{before.id, before.next, linked.fleet.wall() + 1h, {"tick"}});
+        linked.await_delivery();
+    };
+    linked.run(broker::AddSchedule{"hourly", "failed", "tick", 3'600});
+    run_once();
+    CHECK(linked.bodies_in("failed") == Texts{"tick"});
+    linked.run(broker::DeleteQueue{"failed"});
+    run_once();
+    const auto after = schedule();
+    CHECK(after.runs == 1);
+    CHECK(after.missed == 1);
+    CHECK(after.failure == "the queue is missing");
+}
+
+}  // namespace
+
+TEST_SUITE("simulation") {
+    SCENARIO("an outbox delivers once and in order while both ends fail over") {
+        CHECK(survives_failovers(broker::Planted::none));
+    }
+
+    SCENARIO("a planted bug is found: a target forgets how far it has taken an outbox") {
+        CHECK_FALSE(survives_failovers(broker::Planted::outbox_forgets_position));
+    }
+
+    SCENARIO("a link between shards keeps, drops and counts what a local one would") {
+        Linked linked;
+        check_dead_letters(linked);
+        check_subscription(linked);
+        check_schedule(linked);
+        CHECK(linked.fleet.finish() == std::nullopt);
+    }
+}
