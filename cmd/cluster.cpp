@@ -10,6 +10,7 @@
 #include "broker/limits.h"
 #include "cli/cluster_warnings.h"
 #include "cli/print.h"
+#include "cli/shard_table.h"
 #include "client/client.h"
 #include "cmd/commands.h"
 
@@ -70,7 +71,15 @@ Json to_json(const client::ClusterGroup& group) {
 
 void print_json(std::ostream& out, const client::ClusterDetails& cluster) {
     Json json{{"version", output_version}, {"nodes", Json::array()}};
-    for (const auto& node : cluster.nodes) json["nodes"].push_back(to_json(node));
+    const bool has_shards = cluster.settings.replicas != 0;
+    for (const auto& node : cluster.nodes) {
+        auto shown = to_json(node);
+        if (has_shards) {
+            shown["shard"] = node.shard == 0 ? Json() : Json(node.shard);
+            shown["duty"] = node.duty;
+        }
+        json["nodes"].push_back(std::move(shown));
+    }
     json["copies_in_sync"] = cluster.copies_in_sync;
     json["groups"] = Json::array();
     for (const auto& group : cluster.groups) json["groups"].push_back(to_json(group));
@@ -78,6 +87,14 @@ void print_json(std::ostream& out, const client::ClusterDetails& cluster) {
     json["critical_zones"] = Json::array();
     for (const auto& zone : critical_zones(cluster))
         json["critical_zones"].push_back(or_null(zone));
+    if (has_shards) {
+        json["shards"] = Json::array();
+        for (const auto& shard : cluster.shards)
+            json["shards"].push_back(
+                Json::parse(json_line(shard_record(shard), Standing::in_list)));
+        json["settings"] =
+            Json::parse(json_line(scale_record(cluster.settings), Standing::in_list));
+    }
     out << json.dump() << '\n';
 }
 
@@ -91,14 +108,22 @@ const std::vector<Column> cluster_columns{{"id", "ID", 0, true},
                                           {"zone", "ZONE"},
                                           {"endpoint", "ENDPOINT"},
                                           {"address", "PEERS", 0, true},
-                                          {"newest_format", "NEWEST FORMAT", 0, true}};
+                                          {"newest_format", "NEWEST FORMAT", 0, true},
+                                          {"shard", "SHARD"},
+                                          {"duty", "DUTY"}};
 
-Table table_of(const client::ClusterDetails& cluster) {
+/// The last two columns are left out while every node holds a copy, unless a template may ask.
+Table table_of(const client::ClusterDetails& cluster, Format format) {
     Table table{"nodes", cluster_columns, {}};
     for (const auto& node : cluster.nodes)
         table.rows.push_back({node.id, node.number, node.role, node.state, node.lag, node.in_sync,
                               or_none(node.progress), or_none(node.zone), or_none(node.endpoint),
-                              or_none(node.address), node.newest_format});
+                              or_none(node.address), node.newest_format,
+                              node.shard == 0 ? Value{} : Value{node.shard}, node.duty});
+    if (cluster.settings.replicas == 0 && format != Format::pattern) {
+        table.columns.resize(table.columns.size() - 2);
+        for (auto& row : table.rows) row.resize(table.columns.size());
+    }
     table.plain_columns = table.columns.size();
     return table;
 }
@@ -106,7 +131,7 @@ Table table_of(const client::ClusterDetails& cluster) {
 /// Explains why a node that is in sync does not vote.
 void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
     for (const auto& node : cluster.nodes) {
-        if (node.progress != "stands by") continue;
+        if (node.progress != "stands by" || cluster.shards.size() > 1) continue;
         out << "node " << node.number << " stands by: it has a copy of every message, but no vote; "
             << (cluster.nodes.size() == 2
                     ? "with two votes neither node could fail, with a third node all three vote\n"
@@ -114,8 +139,15 @@ void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
     }
 }
 
-void print_groups(std::ostream& out, const client::ClusterDetails& cluster) {
-    out << "\ncopies in sync: " << cluster.copies_in_sync << '\n';
+void print_groups(std::ostream& out, const client::ClusterDetails& cluster, const Form& form) {
+    out << '\n';
+    if (cluster.shards.empty()) {
+        out << "copies in sync: " << cluster.copies_in_sync << '\n';
+    } else {
+        print(out, shard_table(cluster.shards), form);
+        out << "\nreplicas: " << cluster.settings.replicas << ", spares: " << spares_up(cluster)
+            << '\n';
+    }
     print_standbys(out, cluster);
     const auto leader_of = [&](const client::ClusterGroup& group) {
         for (const auto& node : cluster.nodes)
@@ -123,8 +155,9 @@ void print_groups(std::ostream& out, const client::ClusterDetails& cluster) {
         return std::string("no leader");
     };
     for (const auto& group : cluster.groups)
-        out << "group " << group.id << ": " << leader_of(group) << ", term " << group.term
-            << ", committed " << group.commit << '\n';
+        out << (cluster.shards.empty() ? "group " : "shard ") << group.id << ": "
+            << leader_of(group) << ", term " << group.term << ", committed " << group.commit
+            << '\n';
     out << "format in force: " << cluster.format_version << '\n';
 }
 
@@ -156,6 +189,9 @@ struct ClusterStatus final : Command {
             "for each zone whose loss would cause an outage. Warnings follow the table; with plain "
             "output they go to standard error. JSON output has \"critical_zones\", and a "
             "\"digest\" for each node.");
+        arguments.about(
+            "Once the number of replicas is set (see `cmq cluster set`), each node also has a "
+            "SHARD and a DUTY, and a table of the shards follows.");
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(cluster_columns));
         arguments.connects();
         arguments.example("cmq cluster status -o json",
@@ -173,8 +209,8 @@ struct ClusterStatus final : Command {
             print_json(context.out, *cluster);
             return {};
         }
-        print(context.out, table_of(*cluster), form);
-        if (form.format == Format::table) print_groups(context.out, *cluster);
+        print(context.out, table_of(*cluster, form.format), form);
+        if (form.format == Format::table) print_groups(context.out, *cluster, form);
         print_warnings(form.format == Format::table ? context.out : context.err, *cluster);
         return {};
     }

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "base/clock.h"
 #include "base/text.h"
@@ -413,19 +414,77 @@ void check_clocks(const std::vector<Page>& pages, Findings& findings) {
 
 // ---- what only a key may see
 
+constexpr auto join_remedy =
+    "cmq cluster join ADDRESS --token \"$(cmq cluster token)\" --data DIRECTORY";
+
+void check_shard(const client::ClusterDetails& cluster, const client::ClusterShard& shard,
+                 Findings& findings) {
+    constexpr std::uint64_t outbox_backlog_from = 1'000;
+    const auto name = "shard " + std::to_string(shard.id);
+    const auto& settings = cluster.settings;
+    const auto lacking = settings.replicas + 1 - static_cast<std::int64_t>(spares_up(cluster));
+    const bool is_full = settings.split_at_disk > 0 &&
+                         std::cmp_greater_equal(shard.disk_percent, settings.split_at_disk);
+    const bool is_splitting = std::ranges::any_of(cluster.shards, [&](const auto& other) {
+        return other.parent == shard.id && other.stage == "planned";
+    });
+    if (is_full && lacking > 0 && !is_splitting && shard.split != "finished")
+        findings.push_back({"shard-full",
+                            name + " fills " + std::to_string(shard.disk_percent) + " % of a disk",
+                            "it cannot split by itself without " +
+                                counted(static_cast<std::uint64_t>(lacking), "more spare"),
+                            join_remedy});
+    if (shard.outbox_messages >= outbox_backlog_from)
+        findings.push_back({"outbox-backlog",
+                            counted(shard.outbox_messages, "message") + " of " + name +
+                                " wait for queues in other shards",
+                            "a target is full, missing or unavailable",
+                            "cmq cluster status   # and: cmq subscription list"});
+    const auto down = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& node) {
+        return node.shard == shard.id && node.state == "down" && node.duty != "released";
+    });
+    const bool waits = shard.stage == "planned" || is_splitting || shard.split == "finished";
+    if (waits && down != cluster.nodes.end())
+        findings.push_back(
+            {"split-waits",
+             "a split waits for node " + std::to_string(down->number) + " of " + name,
+             "no disk space is freed until the node is back or replaced",
+             "cmq cluster status   # start that node"});
+}
+
+void check_scale(const client::ClusterDetails& cluster, Findings& findings) {
+    constexpr std::size_t wasteful_from = 5;
+    const auto replicas = cluster.settings.replicas;
+    if (replicas == 0 && cluster.nodes.size() >= wasteful_from)
+        findings.push_back({"replicas-unset",
+                            "each of the " + counted(cluster.nodes.size(), "node") +
+                                " holds a copy of all messages",
+                            "more nodes add no capacity, and slow the leader down",
+                            "cmq cluster set --replicas 3", false});
+    if (replicas != 0 && spares_up(cluster) == 0)
+        findings.push_back({"no-spare", "the cluster has no spare node",
+                            "a lost node is not replaced until another one joins", join_remedy,
+                            false});
+    for (const auto& shard : cluster.shards) check_shard(cluster, shard, findings);
+}
+
 void check_cluster(const client::ClusterDetails& cluster, Findings& findings) {
     std::uint64_t newest = 0;
     for (const auto& node : cluster.nodes) newest = std::max(newest, node.newest_format);
     for (const auto& node : cluster.nodes) {
         const auto name = "node " + std::to_string(node.number);
-        if (node.state == "down") {
+        if (node.state == "down" && (node.duty == "spare" || node.duty == "released")) {
+            findings.push_back({"node-down", name + " (" + node.endpoint + ") is down",
+                                "no shard needs it now, but it cannot serve as a spare",
+                                "cmq cluster remove " + node.id + "   # if it is lost for good"});
+        } else if (node.state == "down") {
             findings.push_back({"node-down", name + " (" + node.endpoint + ") is down",
                                 "there is one copy fewer, and another failure may stop the cluster",
                                 how_to_restart(node.endpoint, {})
                                     .value_or("systemctl start cmq   # there; if it has a new "
                                               "address: cmq serve --peer; if it "
                                               "is lost: cmq cluster replace")});
-        } else if (!node.in_sync) {
+        } else if (!node.in_sync && node.duty == "replica") {
             findings.push_back({"node-behind",
                                 name + " is not in sync" +
                                     (node.lag == 0 ? std::string()
@@ -441,6 +500,7 @@ void check_cluster(const client::ClusterDetails& cluster, Findings& findings) {
     }
     for (const auto& [kind, what, why, remedy] : warnings_about(cluster))
         findings.push_back({kind, what, why, remedy});
+    check_scale(cluster, findings);
 }
 
 /// Tells the first ones; `more` says where the others are listed.

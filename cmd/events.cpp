@@ -145,8 +145,10 @@ Events compare_nodes(const client::ClusterDetails& before, const client::Cluster
 
 Events compare_leaders(const client::ClusterDetails& before, const client::ClusterDetails& now) {
     Events events;
-    for (std::size_t at = 0; at < std::min(before.groups.size(), now.groups.size()); ++at) {
-        const auto &last = before.groups[at], &group = now.groups[at];
+    for (const auto& group : now.groups) {
+        const auto known = std::ranges::find(before.groups, group.id, &client::ClusterGroup::id);
+        if (known == before.groups.end()) continue;
+        const auto& last = *known;
         if (group.leader == "0" || group.term == last.term) continue;
         const auto since = "term " + std::to_string(group.term) + ", before: node ";
         events.push_back({"leader-elected", number_of(now, group.leader),

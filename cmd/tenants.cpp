@@ -1,4 +1,5 @@
 // `cmq namespace ...` and `cmq key ...` manage the tenants of a broker, and what they may do.
+#include <algorithm>
 #include <filesystem>
 
 #include "base/text.h"
@@ -64,19 +65,25 @@ Record namespace_record(const broker::NamespaceView& view) {
         return most ? Value{*most} : Value{};
     };
     const auto& quotas = view.quotas;
-    return {{{{"namespace", "namespace"}, view.name},
-             {{"number", "number"}, view.number.value},
-             {{"queues", "queues"}, view.usage.queues},
-             {{"max_queues", "max queues", 0, true}, limit(quotas.queues)},
-             {{"topics", "topics"}, view.usage.topics},
-             {{"max_topics", "max topics", 0, true}, limit(quotas.topics)},
-             {{"keys", "keys"}, view.usage.keys},
-             {{"max_keys", "max keys", 0, true}, limit(quotas.keys)},
-             {{"bytes", "bytes"}, view.usage.stored_bytes},
-             {{"max_bytes", "max bytes"}, limit(quotas.stored_bytes)},
-             {{"messages_per_second", "messages/s"}, limit(quotas.messages_per_second)},
-             {{"control_per_second", "control/s", 0, true}, limit(quotas.control_per_second)},
-             {{"created", "created", 0, true}, view.created}}};
+    Record record{{{{"namespace", "namespace"}, view.name},
+                   {{"number", "number"}, view.number.value},
+                   {{"queues", "queues"}, view.usage.queues},
+                   {{"max_queues", "max queues", 0, true}, limit(quotas.queues)},
+                   {{"topics", "topics"}, view.usage.topics},
+                   {{"max_topics", "max topics", 0, true}, limit(quotas.topics)},
+                   {{"keys", "keys"}, view.usage.keys},
+                   {{"max_keys", "max keys", 0, true}, limit(quotas.keys)},
+                   {{"bytes", "bytes"}, view.usage.stored_bytes},
+                   {{"max_bytes", "max bytes"}, limit(quotas.stored_bytes)},
+                   {{"messages_per_second", "messages/s"}, limit(quotas.messages_per_second)},
+                   {{"control_per_second", "control/s", 0, true}, limit(quotas.control_per_second)},
+                   {{"created", "created", 0, true}, view.created}}};
+    if (view.shards.empty()) return record;
+    std::vector<std::string> shards;
+    shards.reserve(view.shards.size());
+    for (const auto shard : view.shards) shards.push_back(std::to_string(shard.value));
+    record.fields.emplace_back(Column{"shards", "shards"}, std::move(shards));
+    return record;
 }
 
 Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
@@ -109,6 +116,7 @@ Argument& namespace_argument(Arguments& arguments, std::string& space) {
 struct NamespaceCreate final : Command {
     NamespaceCreate() : Command("namespace create", "Create a namespace for a team or customer") {}
     broker::CreateNamespace command;
+    std::optional<std::int64_t> shard;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -117,6 +125,9 @@ struct NamespaceCreate final : Command {
         arguments.required("name", command.name,
                            "a letter, then up to 63 letters, digits, '-' or '_'");
         describe_quotas(arguments, command.quotas);
+        arguments.option("--shard", shard,
+                         "shard for its queues; by default the one with the fewest namespaces",
+                         count_within({1, static_cast<std::int64_t>(broker::shard_max.value), 1}));
         arguments.output({Format::plain, Format::json}, keys_of(namespace_record({})));
         arguments.connects();
         arguments.example("cmq namespace create shop --max-bytes 10GiB --messages-per-second 500",
@@ -126,6 +137,7 @@ struct NamespaceCreate final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        command.home = ShardId{static_cast<std::uint64_t>(shard.value_or(0))};
         const auto view = CMQ_TRY(attempted("create the namespace " + in_quotes(command.name),
                                             client.tenants().create_namespace(command)));
         print(context.out, "created " + view.name, namespace_record(view), form);
@@ -229,7 +241,14 @@ struct ListAllNamespaces final : Command {
         auto client = CMQ_TRY(context.connect());
         const auto all = CMQ_TRY(attempted("list namespaces", client.tenants().namespaces()));
         Table table{"namespaces", columns_of_list(namespace_record({})), {}};
-        for (const auto& view : all) table.rows.push_back(row_of_list(namespace_record(view)));
+        // A shard may be added between two pages; all rows need the same columns.
+        const auto lacks_shards = [](const auto& view) { return view.shards.empty(); };
+        if (!all.empty() && std::ranges::none_of(all, lacks_shards))
+            table.columns = columns_of_list(namespace_record(all.front()));
+        for (const auto& view : all) {
+            table.rows.push_back(row_of_list(namespace_record(view)));
+            table.rows.back().resize(table.columns.size());
+        }
         print(context.out, table, form);
         return {};
     }

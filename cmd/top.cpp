@@ -6,6 +6,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include <span>
+#include <sstream>
 
 #include "base/clock.h"
 #include "cli/errors.h"
@@ -13,6 +14,7 @@
 #include "cli/output.h"
 #include "cli/print.h"
 #include "cli/screen.h"
+#include "cli/shard_table.h"
 #include "cmd/commands.h"
 #include "flow/observing.h"
 
@@ -70,12 +72,15 @@ struct View {
     std::vector<Traffic> queues;
     Traffic all;
     std::optional<std::vector<SubscriptionTraffic>> subscriptions{};  // nothing: not known
+    std::optional<std::vector<client::ClusterShard>> shards{};        // nothing: not asked for
 };
 
 class Watch {
 public:
     Watch(std::string search, Subjects subjects)
         : search_(std::move(search)), subjects_(subjects) {}
+
+    void add_shards() { has_shards_ = true; }
 
     Result<View> look(client::Client& client) {
         std::vector<client::QueueName> queues;
@@ -96,6 +101,7 @@ public:
             counts[queue.id] = *queue.counts;
         }
         if (subjects_ != Subjects::queues) CMQ_TRY(add_subscriptions(client, view));
+        if (has_shards_) view.shards = CMQ_TRY(client.admin().cluster()).shards;
         before_ = std::move(counts);
         looked_at_ = now;
         return view;
@@ -175,6 +181,7 @@ private:
 
     std::string search_;
     Subjects subjects_;
+    bool has_shards_ = false;
     Time looked_at_{};
     std::map<std::string, client::QueueCounts> before_;              // by id
     std::optional<std::map<std::string, std::uint64_t>> delivered_;  // by id of the subscription
@@ -240,6 +247,12 @@ Json to_json(const View& view) {
               {"all", to_json(view.all)},
               {"queues", Json::array()}};
     for (const auto& queue : view.queues) json["queues"].push_back(to_json(queue));
+    if (view.shards) {
+        json["shards"] = Json::array();
+        for (const auto& shard : *view.shards)
+            json["shards"].push_back(
+                Json::parse(json_line(shard_record(shard), Standing::in_list)));
+    }
     json["subscriptions"] = view.subscriptions ? Json::array() : Json();
     if (!view.subscriptions) return json;
     for (const auto& one : *view.subscriptions) json["subscriptions"].push_back(to_json(one));
@@ -298,6 +311,7 @@ public:
         std::vector<std::string> all{
             tinted(Tint::bold, spread(title, time, width), color_),
             problem.empty() ? state : tinted(Tint::red, fitted(problem, width), color_)};
+        if (view.shards && !view.shards->empty()) add_shards(all, *view.shards);
         if (has_queues) all.insert(all.end(), {"", heading(by), row("(all)", view.all)});
         constexpr std::size_t below = 2;
         const auto room = std::max(size_.rows, all.size() + below) - all.size() - below;
@@ -336,6 +350,16 @@ private:
         for (const auto& figure : figures)
             line += right_aligned(text_of(queue, figure), figure.title);
         return line.substr(0, size_.columns);
+    }
+
+    /// Appends a blank line and the table, up to half of the screen.
+    void add_shards(std::vector<std::string>& all,
+                    const std::vector<client::ClusterShard>& shards) const {
+        std::stringstream table;
+        print(table, shard_table(shards), Form{.format = Format::table, .is_wide = false});
+        all.emplace_back();
+        for (std::string line; all.size() < size_.rows / 2 && std::getline(table, line);)
+            all.push_back(line.substr(0, size_.columns));
     }
 
     /// Appends a blank line, a heading and the rows. Errors get the columns that are left.
@@ -408,6 +432,10 @@ void print(std::ostream& out, const View& view, Subjects subjects, const Form& f
         out << to_json(view).dump() << '\n';
         return;
     }
+    if (view.shards && !view.shards->empty()) {
+        print(out, shard_table(*view.shards), form);
+        out << '\n';
+    }
     if (subjects == Subjects::subscriptions && view.subscriptions)
         return print(out, *view.subscriptions, form);
     Table table{"queues", traffic_columns(), {}, traffic_columns().size()};
@@ -427,6 +455,7 @@ struct Top final : Command {
     milliseconds interval{1'000};
     std::optional<std::uint64_t> count;
     bool only_subscriptions = false;
+    bool with_shards = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -445,6 +474,8 @@ struct Top final : Command {
         arguments.optional("search", search,
                            "show only those whose name contains this text, ignoring case");
         arguments.flag("--subscriptions", only_subscriptions, "show only subscriptions");
+        arguments.flag("--shards", with_shards,
+                       "also show the size and load of each shard; needs an operator's key");
         arguments.option("--interval", interval, "polling interval, 100ms to 1d");
         arguments.option("--count", count, "exit after this many intervals");
         std::vector<std::string> words;
@@ -462,6 +493,8 @@ struct Top final : Command {
     Status run(Context& context) override {
         CMQ_TRY(check_interval(interval));
         const auto form = CMQ_TRY(context.form());
+        if (with_shards && form.format != Format::table && form.format != Format::ndjson)
+            return fail(Code::invalid, "--shards goes with -o table or -o ndjson");
         const bool draws = !count && form.format == Format::table &&
                            can_rewrite_lines(form.reader, config::surroundings_of_process());
         auto options = CMQ_TRY(context.client_options());
@@ -469,6 +502,7 @@ struct Top final : Command {
         const auto title = "cmq top  " + printable(options.endpoints);
         auto client = CMQ_TRY(client::Client::open(std::move(options)));
         Watch watch(search, subjects_in(form.format));
+        if (with_shards) watch.add_shards();
         auto view = CMQ_TRY(watch.look(client));
         if (draws) return draw(context, client, watch, std::move(view), title);
         for (auto next = Clock::now() + interval; count != 0; next += interval) {

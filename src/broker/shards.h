@@ -340,7 +340,7 @@ struct NameLoad {
 /// `cmq cluster add-shard` and `cmq cluster split`. The first shard's leader answers with
 /// ShardPlan.
 struct PlanShard {
-    ShardId parent{};  // 0: an empty shard
+    ShardId parent{};  // 0: the owner of `names`; without any, an empty shard
     std::vector<OwnedName> names{};
     bool is_dry_run = false;
 };

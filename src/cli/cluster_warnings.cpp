@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include "base/text.h"
 #include "engine/members/membership.h"
@@ -11,8 +12,8 @@ namespace {
 
 ClusterWarning replica_warning(const client::ClusterDetails& cluster,
                                const client::ClusterNode& node) {
-    const auto sound = std::ranges::find_if(cluster.nodes, [](const client::ClusterNode& other) {
-        return other.digest == "matches" && other.state == "up" &&
+    const auto sound = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& other) {
+        return other.shard == node.shard && other.digest == "matches" && other.state == "up" &&
                other.endpoint != engine::copier_endpoint;
     });
     const bool has_sound = sound != cluster.nodes.end();
@@ -37,25 +38,61 @@ ClusterWarning zone_warning(const std::string& zone) {
             "ANOTHER_ZONE"};
 }
 
+std::optional<ClusterWarning> shard_warning(const client::ClusterDetails& cluster,
+                                            const client::ClusterShard& shard) {
+    if (shard.stage != "live") return std::nullopt;
+    const auto name = "shard " + std::to_string(shard.id);
+    if (shard.leader == "0")
+        return ClusterWarning{
+            "shard-down", name + " has no leader",
+            shard.id == 1 ? "its queues are unavailable, and joins, splits and key changes wait"
+                          : "its queues are unavailable",
+            "cmq cluster status   # start its nodes; if most are lost for good: cmq repair "
+            "--alone"};
+    if (shard.is_recovering)
+        return ClusterWarning{"shard-recovering", name + " was repaired, and is not serving yet",
+                              "it must first hear from all other shards what they own",
+                              "cmq cluster status   # start the nodes that are down"};
+    const auto replicas = std::ranges::count_if(cluster.nodes, [&](const auto& node) {
+        return node.shard == shard.id && node.duty == "replica" && node.state != "down" &&
+               node.endpoint != engine::copier_endpoint;
+    });
+    if (replicas >= cluster.settings.replicas || spares_up(cluster) > 0) return std::nullopt;
+    return ClusterWarning{
+        "shard-short",
+        name + " has " + std::to_string(replicas) + " of " +
+            std::to_string(cluster.settings.replicas) + " replicas",
+        "there is no spare to fill the gap",
+        "cmq cluster join ADDRESS --token \"$(cmq cluster token)\" --data DIRECTORY"};
+}
+
 }  // namespace
 
 std::vector<std::string> critical_zones(const client::ClusterDetails& cluster) {
-    std::map<std::string, std::size_t> votes_by_zone;
-    std::size_t nodes = 0, votes = 0;
+    std::map<std::pair<std::string, std::uint64_t>, std::size_t> votes_by_zone_and_shard;
+    std::map<std::uint64_t, std::size_t> votes_by_shard;
+    std::size_t nodes = 0;
     bool has_zones = false;
     for (const auto& node : cluster.nodes) {
         if (node.endpoint == engine::copier_endpoint) continue;
         ++nodes;
         has_zones = has_zones || !node.zone.empty();
-        if (node.role == "learner") continue;
-        ++votes;
-        ++votes_by_zone[node.zone];
+        if (node.role == "learner" || node.role == "spare") continue;
+        ++votes_by_shard[node.shard];
+        ++votes_by_zone_and_shard[{node.zone, node.shard}];
     }
     std::vector<std::string> critical;
     if (nodes < 2 || !has_zones) return critical;
-    for (const auto& [zone, its_votes] : votes_by_zone)
-        if (2 * its_votes >= votes) critical.push_back(zone);
+    for (const auto& [place, votes] : votes_by_zone_and_shard)
+        if (2 * votes >= votes_by_shard[place.second]) critical.push_back(place.first);
+    critical.erase(std::unique(critical.begin(), critical.end()), critical.end());
     return critical;
+}
+
+std::size_t spares_up(const client::ClusterDetails& cluster) {
+    return static_cast<std::size_t>(std::ranges::count_if(cluster.nodes, [](const auto& node) {
+        return node.duty == "spare" && node.state == "up";
+    }));
 }
 
 std::vector<ClusterWarning> warnings_about(const client::ClusterDetails& cluster) {
@@ -64,6 +101,8 @@ std::vector<ClusterWarning> warnings_about(const client::ClusterDetails& cluster
         if (node.digest == "differs" && node.endpoint != engine::copier_endpoint)
             warnings.push_back(replica_warning(cluster, node));
     for (const auto& zone : critical_zones(cluster)) warnings.push_back(zone_warning(zone));
+    for (const auto& shard : cluster.shards)
+        if (auto warning = shard_warning(cluster, shard)) warnings.push_back(*std::move(warning));
     return warnings;
 }
 

@@ -1,5 +1,6 @@
 #include "client/admin.h"
 
+#include "broker/shards/scale_rows.h"
 #include "client/answer.h"
 #include "client/session.h"
 
@@ -37,6 +38,28 @@ Status Admin::transfer_lead(const std::string& node) {
 Status Admin::drain_node(const std::string& node) {
     const auto answer = CMQ_TRY(session_.call("DrainNode", {{"node", node}}));
     return decode_done(answer);
+}
+
+Status Admin::set_scale(const broker::SetScale& scale) {
+    auth::Parameters parameters;
+    for (const auto& row : broker::scale_rows)
+        if (const auto& value = scale.*row.change)
+            parameters.emplace_back(row.name, std::to_string(*value));
+    const auto answer = CMQ_TRY(session_.call("SetScale", parameters, Session::Repeat::once));
+    return decode_done(answer);
+}
+
+Result<PlannedShard> Admin::plan_shard(const ShardWish& wish) {
+    auth::Parameters parameters{{"dryRun", wish.is_dry_run ? "true" : "false"}};
+    if (wish.parent != 0) parameters.emplace_back("shard", std::to_string(wish.parent));
+    const auto add_list = [&parameters](const char* name, const std::vector<std::string>& items) {
+        for (std::size_t at = 0; at < items.size(); ++at)
+            parameters.emplace_back(name + ('.' + std::to_string(at)), items[at]);
+    };
+    add_list("namespaceId", wish.namespaces);
+    add_list("queueName", wish.queues);
+    add_list("topicName", wish.topics);
+    return decode_shard_plan(CMQ_TRY(session_.call("PlanShard", parameters)));
 }
 
 Status Admin::move_clock(std::chrono::milliseconds by, std::optional<bool> still) {

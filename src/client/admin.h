@@ -4,8 +4,10 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
+#include "broker/shards.h"
 #include "client/messages.h"
 
 namespace cmq::client {
@@ -31,6 +33,18 @@ public:
     enum class Step { start, finish };
     /// errors  exists: says why the rotation cannot go on.
     Result<Rotation> rotate_secrets(Step step);
+
+    /// errors  invalid: a value is beyond its limits; exists: a node runs an older release.
+    Status set_scale(const broker::SetScale& scale);
+    struct ShardWish {
+        std::uint64_t parent = 0;  // 0: the owner of the names; without any, an empty shard
+        std::vector<std::string> namespaces{};        // their numbers
+        std::vector<std::string> queues{}, topics{};  // NAME, or NUMBER/NAME
+        bool is_dry_run = false;
+    };
+    /// Returns once the plan is committed; the cluster then carries it out.
+    /// errors  not_found: the parent; exists: says why it cannot be done now.
+    Result<PlannedShard> plan_shard(const ShardWish& wish);
 
     // Only for a broker in development. errors  invalid: this one is not.
     /// Moves the broker's clock forward by `by`. Afterwards the clock stands still (true), runs

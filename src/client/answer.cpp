@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "base/text.h"
 #include "broker/attributes.h"
+#include "broker/shards/scale_rows.h"
 
 namespace cmq::client {
 namespace {
@@ -332,7 +333,38 @@ Result<ClusterNode> node_of(const Json& fields) {
     node.progress = CMQ_TRY(text(fields, "progress"));
     node.newest_format = CMQ_TRY(count(fields, "newest_format"));
     if (has(fields, "digest")) node.digest = CMQ_TRY(text(fields, "digest"));
+    if (has(fields, "shard")) node.shard = CMQ_TRY(count(fields, "shard"));
+    if (has(fields, "duty")) node.duty = CMQ_TRY(text(fields, "duty"));
     return node;
+}
+
+Result<ClusterShard> cluster_shard_of(const Json& fields) {
+    ClusterShard shard;
+    shard.id = CMQ_TRY(count(fields, "id"));
+    shard.stage = CMQ_TRY(text(fields, "stage"));
+    shard.epoch = CMQ_TRY(count(fields, "epoch"));
+    shard.parent = CMQ_TRY(count(fields, "parent"));
+    shard.leader = CMQ_TRY(text(fields, "leader"));
+    shard.copies_in_sync = CMQ_TRY(count(fields, "copies_in_sync"));
+    shard.queues = CMQ_TRY(count(fields, "queues"));
+    shard.messages = CMQ_TRY(count(fields, "messages"));
+    shard.stored_bytes = CMQ_TRY(count(fields, "stored_bytes"));
+    shard.outbox_messages = CMQ_TRY(count(fields, "outbox_messages"));
+    shard.busy_percent = CMQ_TRY(count(fields, "busy_percent"));
+    shard.disk_percent = CMQ_TRY(count(fields, "disk_percent"));
+    shard.split = CMQ_TRY(text(fields, "split"));
+    shard.is_recovering = CMQ_TRY(truth(fields, "recovering"));
+    return shard;
+}
+
+Result<ShardName> shard_name_of(const Json& fields) {
+    ShardName departing;
+    departing.kind = CMQ_TRY(text(fields, "kind"));
+    departing.namespace_id = CMQ_TRY(count(fields, "namespaceId"));
+    departing.name = CMQ_TRY(text(fields, "name"));
+    departing.stored_bytes = CMQ_TRY(count(fields, "storedBytes"));
+    departing.recent_messages = CMQ_TRY(count(fields, "recentMsgNum"));
+    return departing;
 }
 
 Result<ClusterReplica> replica_of(const Json& fields) {
@@ -377,6 +409,13 @@ Result<broker::NamespaceView> namespace_view_of(const Json& fields) {
     view.usage.stored_bytes = CMQ_TRY(count(fields, "storedBytes"));
     for (const auto& row : broker::quota_rows)
         if (has(fields, row.name)) view.quotas.*row.limit = CMQ_TRY(number(fields, row.name));
+    if (!has(fields, "shardList")) return view;
+    const auto shards = CMQ_TRY(texts(fields, "shardList"));
+    for (const auto& shard : shards) {
+        const auto digits = parse_digits(shard);
+        if (!digits) return odd("shardList holds what is not a number");
+        view.shards.push_back(ShardId{*digits});
+    }
     return view;
 }
 
@@ -681,7 +720,22 @@ Result<ClusterDetails> decode_cluster(std::string_view answer) {
     cluster.copies_in_sync = CMQ_TRY(count(fields, "copies_in_sync"));
     cluster.groups = CMQ_TRY(all_of(fields, "groups", group_of));
     cluster.format_version = CMQ_TRY(count(fields, "format_version"));
+    const auto* settings = member(fields, "settings");
+    if (!settings) return cluster;
+    for (const auto& row : broker::scale_rows)
+        cluster.settings.*row.value = CMQ_TRY(number(*settings, row.name));
+    cluster.shards = CMQ_TRY(all_of(fields, "shards", cluster_shard_of));
     return cluster;
+}
+
+Result<PlannedShard> decode_shard_plan(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of_change(answer));
+    PlannedShard plan;
+    plan.shard = CMQ_TRY(count(fields, "shard"));
+    plan.nodes = CMQ_TRY(texts(fields, "nodeList"));
+    plan.departing = CMQ_TRY(all_of(fields, "departingList", shard_name_of));
+    plan.bytes_to_copy = CMQ_TRY(count(fields, "bytesToCopy"));
+    return plan;
 }
 
 Result<std::string> decode_join_token(std::string_view answer) {

@@ -63,6 +63,8 @@ void append_page(std::vector<Item>& all, std::vector<Item>& page) {
 Result<broker::NamespaceView> Tenants::create_namespace(const broker::CreateNamespace& command) {
     auth::Parameters parameters{{"namespaceName", command.name}};
     add_quotas(parameters, command.quotas);
+    if (command.home != ShardId{})
+        parameters.emplace_back("shard", std::to_string(command.home.value));
     return decode_namespace_changed(CMQ_TRY(session_.call("CreateNamespace", parameters)));
 }
 

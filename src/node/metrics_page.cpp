@@ -152,6 +152,62 @@ Samples BusyQueues::ages() const {
     return samples;
 }
 
+ShardMetrics::ShardMetrics(Registry& registry) {
+    using Shard = const broker::ShardSummary&;
+    using Settings = const broker::ScaleSettings&;
+    registry.gauge("cmq_shard", "The shard of this node; 0 for a spare", [this] {
+        const std::lock_guard lock(mutex_);
+        return one(own_.value);
+    });
+    registry.gauge("cmq_spares", "Spare nodes that are up; only on the leader of shard 1", [this] {
+        const std::lock_guard lock(mutex_);
+        if (view_.shards.empty()) return Samples{};
+        return one(std::ranges::count_if(view_.nodes, [](const broker::NodeView& node) {
+            return node.duty == broker::Duty::spare && node.state == broker::NodeState::up;
+        }));
+    });
+    add(registry, "cmq_shard_serving", "1 if the shard has a leader and is not recovering",
+        [](Shard shard, Settings) {
+            return shard.leader != NodeId{} && !shard.is_recovering ? 1.0 : 0.0;
+        });
+    add(registry, "cmq_shard_replicas_missing", "In-sync replicas that the shard lacks",
+        [](Shard shard, Settings settings) {
+            const auto in_sync = static_cast<std::int64_t>(shard.copies_in_sync);
+            return static_cast<double>(std::max<std::int64_t>(settings.replicas - in_sync, 0));
+        });
+    add(registry, "cmq_shard_stored_bytes", "Bytes of the messages in the shard",
+        [](Shard shard, Settings) { return static_cast<double>(shard.stored_bytes); });
+    add(registry, "cmq_shard_disk_ratio", "Used part of the disk of the shard's fullest replica",
+        [](Shard shard, Settings) { return shard.disk_percent / 100.0; });
+    add(registry, "cmq_shard_busy_ratio", "Part of its time for which the shard's leader is busy",
+        [](Shard shard, Settings) { return shard.busy_percent / 100.0; });
+    add(registry, "cmq_shard_splitting", "1 from the freeze of a split until the shard is trimmed",
+        [](Shard shard, Settings) {
+            using enum broker::SplitStage;
+            return shard.split == frozen || shard.split == finished ? 1.0 : 0.0;
+        });
+    add(registry, "cmq_outbox_messages", "Messages that wait to be delivered to other shards",
+        [](Shard shard, Settings) { return static_cast<double>(shard.outbox_messages); });
+}
+
+void ShardMetrics::add(Registry& registry, std::string name, std::string help, Read read) {
+    registry.gauge(std::move(name), std::move(help), [this, read] {
+        const std::lock_guard lock(mutex_);
+        Samples samples;
+        for (const auto& shard : view_.shards)
+            if (shard.stage == broker::ShardStage::live)
+                samples.push_back(
+                    {{{"shard", std::to_string(shard.id.value)}}, read(shard, view_.settings)});
+        return samples;
+    });
+}
+
+void ShardMetrics::set(ShardId own, broker::ClusterView view) {
+    const std::lock_guard lock(mutex_);
+    own_ = own;
+    view_ = std::move(view);
+}
+
 void show_engine(Registry& registry, const engine::Engine& engine) {
     show_group(registry, engine);
     show_state(registry, engine);

@@ -33,10 +33,27 @@ private:
     std::vector<broker::State::BusyQueue> queues_;
 };
 
-/// The metrics that come from broker::State::overview.
+/// The shard of this node, and on the first shard's leader the figures of all shards. Any thread.
+class ShardMetrics {
+public:
+    explicit ShardMetrics(metrics::Registry& registry);
+    /// `view` has no shards unless this node leads the first.
+    void set(ShardId own, broker::ClusterView view);
+
+private:
+    using Read = double (*)(const broker::ShardSummary&, const broker::ScaleSettings&);
+    void add(metrics::Registry& registry, std::string name, std::string help, Read read);
+
+    mutable std::mutex mutex_;
+    ShardId own_ = broker::first_shard;
+    broker::ClusterView view_{};
+};
+
+/// The metrics that come from broker::State::overview, and from that of the cluster.
 struct OverviewMetrics {
     BusyQueues queues;
     NamespaceMetrics namespaces;
+    ShardMetrics shards;
 };
 
 /// These register metrics that are kept elsewhere. `engine` must outlive the last scrape of

@@ -242,7 +242,8 @@ Status Node::Parts::start_listeners() {
                                [this](std::chrono::milliseconds pause, std::function<void()> task) {
                                    loops->post_after(pause, std::move(task));
                                },
-                               std::bind_front(&KeyCalls::serve, key_calls())},
+                               std::bind_front(&KeyCalls::serve, key_calls()),
+                               [this] { return chores.lacks_first_shard(); }},
         clock, *router, *api_figures);
     api = std::make_unique<server::HttpApi>(
         server::HttpApi::Options{
@@ -296,7 +297,9 @@ void Node::Parts::connect_sharding() {
         is_noted = true;
         if (options.on_released) options.on_released();
     };
-    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes, go_on_as});
+    chores.sharding->connect({*engine, *router, neighbours->links(), *keys, on_nodes,
+                              std::bind_front(&ShardMetrics::set, &overview_metrics.shards),
+                              go_on_as});
 }
 
 /// Whether it can store messages, or as a spare have them stored; an error says why not. While the

@@ -9,6 +9,7 @@ namespace cmq::node {
 void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation& done) {
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
+    if (std::holds_alternative<broker::DescribeCluster>(call)) return chores.sharding->survey(done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
         return chores.rotation->ask(*wish, done);
     router->ask(std::make_shared<cluster::OwnErrand>(

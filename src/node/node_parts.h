@@ -47,6 +47,10 @@ struct Chores {
     std::unique_ptr<Recurring> recurring;
     std::unique_ptr<Rotation> rotation;
 
+    bool lacks_first_shard() const {
+        const auto copy = directory();
+        return copy && !copy->head.layout.shards.empty() && standing().misses_first;
+    }
     cluster::SharedDirectory directory() const {
         return sharding ? sharding->directory() : nullptr;
     }
@@ -114,7 +118,8 @@ struct Node::Parts {
     std::unique_ptr<server::AmazonApi> amazon_api;
     std::unique_ptr<server::CheckBacks> check_backs;
     std::unique_ptr<server::TcpApi> tcp_api;
-    OverviewMetrics overview_metrics{{registry, clock}, NamespaceMetrics(registry)};
+    OverviewMetrics overview_metrics{
+        {registry, clock}, NamespaceMetrics(registry), ShardMetrics(registry)};
     server::KeptPage metrics_page{clock, [this] { return registry.text(); }};
     server::Pages pages;
     std::unique_ptr<server::JoinApi> join_api;

@@ -56,7 +56,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
 Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
-Decoder start_rotation, finish_rotation;
+Decoder start_rotation, finish_rotation, set_scale, plan_shard;
 }  // namespace decoders
 
 namespace encoders {
@@ -65,7 +65,7 @@ Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message
     topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
     subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
     join_token, rotated, moved, deleted_count, track, schedules, watched;
-Encoder namespace_list, key_list, key_changed, audit_page;
+Encoder namespace_list, key_list, key_changed, audit_page, shard_plan;
 }  // namespace encoders
 
 namespace actions {
@@ -127,6 +127,8 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"RemoveNode", in::remove_node, out::nothing},
     {"TransferLead", in::transfer_lead, out::nothing},
     {"DrainNode", in::drain_node, out::nothing},
+    {"SetScale", in::set_scale, out::nothing},
+    {"PlanShard", in::plan_shard, out::shard_plan},
     {"CreateNamespace", in::create_namespace, out::namespace_list},
     {"SetNamespace", in::set_namespace, out::namespace_list},
     {"DeleteNamespace", in::delete_namespace, out::nothing},

@@ -1,7 +1,13 @@
 // Decodes actions about the cluster, and those that help to test applications (MoveClock,
 // InjectFault). None is part of the CMQ API.
 
+#include <algorithm>
+
+#include "base/text.h"
+#include "broker/attributes.h"
 #include "broker/limits.h"
+#include "broker/shards/owners.h"
+#include "broker/shards/scale_rows.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {
@@ -24,6 +30,29 @@ Decoded<Fault::Kind> kind_of(std::string_view name) {
     if (name == "loseAnswer") return lost_answer;
     if (name == "repeat") return repetition;
     return refuse(Row::out_of_range, "fault");
+}
+
+constexpr std::size_t departing_names_max = 500;  // that one request may list
+
+Decoded<broker::Namespace> numbered_namespace(std::string_view text, std::string_view parameter) {
+    const auto number = parse_digits(text).value_or(0);
+    if (number == 0 || number > broker::namespace_max.value)
+        return refuse(Row::out_of_range, parameter);
+    return broker::Namespace{number};
+}
+
+/// Reads NAME, which lies in `space`, or NUMBER/NAME.
+Decoded<broker::OwnedName> departing_name(std::string_view text, broker::Namespace space,
+                                          broker::Kind kind, std::string_view parameter) {
+    if (const auto slash = text.find('/'); slash != text.npos) {
+        space = CMQ_TRY(numbered_namespace(text.substr(0, slash), parameter));
+        text.remove_prefix(slash + 1);
+    }
+    if (kind == broker::Kind::queue && !broker::is_queue_name(text))
+        return refuse(broker::Reason::queue_name_format, parameter);
+    if (kind == broker::Kind::topic && !broker::is_topic_name(text))
+        return refuse(broker::Reason::topic_name_format, parameter);
+    return broker::owned_name(broker::space_of(space, kind), text);
 }
 
 constexpr broker::Range faults{1, 1'000'000, 1};
@@ -65,6 +94,46 @@ Decoded<Call> transfer_lead(const Fields& fields, broker::Namespace) {
 
 Decoded<Call> drain_node(const Fields& fields, broker::Namespace) {
     return cluster_call(broker::DrainNode{CMQ_TRY(node(fields))});
+}
+
+Decoded<Call> set_scale(const Fields& fields, broker::Namespace space) {
+    broker::SetScale scale;
+    bool is_given = false;
+    for (const auto& row : broker::scale_rows) {
+        const auto value = CMQ_TRY(fields.number(row.name));  // apply checks the limits
+        scale.*row.change = value;
+        is_given = is_given || value.has_value();
+    }
+    if (!is_given) return refuse(Row::missing, "replicas");
+    return call_of(space, broker::Action{scale});
+}
+
+Decoded<Call> plan_shard(const Fields& fields, broker::Namespace space) {
+    constexpr broker::Range shards{1, static_cast<std::int64_t>(broker::shard_max.value), 0};
+    broker::PlanShard wish;
+    const auto parent = CMQ_TRY(within(fields, "shard", shards));
+    wish.parent = ShardId{static_cast<std::uint64_t>(parent.value_or(0))};
+    wish.is_dry_run = CMQ_TRY(truth(fields, "dryRun")).value_or(false);
+    const auto spaces = CMQ_TRY(fields.list("namespaceId"));
+    const auto queues = CMQ_TRY(fields.list("queueName"));
+    const auto topics = CMQ_TRY(fields.list("topicName"));
+    if (spaces.size() + queues.size() + topics.size() > departing_names_max)
+        return refuse(
+            broker::Reason::out_of_range,
+            "queueName: at most " + std::to_string(departing_names_max) + " names in all");
+    for (const auto text : spaces) {
+        const auto number = CMQ_TRY(numbered_namespace(text, "namespaceId"));
+        wish.names.push_back({number, {}});
+    }
+    for (const auto text : queues)
+        wish.names.push_back(
+            CMQ_TRY(departing_name(text, space, broker::Kind::queue, "queueName")));
+    for (const auto text : topics)
+        wish.names.push_back(
+            CMQ_TRY(departing_name(text, space, broker::Kind::topic, "topicName")));
+    std::ranges::sort(wish.names);
+    wish.names.erase(std::unique(wish.names.begin(), wish.names.end()), wish.names.end());
+    return cluster_call(std::move(wish));
 }
 
 Decoded<Call> move_clock(const Fields& fields, broker::Namespace space) {

@@ -1,6 +1,7 @@
 // What is known of the cluster, as JSON.
 
 #include "base/text.h"
+#include "broker/shards/scale_rows.h"
 #include "protocol/action_table.h"
 
 namespace cmq::protocol {
@@ -35,7 +36,7 @@ std::string_view text_of(broker::DigestMatch match) {
     return {};
 }
 
-void write_node(JsonWriter& json, const broker::NodeView& node) {
+void write_node(JsonWriter& json, const broker::NodeView& node, const broker::ClusterView& view) {
     json.begin_object()
         .text("id", text_of(node.id))
         .count("number", broker::number_of(node.id))
@@ -43,28 +44,52 @@ void write_node(JsonWriter& json, const broker::NodeView& node) {
         .text("address", node.address)
         .text("endpoint", node.endpoint)
         .text("zone", node.zone)
-        .text("role", name_of(node.role))
+        .text("role", node.duty == broker::Duty::spare ? "spare" : name_of(node.role))
         .text("state", name_of(node.state))
         .count("lag", node.lag)
         .truth("in_sync", node.in_sync)
         .text("progress", progress_of(node))
         .count("newest_format", node.knows.value)
-        .text("digest", text_of(node.digest))
-        .end_object();
+        .text("digest", text_of(node.digest));
+    if (view.settings.replicas != 0)
+        json.count("shard", node.shard.value).text("duty", broker::name_of(node.duty));
+    json.end_object();
 }
 
-/// One group so far; it has all nodes.
-void write_group(JsonWriter& json, const broker::ClusterView& view) {
-    json.begin_object().count("id", 1).text("leader", text_of(view.leader));
-    json.count("term", view.term).count("commit", view.commit).begin_list("replicas");
-    for (const auto& node : view.nodes)
+void write_group(JsonWriter& json, const broker::ShardSummary& shard,
+                 const broker::ClusterView& view) {
+    json.begin_object().count("id", shard.id.value).text("leader", text_of(shard.leader));
+    json.count("term", shard.term).count("commit", shard.commit).begin_list("replicas");
+    for (const auto& node : view.nodes) {
+        if (node.shard != shard.id || node.duty == broker::Duty::released) continue;
         json.begin_object()
             .text("id", text_of(node.id))
             .text("role", name_of(node.role))
             .count("lag", node.lag)
             .truth("in_sync", node.in_sync)
             .end_object();
+    }
     json.end_list().end_object();
+}
+
+void write_shard(JsonWriter& json, const broker::ShardSummary& shard) {
+    json.begin_object().count("id", shard.id.value).text("stage", broker::name_of(shard.stage));
+    json.count("epoch", shard.epoch.value).count("parent", shard.parent.value);
+    json.text("leader", text_of(shard.leader)).count("copies_in_sync", shard.copies_in_sync);
+    json.count("queues", shard.queues).count("messages", shard.messages);
+    json.count("stored_bytes", shard.stored_bytes).count("outbox_messages", shard.outbox_messages);
+    json.count("busy_percent", shard.busy_percent).count("disk_percent", shard.disk_percent);
+    json.text("split", shard.split ? broker::name_of(*shard.split) : "");
+    json.truth("recovering", shard.is_recovering).end_object();
+}
+
+void write_departing(JsonWriter& json, const broker::NameLoad& load) {
+    const auto& [space, name] = load.name;
+    const bool is_topic = broker::kind_of(space) == broker::Kind::topic;
+    json.begin_object().text("kind", name.empty() ? "namespace" : is_topic ? "topic" : "queue");
+    json.text("namespaceId", std::to_string(broker::space_of(space, broker::Kind::queue).value));
+    json.text("name", name).count("storedBytes", load.stored_bytes);
+    json.count("recentMsgNum", load.recent_messages).end_object();
 }
 
 }  // namespace
@@ -98,10 +123,33 @@ namespace encoders {
 void cluster(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     const auto& view = std::get<broker::ClusterView>(*answer.outcome);
     json.begin_list("nodes");
-    for (const auto& node : view.nodes) write_node(json, node);
+    for (const auto& node : view.nodes) write_node(json, node, view);
     json.end_list().count("copies_in_sync", view.copies_in_sync).begin_list("groups");
-    write_group(json, view);
+    if (view.shards.empty())
+        write_group(json,
+                    {.id = broker::first_shard,
+                     .leader = view.leader,
+                     .term = view.term,
+                     .commit = view.commit},
+                    view);
+    for (const auto& shard : view.shards)
+        if (shard.stage == broker::ShardStage::live) write_group(json, shard, view);
     json.end_list().count("format_version", view.format.value);
+    if (view.settings.replicas == 0) return;
+    json.begin_list("shards");
+    for (const auto& shard : view.shards) write_shard(json, shard);
+    json.end_list().begin_object("settings");
+    for (const auto& row : broker::scale_rows) json.number(row.name, view.settings.*row.value);
+    json.end_object();
+}
+
+void shard_plan(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    const auto& plan = std::get<broker::ShardPlan>(*answer.outcome);
+    json.count("shard", plan.shard.value).begin_list("nodeList");
+    for (const auto node : plan.nodes) json.element(text_of(node));
+    json.end_list().begin_list("departingList");
+    for (const auto& load : plan.departing) write_departing(json, load);
+    json.end_list().count("bytesToCopy", plan.bytes_to_copy);
 }
 
 void join_token(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -60,7 +60,7 @@ struct InjectFault {
 using ClusterCall =
     std::variant<broker::DescribeCluster, broker::CreateJoinToken, broker::RemoveNode,
                  broker::TransferLead, broker::DrainNode, broker::TestSubscription,
-                 broker::QueryTrack, broker::RotateSecrets>;
+                 broker::QueryTrack, broker::RotateSecrets, broker::PlanShard>;
 
 /// What the answer to a request depends on.
 struct Requested {

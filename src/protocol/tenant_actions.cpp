@@ -105,6 +105,10 @@ void write_namespace(JsonWriter& json, const broker::NamespaceView& view) {
     json.count("keyNum", view.usage.keys).count("storedBytes", view.usage.stored_bytes);
     for (const auto& row : broker::quota_rows)
         if (const auto& limit = view.quotas.*row.limit) json.number(row.name, *limit);
+    if (view.shards.empty()) return;
+    json.begin_list("shardList");
+    for (const auto shard : view.shards) json.element(std::to_string(shard.value));
+    json.end_list();
 }
 
 void write_key(JsonWriter& json, const broker::KeyView& view) {
@@ -139,6 +143,9 @@ Decoded<Call> create_namespace(const Fields& fields, broker::Namespace space) {
     broker::CreateNamespace command;
     command.name = CMQ_TRY(required_word(fields, "namespaceName"));
     command.quotas = CMQ_TRY(quotas_in(fields));
+    constexpr broker::Range shards{1, static_cast<std::int64_t>(broker::shard_max.value), 0};
+    const auto home = CMQ_TRY(within(fields, "shard", shards));
+    command.home = ShardId{static_cast<std::uint64_t>(home.value_or(0))};
     return call_of(space, broker::Action{std::move(command)});
 }
 

@@ -1,5 +1,6 @@
 #include "server/service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -76,6 +77,27 @@ broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
     return answer;
 }
 
+std::string terms_of_plan(const broker::PlanShard& wish) {
+    constexpr std::size_t named_max = 8;
+    std::string terms;
+    if (wish.parent != ShardId{}) terms = " shard=" + std::to_string(wish.parent.value);
+    for (std::size_t at = 0; at < std::min(wish.names.size(), named_max); ++at) {
+        const auto& [space, name] = wish.names[at];
+        const bool is_topic = broker::kind_of(space) == broker::Kind::topic;
+        terms += name.empty() ? " namespaceId=" : is_topic ? " topicName=" : " queueName=";
+        terms += std::to_string(broker::space_of(space, broker::Kind::queue).value);
+        if (!name.empty()) terms += '/' + name;
+    }
+    if (wish.names.size() > named_max) terms += " ...";
+    return terms.empty() ? terms : terms.substr(1);
+}
+
+template <class Kind>
+bool is_cluster_call(const What& what) {
+    const auto* call = std::get_if<protocol::ClusterCall>(&what);
+    return call != nullptr && std::holds_alternative<Kind>(*call);
+}
+
 /// Returns the audit record of a call that changes the cluster without a command; else null.
 std::unique_ptr<broker::RecordCall> audit_record_of(const What& what) {
     const auto* call = std::get_if<protocol::ClusterCall>(&what);
@@ -94,6 +116,8 @@ std::unique_ptr<broker::RecordCall> audit_record_of(const What& what) {
         return record("RemoveNode", removal->node, removal->force ? "force=true" : "");
     if (const auto* transfer = std::get_if<broker::TransferLead>(call))
         return record("TransferLead", transfer->node);
+    if (const auto* wish = std::get_if<broker::PlanShard>(call); wish && !wish->is_dry_run)
+        return record("PlanShard", {}, terms_of_plan(*wish));
     const auto* drain = std::get_if<broker::DrainNode>(call);
     return drain ? record("DrainNode", drain->node) : nullptr;
 }
@@ -251,6 +275,7 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
             });
         return options_.on_own(*own, done);
     }
+    if (submit_about_shards(exchange, call)) return;
     const auto& request = *exchange->request;
     auto* query = std::get_if<broker::Query>(&what);
     if (query && std::holds_alternative<broker::ListSchedulePage>(query->question) &&
@@ -272,6 +297,28 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
         });
     }
     router.ask(exchange, exchange->session.get());
+}
+
+/// Returns true if it has answered the call, or will.
+bool Service::submit_about_shards(const Shared& exchange, const protocol::Call& call) {
+    const bool is_too_new =
+        is_cluster_call<broker::PlanShard>(call.what) && router.format() < broker::shard_format;
+    const bool needs_survey = is_cluster_call<broker::DescribeCluster>(call.what) &&
+                              options_.lacks_first_shard && options_.lacks_first_shard();
+    if (!is_too_new && !needs_survey) return false;
+    auto refusal = router.objection_to(exchange->request->client,
+                                       broker::Demand{broker::Role::cluster_operator});
+    if (!refusal && is_too_new) refusal = broker::Refusal{broker::Reason::format_too_old, {}};
+    if (!refusal)
+        if (const auto reason = router.charge({engine::ClusterRequest{}}))
+            refusal = broker::Refusal{*reason, {}};
+    const auto done = [exchange](const broker::Answer& answer) { exchange->answered(answer); };
+    if (refusal) {
+        done({tl::unexpected(*refusal), {}});
+    } else {
+        options_.on_own(broker::DescribeCluster{}, done);
+    }
+    return true;
 }
 
 void Service::note_forbidden(std::string_view remote, std::string_view key, std::string_view action,

@@ -26,7 +26,8 @@
 namespace cmq::server {
 
 /// Calls that every node answers itself, without the leader.
-using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker::RotateSecrets>;
+using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker::RotateSecrets,
+                             broker::DescribeCluster>;
 
 class Exchange;
 class Service;
@@ -97,6 +98,9 @@ struct ServiceOptions {
     std::function<void(std::chrono::milliseconds pause, std::function<void()> task)> later;
     /// Takes the calls about keys and namespaces. Answers once, on any thread.
     std::function<void(cluster::Call call, engine::Continuation done)> on_tenants{};
+    /// Whether other shards may be serving while the first has no leader. Only then is
+    /// DescribeCluster an OwnCall.
+    std::function<bool()> lacks_first_shard{};
 };
 
 /// Any thread. Outlives the servers whose requests it gets.
@@ -134,6 +138,7 @@ private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
     void begin(const Shared& exchange, protocol::Call call);
     void submit(const Shared& exchange, protocol::Call call);
+    bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 
     const ServiceOptions options_;

@@ -9,29 +9,10 @@
 #include "broker/apply/apply_shards.h"
 #include "broker/limits.h"
 #include "broker/shards/directory_change.h"
+#include "broker/shards/scale_rows.h"
 
 namespace cmq::broker {
 namespace {
-
-struct ScaleRow {
-    std::optional<std::int64_t> SetScale::*change;
-    std::int64_t ScaleSettings::*value;
-    std::int64_t least, most;
-    const char* problem;
-};
-constexpr std::array scale_rows{
-    ScaleRow{&SetScale::heal_after, &ScaleSettings::heal_after, 1, year,
-             "healAfterSeconds: 1 second to 365 days"},
-    ScaleRow{&SetScale::rezone_after, &ScaleSettings::rezone_after, 1, year,
-             "rezoneAfterSeconds: 1 second to 365 days"},
-    ScaleRow{&SetScale::split_at_disk, &ScaleSettings::split_at_disk, 0, 100,
-             "splitAtDiskPercent: 0 to 100"},
-    ScaleRow{&SetScale::split_at_load, &ScaleSettings::split_at_load, 0, 100,
-             "splitAtLoadPercent: 0 to 100"},
-    ScaleRow{&SetScale::split_load_for, &ScaleSettings::split_load_for, 1, year,
-             "splitLoadForSeconds: 1 second to 365 days"},
-    ScaleRow{&SetScale::copy_rate, &ScaleSettings::copy_rate, 1'024, std::int64_t{1} << 40,
-             "copyRateBytes: 1 KiB to 1 TiB a second"}};
 
 bool is_shard_number(ShardId shard) { return shard >= first_shard && shard <= shard_max; }
 
@@ -162,7 +143,7 @@ Outcome on(Core& core, const Context&, const SetScale& command) {
         const auto& change = command.*row.change;
         if (!change) continue;
         if (*change < row.least || *change > row.most)
-            return refuse(Reason::out_of_range, row.problem);
+            return refuse(Reason::out_of_range, std::string(row.name) + ": " + row.limits);
         settings.*row.value = *change;
     }
     if (settings != core.shards.layout().settings) core.shards.edit_layout().settings = settings;

@@ -220,6 +220,7 @@ struct Summarize {
     Summary operator()(const CreateNamespace& command) const {
         AuditDetail detail;
         note_quotas(detail, command.quotas);
+        if (command.home != ShardId{}) detail.value("shard", command.home.value);
         return of_namespace("CreateNamespace", std::move(detail));
     }
     Summary operator()(const SetNamespace& command) const {
@@ -233,6 +234,17 @@ struct Summarize {
         detail.if_given("retentionSeconds", command.retention);
         return of_cluster("SetAuditRetention", {},
                           detail.if_given("maxRecords", command.records_max).take());
+    }
+    Summary operator()(const SetScale& command) const {
+        AuditDetail detail;
+        detail.if_given("replicas", command.replicas)
+            .if_given("healAfterSeconds", command.heal_after)
+            .if_given("rezoneAfterSeconds", command.rezone_after)
+            .if_given("splitAtDiskPercent", command.split_at_disk)
+            .if_given("splitAtLoadPercent", command.split_at_load)
+            .if_given("splitLoadForSeconds", command.split_load_for)
+            .if_given("copyRateBytes", command.copy_rate);
+        return of_cluster("SetScale", {}, detail.take());
     }
     Summary operator()(const RecordCall& command) const {
         return of_cluster(command.action, command.target, command.detail);

@@ -260,6 +260,8 @@ void Coordinator::plan(const broker::PlanShard& wish, engine::Continuation done)
     if (!directory_) return done(wish_refused(broker::Reason::not_leader));
     if (wishes_.size() >= wishes_max) return done(wish_refused(broker::Reason::throttled));
     wishes_.push_back({wish, std::move(done)});
+    if (wish.parent == ShardId{} && !wish.names.empty())
+        wishes_.back().what.parent = broker::owner_of(directory_->owners, wish.names.front());
     for (auto& name : wishes_.back().what.names) name = broker::owned_name(name.space, name.name);
     is_due_ = true;
 }

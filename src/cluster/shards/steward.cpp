@@ -22,6 +22,8 @@ constexpr std::chrono::seconds newcomer_silence_max{60};
 /// A new incarnation reports for this long before the old one is dropped. Its file of keys is
 /// declared by then, so no key goes with the old one.
 constexpr std::chrono::seconds successor_overlap{3};
+/// Disk space comes back some time after a trim, and the load takes a while to settle.
+constexpr std::chrono::seconds rest_after_split{60};
 
 const HeardReport* recent_report(const Reports& reports, NodeId node, Steady now) {
     const auto heard = reports.find(node);
@@ -578,6 +580,42 @@ tl::expected<ChangeLayout, broker::Refusal> plan_shard(const broker::DirectoryCo
     }
     std::ranges::sort(entry.founders);
     return step;
+}
+
+unsigned disk_percent_of(const broker::DirectoryCopy& directory, const Reports& reports,
+                         ShardId shard, Steady now) {
+    std::uint64_t most = 0;
+    for (const auto* row : counted_replicas(directory.head, shard)) {
+        const auto* heard = recent_report(reports, row->node, now);
+        if (!heard || heard->report.disk_bytes == 0) continue;
+        most = std::max(most, heard->report.used_bytes * 100 / heard->report.disk_bytes);
+    }
+    return static_cast<unsigned>(std::min<std::uint64_t>(most, 100));
+}
+
+std::optional<ShardId> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
+                                    Steady now) {
+    const auto& settings = directory.head.layout.settings;
+    if (settings.replicas == 0) return std::nullopt;
+    if (std::ssize(ready_spares(directory, reports, now)) <= settings.replicas) return std::nullopt;
+    std::optional<ShardId> due;
+    unsigned fullest = 0;
+    for (const auto& [shard, report] : leader_reports(directory, reports, now)) {
+        const auto* leader = recent_report(reports, report->leader, now);
+        if (!leader || !report->can_split || !are_members_in_sync(*report)) continue;
+        if (leader->trimmed_since && now - *leader->trimmed_since < rest_after_split) continue;
+        if (is_healing(directory, shard)) continue;
+        if (objection_to_split(directory, reports, broker::PlanShard{shard}, now)) continue;
+        const auto disk = disk_percent_of(directory, reports, shard, now);
+        const bool is_full = settings.split_at_disk > 0 && disk >= settings.split_at_disk;
+        const bool is_busy =
+            settings.split_at_load > 0 && leader->busy_since &&
+            now - *leader->busy_since >= std::chrono::seconds{settings.split_load_for};
+        if ((!is_full && !is_busy) || (due && disk <= fullest)) continue;
+        due = shard;
+        fullest = disk;
+    }
+    return due;
 }
 
 }  // namespace cmq::cluster

@@ -50,7 +50,12 @@ tl::expected<broker::ChangeLayout, broker::Refusal> plan_shard(
     const broker::DirectoryCopy& directory, const Reports& reports, const broker::PlanShard& wish,
     Steady now);
 
-/// The shard that should split by itself now, if that leaves a spare.
+/// Returns how full the disk of the shard's fullest replica is; 0 if none has reported recently.
+unsigned disk_percent_of(const broker::DirectoryCopy& directory, const Reports& reports,
+                         ShardId shard, Steady now);
+
+/// Returns the shard that should split by itself now, if that leaves a spare; of several, the one
+/// with the fullest disk.
 std::optional<ShardId> due_to_split(const broker::DirectoryCopy& directory, const Reports& reports,
                                     Steady now);
 

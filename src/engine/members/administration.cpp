@@ -282,6 +282,7 @@ broker::ClusterView Administration::cluster_view() const {
     view.term = status.term.value;
     view.commit = status.commit.value;
     view.format = group_.formats.in_force();
+    view.settings = group_.state.shard().layout().settings;
     return view;
 }
 

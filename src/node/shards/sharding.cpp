@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "cluster/join/join.h"
+#include "cluster/shards/overview.h"
 #include "engine/members/posts.h"
 #include "node/shards/directory_file.h"
 
@@ -14,6 +15,7 @@ namespace {
 
 constexpr std::chrono::seconds shard_call_timeout{2};
 constexpr std::chrono::seconds disk_measurement_interval{5};
+constexpr std::chrono::milliseconds overview_interval{500};
 constexpr std::chrono::milliseconds replicas_retry_pause{100};
 
 bool copy_lists(const cluster::SharedDirectory& copy, NodeId node) {
@@ -132,11 +134,41 @@ bool Sharding::hear(NodeId from, std::string_view request, const cluster::Respon
 }
 
 bool Sharding::serve(const engine::ClusterRequest& request, const engine::Continuation& done) {
+    if (std::holds_alternative<broker::DescribeCluster>(request)) {
+        describe(done);
+        return true;
+    }
     const auto* wish = std::get_if<broker::PlanShard>(&request);
     if (!wish) return false;
     if (!post([this, what = *wish, done] { agent_->plan(what, done); }))
         done({tl::unexpected(broker::Refusal{broker::Reason::stopping, {}}), {}});
     return true;
+}
+
+/// The engine knows the first shard's members, and the agent what all others have reported.
+void Sharding::describe(const engine::Continuation& done) {
+    const auto complete = [this, done](const broker::Answer& answer) {
+        if (!answer.outcome) return done(answer);
+        const auto first = std::get<broker::ClusterView>(*answer.outcome);
+        if (first.settings.replicas == 0) return done(answer);
+        const auto merge = [this, done, first] {
+            if (local_.label.shard > broker::first_shard) return done({broker::Reply{first}, {}});
+            const auto copy = local_.directory ? local_.directory : agent_->directory();
+            auto view =
+                copy ? cluster::overview_of(*copy, agent_->reports(), now(), &first) : first;
+            done({broker::Reply{std::move(view)}, {}});
+        };
+        if (!post(merge)) done(answer);
+    };
+    (void)ports_->engine.submit(engine::ClusterRequest{broker::DescribeCluster{}}, complete);
+}
+
+void Sharding::survey(const engine::Continuation& done) {
+    const auto ask_all = [this, done, copy = directory()] {
+        cluster::Surroundings& surroundings = *this;
+        cluster::survey_cluster(surroundings, copy, done);
+    };
+    if (!post(ask_all)) done({tl::unexpected(broker::Refusal{broker::Reason::stopping, {}}), {}});
 }
 
 void Sharding::look(std::function<void(const cluster::ShardAgent&)> see) {
@@ -175,6 +207,13 @@ void Sharding::publish() {
     const auto& copy = agent_->directory();
     if (!copy) return;
     const auto own = engine::post_of(copy->head.layout, options_.self);
+    if (now() >= next_overview_) {
+        next_overview_ = now() + overview_interval;
+        const auto& reports = agent_->reports();
+        ports_->on_overview(own.shard, reports.empty()
+                                           ? broker::ClusterView{}
+                                           : cluster::overview_of(*copy, reports, now()));
+    }
     const auto contact = agent_->contact();
     const bool is_replica = own.duty == broker::Duty::replica;
     const bool is_member = local_.label.shard == own.shard;

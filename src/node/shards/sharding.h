@@ -43,6 +43,8 @@ public:
         cluster::Links& links;
         Keys& keys;
         std::function<void(const broker::DirectoryView&)> on_nodes;
+        /// Gets the node's shard (0: none) and, on the first shard's leader, the overview.
+        std::function<void(ShardId, broker::ClusterView)> on_overview;
         /// This node is released, and the directory lists its next incarnation. Called each second.
         std::function<void(NodeId)> go_on_as;
     };
@@ -61,6 +63,8 @@ public:
     bool hear(NodeId from, std::string_view request, const cluster::Responder& reply);
     /// Takes a request, and returns true, if the agent answers it instead of the engine.
     bool serve(const engine::ClusterRequest& request, const engine::Continuation& done);
+    /// Answers with the status of the cluster without the first shard's leader. Needs a copy.
+    void survey(const engine::Continuation& done);
 
     /// Calls `see` on the agent's thread; not at all once the node stops.
     void look(std::function<void(const cluster::ShardAgent&)> see);
@@ -110,6 +114,7 @@ private:
     bool should_set_replicas() const;
     void set_replicas();
     void publish();
+    void describe(const engine::Continuation& done);
     void end_waits();
 
     const Options options_;
@@ -124,6 +129,7 @@ private:
     std::unique_ptr<cluster::ShardAgent> agent_;
     std::vector<Waiter> waiters_;
     Steady next_measurement_{};
+    Steady next_overview_{};
     Steady next_proposal_{};  // of the number of replicas; max: one is under way
 
     mutable std::mutex mutex_;

@@ -1,0 +1,321 @@
+// `cmq cluster set`, `add-shard` and `split` make a cluster grow by shards.
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "base/text.h"
+#include "cli/print.h"
+#include "cli/shard_table.h"
+#include "client/client.h"
+#include "cmd/commands.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::chrono::milliseconds growth_poll{200};
+constexpr auto replicas_unset =
+    "every node holds a copy of all messages; first run: cmq cluster set --replicas 3";
+
+Result<std::int64_t> parse_scale_value(const broker::ScaleRow& row, const std::string& text) {
+    using Unit = broker::ScaleRow::Unit;
+    std::int64_t number = 0;
+    if (row.unit == Unit::seconds) {
+        number = CMQ_TRY(config::parse_seconds(text)).count();
+    } else {
+        const auto whole =
+            row.unit == Unit::bytes ? config::parse_size(text) : config::parse_whole(text);
+        if (!whole) return tl::unexpected(whole.error());
+        number = number_in(Size{*whole});
+    }
+    if (number < row.least || number > row.most)
+        return fail(Code::invalid, text + " is not within " + row.limits);
+    return number;
+}
+
+struct ClusterSet final : Command {
+    ClusterSet()
+        : Command("cluster set", "Set the number of replicas, and when to heal and split") {}
+    broker::SetScale scale;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Until --replicas is set, every node holds a copy of all messages. Afterwards each "
+            "shard has that many nodes, and all others are spares, which replace lost nodes and "
+            "form new shards. Surplus nodes erase their data and become spares. The number can be "
+            "changed later, but not unset.");
+        arguments.about(
+            "Options that are not given keep their values. The command prints all settings; "
+            "without an option it changes nothing. It needs an operator's key.");
+        for (const auto& row : broker::scale_rows) describe_row(arguments, row);
+        arguments.output({Format::table, Format::plain, Format::json}, keys_of(scale_record({})));
+        arguments.connects();
+        arguments.example("cmq cluster set --replicas 3", "keep three copies, and use spares");
+        arguments.example("cmq cluster set --heal-after 5m --split-at-disk 50",
+                          "replace lost nodes sooner, and split earlier");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        auto settings = CMQ_TRY(client.admin().cluster()).settings;
+        bool is_change = false;
+        for (const auto& row : broker::scale_rows) {
+            const auto& given = scale.*row.change;
+            if (!given) continue;
+            settings.*row.value = *given;
+            is_change = true;
+        }
+        if (is_change && settings.replicas == 0) return fail(Code::invalid, replicas_unset);
+        if (is_change) CMQ_TRY(client.admin().set_scale(scale));
+        print(context.out, scale_record(settings), form);
+        return {};
+    }
+
+private:
+    void describe_row(Arguments& arguments, const broker::ScaleRow& row) {
+        using Unit = broker::ScaleRow::Unit;
+        auto& value = scale.*row.change;
+        auto& option =
+            arguments.option(row.option, value, std::string(row.help) + ", " + row.limits);
+        option.placeholder(row.unit == Unit::seconds ? "DURATION"
+                           : row.unit == Unit::bytes ? "SIZE"
+                                                     : "N");
+        option.assign = [&value, &row](const std::string& text) -> Status {
+            value = CMQ_TRY(parse_scale_value(row, text));
+            return {};
+        };
+        if (row.change == &broker::SetScale::replicas) option.one_of({"3", "5"});
+    }
+};
+
+const client::ClusterShard* shard_numbered(const client::ClusterDetails& cluster,
+                                           std::uint64_t number) {
+    const auto found = std::ranges::find(cluster.shards, number, &client::ClusterShard::id);
+    return found == cluster.shards.end() ? nullptr : &*found;
+}
+
+/// Whether the shard serves, and both sides of its split have deleted what they do not own.
+bool has_grown(const client::ClusterDetails& cluster, const client::ClusterShard& shard) {
+    if (shard.stage != "live" || shard.leader == "0") return false;
+    const auto* parent = shard_numbered(cluster, shard.parent);
+    return !parent ||
+           (shard.split != "finished" && parent->leader != "0" && parent->split != "finished");
+}
+
+/// Returns how much of the parent the slowest of the planned nodes has, in percent.
+std::uint64_t least_copied(const client::ClusterDetails& cluster, std::uint64_t shard) {
+    constexpr std::string_view prefix = "state ";
+    std::uint64_t least = 100;
+    for (const auto& node : cluster.nodes) {
+        if (node.shard != shard) continue;
+        const std::string_view text = node.progress;
+        const auto digits = text.starts_with(prefix) && text.ends_with('%')
+                                ? text.substr(prefix.size(), text.size() - prefix.size() - 1)
+                                : std::string_view();
+        least = std::min(least, parse_digits(digits).value_or(0));
+    }
+    return least;
+}
+
+void show_growth(Progress& progress, const client::ClusterDetails& cluster,
+                 const client::ClusterShard& shard, std::uint64_t bytes_to_copy) {
+    const auto* parent = shard_numbered(cluster, shard.parent);
+    const auto name = "shard " + std::to_string(shard.id);
+    if (!parent) return progress.say_news("waiting for " + name + " to elect a leader");
+    if (shard.stage == "live")
+        return progress.say_news(name + " serves; each side deletes what it does not own");
+    const auto down = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& node) {
+        return node.state == "down" && node.duty != "released" &&
+               (node.shard == shard.id || node.shard == parent->id);
+    });
+    progress.say_news(down == cluster.nodes.end()
+                          ? "copying shard " + std::to_string(parent->id) + " to the nodes of " +
+                                name
+                          : "waiting for node " + std::to_string(down->number) + ", which is down");
+    const auto percent = least_copied(cluster, shard.id);
+    progress.show((bytes_to_copy / 100 * percent) >> 20, share_of(percent, 100),
+                  std::to_string(percent) + '%');
+}
+
+/// The cluster does the work. A leader that changes meanwhile does not end the wait.
+Status await_growth(Context& context, client::Client& client, const client::PlannedShard& plan) {
+    Progress progress(context.err, context.progress(), "MiB copied");
+    const auto name = "shard " + std::to_string(plan.shard);
+    for (;; std::this_thread::sleep_for(growth_poll)) {
+        const auto cluster = client.admin().cluster();
+        if (!cluster) {
+            const auto code = cluster.error().code;
+            if (code != Code::unavailable && code != Code::throttled &&
+                code != Code::unknown_outcome)
+                return fail(code, cluster.error().message + "; the cluster goes on making " + name +
+                                      ", see: cmq cluster status");
+            progress.say_news(cluster.error().message);
+            continue;
+        }
+        const auto* shard = shard_numbered(*cluster, plan.shard);
+        if (!shard) continue;
+        if (shard->stage == "abandoned")
+            return fail(Code::unavailable,
+                        name + " was given up, and no queue has moved; see: cmq doctor");
+        if (has_grown(*cluster, *shard)) return {};
+        show_growth(progress, *cluster, *shard, plan.bytes_to_copy);
+    }
+}
+
+const std::vector<Column> departure_columns{{"kind", "KIND"},
+                                            {"namespace", "NAMESPACE"},
+                                            {"name", "NAME"},
+                                            {"bytes", "BYTES"},
+                                            {"recent_messages", "RECENT MESSAGES"}};
+
+nlohmann::ordered_json plan_json(const client::PlannedShard& plan, bool is_dry_run) {
+    auto departing = nlohmann::ordered_json::array();
+    for (const auto& one : plan.departing)
+        departing.push_back({{"kind", one.kind},
+                             {"namespace", one.namespace_id},
+                             {"name", one.name.empty() ? nlohmann::ordered_json()
+                                                       : nlohmann::ordered_json(one.name)},
+                             {"bytes", one.stored_bytes},
+                             {"recent_messages", one.recent_messages}});
+    return {{"version", output_version}, {"shard", plan.shard},
+            {"nodes", plan.nodes},       {"dry_run", is_dry_run},
+            {"departing", departing},    {"bytes_to_copy", plan.bytes_to_copy}};
+}
+
+void print_growth(std::ostream& out, const client::PlannedShard& plan, bool is_dry_run,
+                  const Form& form) {
+    if (form.format == Format::json || form.format == Format::pattern)
+        return print(out, plan_json(plan, is_dry_run), form);
+    std::vector<std::string> numbers;
+    numbers.reserve(plan.nodes.size());
+    for (const auto& node : plan.nodes)
+        numbers.push_back(
+            std::to_string(broker::number_of(NodeId{parse_digits(node).value_or(0)})));
+    out << (is_dry_run ? "would create shard " : "created shard ") << plan.shard << " on nodes "
+        << joined(numbers, ", ") << '\n';
+    if (is_dry_run && plan.bytes_to_copy > 0)
+        out << "each would copy " << counted(plan.bytes_to_copy, "byte") << '\n';
+    if (plan.departing.empty()) return;
+    Table table{"departing", departure_columns, {}, departure_columns.size()};
+    for (const auto& one : plan.departing)
+        table.rows.push_back(
+            {one.kind, one.namespace_id, or_none(one.name), one.stored_bytes, one.recent_messages});
+    print(out, table, form);
+}
+
+void describe_growth(Arguments& arguments, bool& is_dry_run) {
+    arguments.flag("--dry-run", is_dry_run, "show what would happen, and change nothing");
+    arguments.output({Format::table, Format::plain, Format::json}, keys_of(plan_json({}, false)));
+    arguments.connects();
+}
+
+Status grow(Context& context, client::Client& client, const client::Admin::ShardWish& wish) {
+    const auto form = CMQ_TRY(context.form());
+    const auto plan = CMQ_TRY(client.admin().plan_shard(wish));
+    if (!wish.is_dry_run) CMQ_TRY(await_growth(context, client, plan));
+    print_growth(context.out, plan, wish.is_dry_run, form);
+    return {};
+}
+
+struct ClusterAddShard final : Command {
+    ClusterAddShard() : Command("cluster add-shard", "Form an empty shard from spare nodes") {}
+    client::Admin::ShardWish wish;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "New namespaces go to the shard that has the fewest; existing queues stay where they "
+            "are. To move some of those, use `cmq cluster split`. The command needs as many spares "
+            "as a shard has replicas, and returns when the new shard has a leader.");
+        describe_growth(arguments, wish.is_dry_run);
+        arguments.example("cmq cluster add-shard", "then: cmq namespace create shop");
+    }
+
+    Status run(Context& context) override {
+        auto client = CMQ_TRY(context.connect());
+        if (CMQ_TRY(client.admin().cluster()).settings.replicas == 0)
+            return fail(Code::exists, replicas_unset);
+        return grow(context, client, wish);
+    }
+};
+
+struct ClusterSplit final : Command {
+    ClusterSplit() : Command("cluster split", "Move part of a shard to spare nodes") {}
+    std::optional<std::int64_t> shard;
+    std::vector<std::string> namespaces, queues, topics;
+    bool is_dry_run = false;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Spares copy the shard while it keeps serving, and then take over some of its queues "
+            "and topics as a new shard. Requests for those pause briefly; receipt handles, order "
+            "and deduplication survive. Unless you name what moves, the shard chooses about half "
+            "of its load, and keeps linked queues and topics together.");
+        arguments.about(
+            "The command returns when both shards have deleted what they do not own. If it is "
+            "interrupted, the split goes on: see `cmq cluster status`. It needs as many spares as "
+            "a shard has replicas, and an operator's key.");
+        arguments.optional("shard", shard,
+                           "shard to split; by default the owner of what you name, or else the "
+                           "shard that stores the most");
+        arguments.option("--namespace", namespaces, "move this namespace; repeatable")
+            .placeholder("NAMESPACE")
+            .offers(Offer::name_space);
+        arguments
+            .option("--queue", queues,
+                    "move this queue of your key's namespace, or NAMESPACE/QUEUE; repeatable")
+            .placeholder("QUEUE")
+            .offers(Offer::queue);
+        arguments
+            .option("--topic", topics,
+                    "move this topic with its subscriptions, or NAMESPACE/TOPIC; repeatable")
+            .placeholder("TOPIC");
+        describe_growth(arguments, is_dry_run);
+        arguments.example("cmq cluster split --dry-run", "show what would move, and where");
+        arguments.example("cmq cluster split --queue orders", "give orders a shard of its own");
+    }
+
+    Status run(Context& context) override {
+        if (shard == 0) return fail(Code::invalid, "shards are numbered from 1");
+        auto client = CMQ_TRY(context.connect());
+        const auto cluster = CMQ_TRY(client.admin().cluster());
+        if (cluster.shards.empty()) return fail(Code::exists, replicas_unset);
+        client::Admin::ShardWish wish;
+        wish.is_dry_run = is_dry_run;
+        for (const auto& space : namespaces)
+            wish.namespaces.push_back(CMQ_TRY(number_of_namespace(client, space)));
+        for (const auto& queue : queues) wish.queues.push_back(CMQ_TRY(numbered(client, queue)));
+        for (const auto& topic : topics) wish.topics.push_back(CMQ_TRY(numbered(client, topic)));
+        wish.parent = static_cast<std::uint64_t>(shard.value_or(0));
+        if (!shard && namespaces.empty() && queues.empty() && topics.empty())
+            wish.parent =
+                std::ranges::max_element(cluster.shards, {}, &client::ClusterShard::stored_bytes)
+                    ->id;
+        return grow(context, client, wish);
+    }
+
+private:
+    static Result<std::string> number_of_namespace(client::Client& client,
+                                                   const std::string& space) {
+        const auto view = client.tenants().name_space(space);
+        if (view) return std::to_string(view->number.value);
+        return fail(view.error().code, in_quotes(space) + ": " + view.error().message);
+    }
+
+    /// Replaces the name in front of a slash by the namespace's number.
+    static Result<std::string> numbered(client::Client& client, const std::string& name) {
+        const auto slash = name.find('/');
+        if (slash == name.npos) return name;
+        return CMQ_TRY(number_of_namespace(client, name.substr(0, slash))) + name.substr(slash);
+    }
+};
+
+}  // namespace
+
+MadeCommand make_cluster_set() { return std::make_unique<ClusterSet>(); }
+MadeCommand make_cluster_add_shard() { return std::make_unique<ClusterAddShard>(); }
+MadeCommand make_cluster_split() { return std::make_unique<ClusterSplit>(); }
+
+}  // namespace cmq::cmd
