@@ -128,12 +128,13 @@ struct TwoShards {
     explicit TwoShards(const std::vector<std::string>& known = {"b", "c", "f", "j"})
         : routes(spare) {
         routes.know(two_shards(known));
-        for (char name = 'a'; name <= 'j'; ++name) {
+        std::uint64_t number = 0;
+        for (const char name : std::string_view("abcdefghij")) {
             const bool is_departed = std::string_view("bcfj").find(name) != std::string_view::npos;
             auto& view = queues[is_departed ? second_shard : broker::first_shard].emplace_back();
-            view.id = {static_cast<std::uint64_t>(name)};
+            view.id = {++number};
             view.name = std::string(1, name);
-            view.created = stamp_of(name);
+            view.created = stamp_of(static_cast<std::int64_t>(number));
         }
     }
 
@@ -409,7 +410,7 @@ TEST_SUITE("unit/cluster") {
         CHECK(sources.total == 4);
         const auto views =
             shards.get<broker::Described>(broker::Describe{broker::Kind::queue, {}, {}, {"a"}});
-        CHECK(names_in(views.queues.at(0).sources) == "bcj");  // This shard 1 leaves out its own.
+        CHECK(names_in(views.queues.at(0).sources) == "bcj");  // The fake views have none.
     }
 
     SCENARIO("a link to a queue of another shard is checked first") {
