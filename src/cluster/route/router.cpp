@@ -39,6 +39,14 @@ bool is_about_tenants(const broker::Question& question) {
            std::holds_alternative<broker::ListAudit>(question);
 }
 
+/// Whether `answer` comes from an engine that began to lead while it held `request`, which changed
+/// nothing there and is for Router::Options::on_cluster.
+bool is_provisional(const engine::ClusterRequest& request, const broker::Answer& answer) {
+    if (std::holds_alternative<broker::DescribeCluster>(request)) return answer.outcome.has_value();
+    return std::holds_alternative<broker::PlanShard>(request) &&
+           reason_of(answer) == broker::Reason::no_spares;
+}
+
 /// What only a leader proposes: no other node may ask for it.
 bool is_internal(const Call& call) {
     const auto* command = std::get_if<broker::Command>(&call.what);
@@ -238,8 +246,15 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
         return submit(errand, request_of(*call), tried, std::move(done));
     }
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
-        if (options_.on_cluster && engine_.leads() && options_.on_cluster(*request, done)) return;
-        engine_.submit(*request, std::move(done), tried, errand.get());
+        const auto is_taken = [this, request, done] {
+            return options_.on_cluster && options_.on_cluster(*request, done);
+        };
+        const bool leads = engine_.leads();
+        if (leads && is_taken()) return;
+        const auto heard = [leads, request, is_taken, done](const broker::Answer& answer) {
+            if (leads || !is_provisional(*request, answer) || !is_taken()) done(answer);
+        };
+        engine_.submit(*request, heard, tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
         engine::Look look{*query, errand};
         look.query.key = call->key;
