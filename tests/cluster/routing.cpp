@@ -107,8 +107,8 @@ void check_trace(const ThroughSpare& spare, const std::string& id) {
     REQUIRE(spare.ask("ReceiveMessage", {{"queueName", "traced"}})["msgId"] == id);
     spare.cluster.nodes().await("the events of both shards", [&] {
         const auto shown = spare.cluster.cmq_at(spare.node(), {"trace", id}).out;
-        const auto received = shown.find("received");
-        return received != std::string::npos && shown.find("sent") < received;
+        const auto received = shown.find("receive");
+        return received != std::string::npos && shown.find("send") < received;
     });
 }
 
