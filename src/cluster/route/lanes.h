@@ -46,7 +46,7 @@ public:
         std::uint32_t name = 0;
         Key lane() const { return {connection, name}; }
     };
-    /// Returns who leads the shard of a command, as far as this node knows; 0: nobody.
+    /// Returns the leader of a command's shard, as far as this node knows; 0: none.
     using LeaderFor = std::function<raft::NodeId(const Errand&)>;
     struct Turn {
         Shared errand;

@@ -39,7 +39,7 @@ public:
     std::vector<ShardId> live_shards() const;
     /// Returns Lanes::Key::name for a command.
     std::uint32_t lane_of(const Call& call) const;
-    /// Returns who leads the call's shard as far as known; 0: nobody. `own_leader` leads this
+    /// Returns the leader of the call's shard as far as known; 0: none. `own_leader` leads this
     /// node's shard.
     NodeId leader_for(const Call& call, NodeId own_leader) const;
 
