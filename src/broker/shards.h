@@ -76,6 +76,7 @@ struct ShardLayout {
     std::map<NodeId, NodePost> posts{};
     std::map<ShardId, ShardEntry> shards{};  // the first has no entry until it is repaired
     std::vector<Namespace> closing{};        // to be deleted: nothing can be created in them
+    ShardId reserved{};  // no new shard gets a number up to this: a repair may have lost its entry
     friend bool operator==(const ShardLayout&, const ShardLayout&) = default;
 };
 
@@ -244,6 +245,7 @@ struct BeginEpoch {
 };
 
 /// Merges what the others own. An undecided split counts as finished if `owners` has its child.
+/// The first shard also skips the numbers of nodes and shards that lost entries may have given out.
 struct EndRecovery {
     Owners owners{};
     Traits traits() const { return leader_traits(); }

@@ -114,7 +114,7 @@ auto members(MaybeConst<ScaleSettings> auto& v) {
                     v.split_load_for, v.copy_rate);
 }
 auto members(MaybeConst<ShardLayout> auto& v) {
-    return std::tie(v.settings, v.posts, v.shards, v.closing);
+    return std::tie(v.settings, v.posts, v.shards, v.closing, v.reserved);
 }
 auto members(MaybeConst<DirectoryHead> auto& v) {
     return std::tie(v.version, v.format, v.secret, v.nodes, v.next_node_number, v.layout,

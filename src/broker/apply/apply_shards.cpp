@@ -136,6 +136,17 @@ void forget_parent(Core& core) {
     core.shards.closers.clear();
 }
 
+/// Lost entries may have admitted nodes and planned shards that nobody has heard of yet.
+void resume_directory(Core& core, LogIndex index) {
+    constexpr std::uint64_t shards_skipped = 4;
+    auto& directory = core.directory;
+    if (directory.is_founded()) directory.skip_to(number_of(directory.next_number()) + nodes_max);
+    auto& layout = core.shards.edit_layout();
+    const auto last = layout.shards.empty() ? first_shard : layout.shards.rbegin()->first;
+    layout.reserved = ShardId{std::max(last, layout.reserved).value + shards_skipped};
+    core.tenants.set_as_of(core.shards.version_at(index));
+}
+
 }  // namespace
 
 std::optional<Refusal> objection_to(const Core& core, const Command& command) {
@@ -280,7 +291,7 @@ Outcome on(Core& core, const Context& context, const EndRecovery& command) {
         split->stage = given.empty() ? SplitStage::cancelled : SplitStage::finished;
         if (!given.empty()) split->names = std::move(given);
     }
-    if (shards.is_first()) core.tenants.set_as_of(shards.version_at(context.index));
+    if (shards.is_first() && shards.is_scaled()) resume_directory(core, context.index);
     mark_foreign(core);
     // Whole splits may have been lost, and no TrimShard will come for those.
     if (!own.split || own.split->stage != SplitStage::finished) trim_foreign(core, context.now);

@@ -559,7 +559,9 @@ tl::expected<ChangeLayout, broker::Refusal> plan_shard(const broker::DirectoryCo
     if (wish.parent != ShardId{})
         if (auto objection = objection_to_split(directory, reports, wish, now))
             return tl::unexpected(*std::move(objection));
-    const auto last = layout.shards.empty() ? broker::first_shard : layout.shards.rbegin()->first;
+    const auto last =
+        std::max(layout.reserved,
+                 layout.shards.empty() ? broker::first_shard : layout.shards.rbegin()->first);
     if (last >= broker::shard_max)
         return refuse(broker::Reason::cannot_split, "all shard numbers are used up");
     auto spares = ready_spares(directory, reports, now);

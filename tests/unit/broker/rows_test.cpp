@@ -79,13 +79,13 @@ STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
        &Subscription::delivered, &Subscription::dead_lettered);
 STORED(OfBacklog, "catalog/backlog.h", "bytes_", &Backlog::sections_);
 STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition::used);
-STORED(OfSchedule, "catalog/schedules.h", "", &Schedule::view);
+STORED(OfSchedule, "catalog/schedules.h", "is_foreign", &Schedule::view);
 STORED(OfTenantRow, "tenants/row_table.h", "", &RowTable<KeyRow>::Item::value);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
        &Timeline::is_still_);
-// The state's own row also has `format`, `group` and parts of `store`; its test sets those.
+// The state's own row also has `format`, the group and parts of `store`; its test sets those.
 STORED(OfCore, "apply/core.h",
-       "format group store newest rows directory topics streams schedules due_budget queues names "
+       "format shards store newest rows directory topics streams schedules due_budget queues names "
        "tenants queues_of dead_letter_sources due woken dead_letters tracing audit_log",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
@@ -249,7 +249,9 @@ TEST_SUITE("unit/broker") {
         check_row<OfQueue>(
             [](Queue& queue) {
                 queue.due.attend = queue.due.listed = never;
-                queue.due.woken = false;
+                queue.due.woken = queue.due.is_foreign = false;
+                queue.due.arrivals = {};
+                queue.due.clearing_bytes = 0;
             },
             some_key, totals);
         check_row<OfChunk>(
@@ -328,6 +330,13 @@ TEST_SUITE("unit/broker") {
         check_tenant_row<KeyRow>();
         check_tenant_row<DeletedKey>();
         check_tenant_row<KeyFile>();
+    }
+
+    TEST_CASE("every field about shards survives a restart") {
+        check_tenant_row<ShardRow>();
+        check_tenant_row<OwnerRow>();
+        check_tenant_row<ShardLayout>();
+        check_tenant_row<DirectoryChange>();
     }
 
     TEST_CASE("every count of live messages survives a restart") {

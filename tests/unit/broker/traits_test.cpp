@@ -104,6 +104,9 @@ TEST_SUITE("unit/broker") {
         CHECK(since(14) == places_of<CreateNamespace, SetNamespace, DeleteNamespace, CreateKey,
                                      SetKey, RotateKey, DeleteKey, DeclareKeys, SetAuditRetention,
                                      RecordCall, AdvanceRotation, Reseal>());
+        CHECK(since(15) == places_of<SetScale, ChangeLayout, AdoptDirectory, BeginSplit,
+                                     DecideSplit, BecomeShard, TrimShard, BeginEpoch, EndRecovery,
+                                     PauseShard, DeliverOutbox, ConfirmOutbox>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -136,14 +139,16 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<SetSubscription>([](auto& c) { c.content = Content::envelope; }) == 9);
         CHECK(version_with<SetSubscription>([](auto& c) { c.content = Content::scf; }) == 11);
         CHECK(version_with<RunSchedule>([](auto& c) { c.failure = ""; }) == 11);
+        CHECK(version_with<AddNode>([](auto& c) { c.copies = first_shard; }) == 15);
+        CHECK(version_with<CreateNamespace>([](auto& c) { c.home = first_shard; }) == 15);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
         CHECK(having(&Traits::repetition, Repetition::harmless) ==
-              places_of<Receive, DeclareKeys>());
+              places_of<Receive, DeclareKeys, DeliverOutbox>());
         CHECK(having(&Traits::repetition, Repetition::no_effect) ==
               places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions,
-                        AdvanceRotation, Reseal>());
+                        AdvanceRotation, Reseal, PauseShard>());
         CHECK(Send{"q", 0, "id", {}}.traits().repetition == Repetition::no_effect);
         CHECK(Publish{"t", "id", {}, {}}.traits().repetition == Repetition::no_effect);
     }
@@ -151,7 +156,9 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("traits: what a leader proposes by itself is internal") {
         CHECK(having(&Traits::issuer, Issuer::internal) ==
               places_of<FoundCluster, Tick, AddNode, SetNode, DropNode, RaiseFormat, SetTime,
-                        Settle, RunSchedule, SkipNumbers, RepairQueryLimits>());
+                        Settle, RunSchedule, SkipNumbers, RepairQueryLimits, ChangeLayout,
+                        AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
+                        EndRecovery, ConfirmOutbox>());
     }
 
     TEST_CASE("traits: messages are charged to their queue or topic, and making room is free") {
@@ -160,7 +167,8 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::cost, Cost::receive) == places_of<Receive>());
         CHECK(having(&Traits::cost, Cost::free) ==
               places_of<DeleteMessages, DeleteSelected, ChangeVisibility, Unreceive,
-                        EndTransactions, DeclareKeys, RecordCall, AdvanceRotation, Reseal>());
+                        EndTransactions, DeclareKeys, RecordCall, AdvanceRotation, Reseal,
+                        PauseShard, DeliverOutbox>());
         CHECK(Send{"q", 0, "id", {}}.traits().target == "q");
         CHECK(Receive{"q"}.traits().target == "q");
         CHECK(Publish{"t", "id", {}, {}}.traits().target == "t");
@@ -171,7 +179,8 @@ TEST_SUITE("unit/broker") {
               places_of<Send, Publish, EndTransactions, RunSchedule>());
         CHECK(having(&Traits::effect, Effect::empties) == places_of<ClearQueue, DeleteQueue>());
         CHECK(having(&Traits::effect, Effect::uses_ids) ==
-              places_of<MoveMessages, RedriveSelected, SkipNumbers>());
+              places_of<MoveMessages, RedriveSelected, SkipNumbers, BecomeShard, DeliverOutbox,
+                        ConfirmOutbox>());
         CHECK(having(&Traits::effect, Effect::may_use_ids) == places_of<Tick>());
         CHECK(ClearQueue{"q"}.traits().target == "q");
         CHECK(DeleteQueue{"q"}.traits().target == "q");

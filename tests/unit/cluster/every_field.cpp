@@ -37,6 +37,7 @@ void constrain(broker::Send& send) {
     if (send.stream.source.empty()) send.stream.positions.clear();
 }
 void constrain(broker::Publish& publish) { publish.block = {}; }
+void constrain(broker::DeliverOutbox& delivery) { delivery.block = {}; }  // decoding checks it
 void constrain(broker::Receive& receive) {
     if (!receive.sqs_rules) receive.attempt = 0;
 }
