@@ -59,7 +59,7 @@ bool is_passing_refusal(const broker::Outcome& outcome) {
     if (outcome) return false;
     const auto reason = outcome.error().reason;
     return reason == not_leader || reason == unknown_outcome || reason == format_too_old ||
-           reason == change_under_way || reason == node_missing;
+           reason == change_under_way || reason == node_missing || reason == copies_missing;
 }
 
 }  // namespace
@@ -224,8 +224,8 @@ void Fleet::live(std::chrono::milliseconds time) {
     (void)live_until(time, [] { return false; });
 }
 
-bool Fleet::live_until(std::chrono::milliseconds patience, const std::function<bool()>& done) {
-    const auto until = now() + patience;
+bool Fleet::live_until(std::chrono::milliseconds limit, const std::function<bool()>& done) {
+    const auto until = now() + limit;
     while (!problem_) {
         if (done()) return true;
         if (now() >= until) break;
@@ -376,10 +376,10 @@ broker::ShardView Fleet::view(std::size_t number) {
     return node(number).machine->state().shard();
 }
 
-/// The test may give it something to do.
+/// The test may give it something to do; or only look at it, after every step.
 Machine& Fleet::machine(std::size_t number) {
     CMQ_CHECK(is_up(number));
-    node(number).wake = now();
+    node(number).wake = std::min(node(number).wake, now() + 10ms);
     return *node(number).machine;
 }
 

@@ -42,8 +42,8 @@ public:
 
     // Time. It stands still once there is a problem.
     void live(std::chrono::milliseconds time);
-    /// Until `done`, which is asked after each step; false: not within `patience`.
-    bool live_until(std::chrono::milliseconds patience, const std::function<bool()>& done);
+    /// Until `done`, which is asked after each step; false: not within `limit`.
+    bool live_until(std::chrono::milliseconds limit, const std::function<bool()>& done);
     /// `hook` runs after each step, and may strike; it must not let time pass. Null: none.
     void on_step(std::function<void()> hook) { hook_ = std::move(hook); }
     Steady now() const { return clock_.ticks; }

@@ -107,8 +107,8 @@ bool Fleet::is_settled() {
         if ((its.duty != broker::Duty::spare && its.duty != broker::Duty::replica) ||
             its.relieves != NodeId{})
             return false;
-        const auto& kept = node(number).kept;
-        if (is_up(number) && (!kept || kept->head.version < head.version)) return false;
+        const auto& copy = node(number).kept;
+        if (is_up(number) && (!copy || copy->head.version < head.version)) return false;
     }
     const auto is_known = [&](const auto& each) {
         return !each->up() || head.nodes.empty() || each->kept != nullptr;

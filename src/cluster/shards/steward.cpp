@@ -106,13 +106,20 @@ bool is_silent_for(const broker::ShardReport& report, NodeId node, std::chrono::
     return member != nullptr && std::chrono::milliseconds{member->silent_ms} >= time;
 }
 
+bool are_members_in_sync(const broker::ShardReport& report) {
+    return std::ranges::all_of(report.members, [](const broker::ReplicaReport& member) {
+        return member.view.in_sync || member.is_incoming ||
+               member.view.endpoint == engine::copier_endpoint;
+    });
+}
+
 /// Whether the shard can do without the data of a node that has left: its members are in sync. A
 /// minority may be lost instead, as that node may be the only one that can take their place.
-bool needs_no_old_data(const broker::ShardReport& report, std::chrono::seconds lost_after) {
+bool needs_no_old_data(const broker::ShardReport& report, std::chrono::seconds silence_max) {
     std::size_t in_sync = 0, lost = 0;
     for (const auto& member : report.members) {
         if (member.is_incoming || member.view.endpoint == engine::copier_endpoint) continue;
-        if (!member.view.in_sync && !is_silent_for(report, member.view.id, lost_after))
+        if (!member.view.in_sync && !is_silent_for(report, member.view.id, silence_max))
             return false;
         ++(member.view.in_sync ? in_sync : lost);
     }
@@ -216,8 +223,8 @@ ChangeLayout LayoutRules::make_live(ShardId shard,
     entry.stage = ShardStage::live;
     entry.names.clear();
     step.shards[shard] = std::move(entry);
-    for (const auto* founder : nodes_with_duty(head_, shard, Duty::incoming))
-        step.posts[founder->node] = {shard, Duty::replica};
+    for (const auto* row : nodes_with_duty(head_, shard, Duty::incoming))
+        step.posts[row->node] = {shard, Duty::replica};
     for (const auto& name : names) step.owners[name] = shard;
     return step;
 }
@@ -574,11 +581,11 @@ tl::expected<ChangeLayout, broker::Refusal> plan_shard(const broker::DirectoryCo
     auto& entry = step.shards[shard];
     entry = {.stage = ShardStage::planned, .parent = wish.parent, .names = wish.names};
     for (NodeRows founders; std::ssize(founders) < wanted;) {
-        const auto* founder = best_spare(spares, founders, nullptr);
-        founders.push_back(founder);
-        std::erase(spares, founder);
-        entry.founders.push_back(founder->node);
-        step.posts[founder->node] = {shard, Duty::incoming};
+        const auto* row = best_spare(spares, founders, nullptr);
+        founders.push_back(row);
+        std::erase(spares, row);
+        entry.founders.push_back(row->node);
+        step.posts[row->node] = {shard, Duty::incoming};
     }
     std::ranges::sort(entry.founders);
     return step;

@@ -14,12 +14,12 @@ broker::NodePost post_of(const broker::ShardLayout& layout, NodeId node) {
 }
 
 const broker::NodeEntry* successor_of(const std::vector<broker::NodeEntry>& nodes, NodeId node) {
-    const broker::NodeEntry* latest = nullptr;
+    const broker::NodeEntry* successor = nullptr;
     for (const auto& row : nodes)
         if (broker::number_of(row.node) == broker::number_of(node) &&
-            row.node > (latest ? latest->node : node))
-            latest = &row;
-    return latest;
+            row.node > (successor ? successor->node : node))
+            successor = &row;
+    return successor;
 }
 
 Postings postings_of(const broker::ShardLayout& layout, const std::vector<broker::NodeEntry>& nodes,
