@@ -15,8 +15,8 @@ namespace {
 constexpr broker::FormatVersion next_release = broker::latest_format;
 constexpr broker::FormatVersion old_release{next_release.value - 1};
 
-struct Fleet : Cluster {
-    explicit Fleet(std::uint64_t seed, Options options) : Cluster(seed, options) {}
+struct MixedReleases : Cluster {
+    explicit MixedReleases(std::uint64_t seed, Options options) : Cluster(seed, options) {}
 
     broker::FormatVersion in_force() {
         const auto* leads = leading();
@@ -36,9 +36,9 @@ struct Fleet : Cluster {
 };
 
 /// Three nodes of the old release with some messages in them, without troubles of their own.
-struct Tale : Fleet {
+struct Tale : MixedReleases {
     explicit Tale(bool forgets = false)
-        : Fleet(1, {.troubles = false, .forgets = forgets, .newest = old_release}) {
+        : MixedReleases(1, {.troubles = false, .forgets = forgets, .newest = old_release}) {
         REQUIRE(grow());
         live(3s);
     }
@@ -53,7 +53,7 @@ struct Tale : Fleet {
 /// Releases come and go at random while everything else happens, too; in the end all have the next
 /// one. What is wrong, or nothing.
 std::optional<std::string> come_and_go(std::uint64_t seed, engine::Planted planted) {
-    Fleet fleet(seed, {.planted = {.engine = planted}, .newest = old_release});
+    MixedReleases fleet(seed, {.planted = {.engine = planted}, .newest = old_release});
     if (!fleet.grow()) return fleet.problem();
     std::mt19937_64 chance(seed);
     fleet.trouble(true);

@@ -317,7 +317,7 @@ Words departure_from(const std::vector<NameLoad>& loads) {
 
 }  // namespace
 
-TEST_SUITE("unit/shards") {
+TEST_SUITE("unit/broker") {
     SCENARIO("a state that is forked at any point answers like one that never split") {
         for (std::uint64_t seed = 0; seed < 20; ++seed) {
             CAPTURE(seed);
