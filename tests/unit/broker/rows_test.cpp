@@ -64,7 +64,7 @@ STORED(OfGroup, "queue/groups.h", "busy_ free_", &Group::first, &Group::last, &G
 STORED(OfDedup, "queue/dedup.h", "place", &Dedup::Entry::id, &Dedup::Entry::earlier,
        &Dedup::Entry::born, &Dedup::Entry::withdrawn);
 STORED(OfStripePage, "queue/stripes.h", "total", &Stripes::Page::counts);
-STORED(OfStripes, "queue/stripes.h", "flush_ latest_", &Stripes::pages_);
+STORED(OfStripes, "queue/stripes.h", "flush_ latest_ cleared_bytes_", &Stripes::pages_);
 STORED(OfDirectoryHead, "catalog/directory.h", "", &Directory::Head::next_number,
        &Directory::Head::next_token);
 STORED(OfNode, "catalog/directory.h", "", &Directory::Member::entry,
