@@ -79,6 +79,8 @@ STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
        &Subscription::delivered, &Subscription::dead_lettered);
 STORED(OfBacklog, "catalog/backlog.h", "bytes_", &Backlog::sections_);
 STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition::used);
+STORED(OfOutboxPosition, "shards/outboxes.h", "", &OutboxPosition::space, &OutboxPosition::target,
+       &OutboxPosition::last, &OutboxPosition::used, &OutboxPosition::has_ended);
 STORED(OfSchedule, "catalog/schedules.h", "is_foreign", &Schedule::view);
 STORED(OfTenantRow, "tenants/row_table.h", "", &RowTable<KeyRow>::Item::value);
 STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timeline::jumps_,
@@ -92,7 +94,7 @@ STORED(OfCore, "apply/core.h",
 using AllLists =
     std::tuple<OfQueue, OfRewinds, OfChunk, OfBlock, OfMembers, OfHeld, OfGroup, OfDedup,
                OfStripePage, OfStripes, OfDirectoryHead, OfNode, OfToken, OfTopic, OfSubscription,
-               OfBacklog, OfStream, OfSchedule, OfTenantRow, OfTimeline, OfCore>;
+               OfBacklog, OfStream, OfOutboxPosition, OfSchedule, OfTenantRow, OfTimeline, OfCore>;
 
 }  // namespace
 }  // namespace cmq::broker::test
@@ -291,6 +293,7 @@ TEST_SUITE("unit/broker") {
         CHECK(*of_sqs.earlier_leases == leases);
         check_row<OfGroup>(unconstrained, some_key);
         check_row<OfStream>(unconstrained, some_key);
+        check_row<OfOutboxPosition>(unconstrained, some_key);
         check_row<OfDedup>(
             [](auto& entry) {
                 entry.earlier.sent.duplicate = false;  // Dedup::find sets these two
