@@ -1,0 +1,198 @@
+// Real processes in three zones grow from 3 to 10 nodes under light traffic; then a node is lost
+// for good, and then a zone. Only `make chaos` runs it; tests/cluster/growth.cpp is the short form.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <atomic>
+#include <deque>
+#include <map>
+#include <thread>
+
+#include "tests/chaos/load.h"
+#include "tests/support/shards.h"
+
+namespace {
+
+using namespace cmq;
+using namespace std::chrono_literals;
+
+constexpr std::size_t ordered_queues = 100, traffic_threads = 4;
+constexpr auto traffic_pause = 20ms;  // of each thread, so 200 messages a second in all
+
+std::string ordered_queue(std::size_t number) { return "q" + std::to_string(number); }
+
+/// Numbered messages to one queue, or through a topic to one.
+struct Lane {
+    std::string queue{};
+    std::string topic{};  // empty: none
+    std::uint64_t sent = 0, received = 0;
+};
+
+/// One client that sends to its lanes in turn. A send is repeated under its deduplication id until
+/// it is acknowledged, so each message must arrive, and for the first time in order.
+class Traffic {
+public:
+    Traffic(const client::Options& options, std::vector<Lane> lanes)
+        : client_(client::Client::open(options).value()),
+          lanes_(std::move(lanes)),
+          thread_([this](const std::stop_token& stop) { flow(stop); }) {}
+
+    std::uint64_t rounds() const { return rounds_; }
+
+    /// Stops, receives the rest, and adds the errors that the client saw to `errors`.
+    void finish(const chaos::Nodes& nodes, std::map<std::string, std::uint64_t>& errors) {
+        thread_.request_stop();
+        thread_.join();
+        for (auto& lane : lanes_)
+            while (lane.received < lane.sent) {
+                const auto before = lane.received;
+                nodes.await("next message of " + lane.queue, [&] {
+                    receive(lane);
+                    return lane.received > before;
+                });
+            }
+        for (const auto& fault : faults_) FAIL_CHECK(fault);
+        for (const auto& [text, times] : errors_) errors[text] += times;
+    }
+
+private:
+    /// The queue behind a topic is no FIFO queue, so it is only read once the troubles are over.
+    void flow(const std::stop_token& stop) {
+        for (; !stop.stop_requested(); ++rounds_)
+            for (auto& lane : lanes_) {
+                const auto next = std::chrono::steady_clock::now() + traffic_pause;
+                send(lane);
+                if (lane.topic.empty()) receive(lane);
+                std::this_thread::sleep_until(next);
+            }
+    }
+
+    void send(Lane& lane) {
+        const std::vector bodies{std::to_string(lane.sent)};
+        const client::SendOptions options{.dedup_id = bodies.front()};
+        const auto call = lane.topic.empty() ? client::sending(lane.queue, bodies, options)
+                                             : client::publishing(lane.topic, bodies, options);
+        const auto ids = client_.put(call.value());
+        ++(ids ? lane.sent : errors_["send: " + ids.error().message]);
+    }
+
+    void receive(Lane& lane) {
+        const auto messages = client_.receive(lane.queue, {16, 0ms});
+        if (!messages) {
+            if (messages.error().code != Code::empty)
+                ++errors_["receive: " + messages.error().message];
+            return;
+        }
+        std::vector<std::string> handles;
+        handles.reserve(messages->size());
+        for (const auto& message : *messages) {
+            const std::uint64_t number = std::stoull(message.body);
+            const bool is_repeated = number < lane.received && message.receives > 1;
+            if (number != lane.received && !is_repeated)
+                faults_.push_back(lane.queue + ": got " + message.body + " in place of " +
+                                  std::to_string(lane.received));
+            lane.received = std::max(lane.received, number + 1);
+            handles.push_back(message.handle);
+        }
+        const auto deleted = client_.delete_messages(lane.queue, handles);
+        if (!deleted) ++errors_["delete: " + deleted.error().message];
+    }
+
+    client::Client client_;
+    std::vector<Lane> lanes_;
+    std::map<std::string, std::uint64_t> errors_;
+    std::vector<std::string> faults_;
+    std::atomic<std::uint64_t> rounds_ = 0;
+    std::jthread thread_;
+};
+
+void start_traffic(const support::Shards& cluster, std::deque<Traffic>& traffic) {
+    std::vector<std::vector<Lane>> lanes(traffic_threads);
+    for (std::size_t number = 0; number < ordered_queues; ++number) {
+        const auto queue = ordered_queue(number);
+        support::good(
+            cluster.cmq({"queue", "create", queue, "--fifo", "--visibility-timeout", "2s"}));
+        lanes[number % traffic_threads].push_back({queue});
+    }
+    support::good(cluster.cmq({"queue", "create", "copies"}));
+    support::good(cluster.cmq({"topic", "create", "news"}));
+    support::good(cluster.cmq({"subscribe", "news", "copy", "--to", "queue:copies"}));
+    lanes.front().push_back({"copies", "news"});
+    for (auto& its : lanes) traffic.emplace_back(cluster.nodes().broker(), std::move(its));
+}
+
+/// Waits until every client has gone through all its lanes several times.
+void await_traffic(const support::Shards& cluster, const std::deque<Traffic>& traffic) {
+    for (int round = 0; round < 5; ++round)
+        for (const auto& one : traffic) {
+            const auto before = one.rounds();
+            cluster.nodes().await("traffic", [&] { return one.rounds() > before; });
+        }
+}
+
+/// Shards::join gives out the zones in turn.
+std::size_t zone_of(chaos::Number node) { return node % 3; }
+
+void lose_a_node(support::Shards& cluster) {
+    const auto spare = cluster.spare();
+    const auto replicas = cluster.nodes_of(2);
+    const auto lost = std::ranges::find(replicas, zone_of(spare), zone_of);
+    REQUIRE(lost != replicas.end());
+    const auto since = std::chrono::steady_clock::now();
+    cluster.nodes().kill(*lost);
+    cluster.nodes().await("healed shard", [&] {
+        const auto status = cluster.status();
+        const auto is_released = [](const auto& node) { return node.duty == "released"; };
+        return std::ranges::any_of(status.nodes, is_released) &&
+               status.shards.at(1).copies_in_sync == 3;
+    });
+    const auto took = std::chrono::steady_clock::now() - since;
+    chaos::say("growth: three copies again after " + std::to_string(took / 1ms) +
+               " ms, of which --heal-after is 10000");
+    CHECK(std::ranges::count(cluster.nodes_of(2), spare) == 1);
+}
+
+}  // namespace
+
+TEST_SUITE("chaos") {
+    SCENARIO("a cluster grows to ten nodes, loses one, and then a zone" *
+             doctest::skip(!chaos::is_long())) {
+        support::Shards cluster(3, {"--heal-after", "10s"});
+        auto& nodes = cluster.nodes();
+        std::deque<Traffic> traffic;
+        start_traffic(cluster, traffic);
+        auto options = chaos::verified(nodes.broker(), "load");
+        options.rate = 20;
+        chaos::Load checked(options);
+
+        while (nodes.count() < 7) cluster.join();
+        cluster.await_settled();
+        support::Shards::Words words{"--topic", "news", "--queue", "load"};
+        for (std::size_t number = 0; number < ordered_queues; number += 3)
+            words.insert(words.end(), {"--queue", ordered_queue(number)});
+        REQUIRE(cluster.split(words) == 2);
+        await_traffic(cluster, traffic);
+        while (nodes.count() < 10) cluster.join();
+        cluster.await_settled();
+        REQUIRE(cluster.split({"1"}) == 3);
+        await_traffic(cluster, traffic);
+
+        lose_a_node(cluster);
+        await_traffic(cluster, traffic);
+        for (chaos::Number node = 0; node < nodes.count(); ++node)
+            if (zone_of(node) == 1) nodes.kill(node);
+        await_traffic(cluster, traffic);
+
+        std::map<std::string, std::uint64_t> errors;
+        for (auto& one : traffic) one.finish(nodes, errors);
+        chaos::say("growth: kinds of errors that clients saw: " + std::to_string(errors.size()));
+        for (const auto& [text, times] : errors)
+            chaos::say("growth:     " + std::to_string(times) + " times " + text);
+        const auto report = checked.finish();
+        chaos::say("growth: load: " + chaos::text_of(report));
+        const auto verdict = report.verdict.value_or(check::Verdict{});
+        CHECK(verdict.acknowledged > 0);
+        CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
+    }
+}

@@ -1,0 +1,149 @@
+// The commands with which an operator makes a cluster grow, and watches it.
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "tests/chaos/load.h"
+#include "tests/support/broker.h"
+#include "tests/support/needs.h"
+#include "tests/support/shards.h"
+#include "tests/support/text.h"
+
+namespace {
+
+using namespace cmq;
+using support::good;
+using support::has;
+using Json = nlohmann::json;
+
+Json json_of(const support::Shards& cluster, support::Shards::Words words) {
+    words.insert(words.end(), {"-o", "json"});
+    return Json::parse(good(cluster.cmq(words)).out);
+}
+
+void check_refused(const support::Outcome& outcome, int status, std::string_view cause) {
+    CHECK_MESSAGE(outcome.status == status, outcome.err);
+    CHECK_MESSAGE(has(outcome.err, cause), outcome.err);
+}
+
+load::LoadOptions light_load(const support::Shards& cluster, std::string queue) {
+    auto options = chaos::verified(cluster.nodes().broker(), std::move(queue));
+    options.senders = options.receivers = 1;
+    options.rate = 100;
+    return options;
+}
+
+void check_load(chaos::Load& running, const std::string& name) {
+    const auto report = running.finish();
+    chaos::say("split, " + name + ": " + chaos::text_of(report));
+    const auto verdict = report.verdict.value_or(check::Verdict{});
+    CHECK(verdict.acknowledged > 0);
+    CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
+    CHECK(verdict.duplicates_unexplained() == 0);
+}
+
+void check_refusals(const support::Shards& cluster) {
+    check_refused(cluster.cmq({"cluster", "split", "1"}), 7, "too few queues");
+    check_refused(cluster.cmq({"cluster", "split", "9"}), 3, "no such shard");
+    check_refused(cluster.cmq({"cluster", "split", "0"}), 2, "numbered from 1");
+    check_refused(cluster.cmq({"cluster", "split", "--queue", "no good"}), 2, "not a queue name");
+    check_refused(cluster.cmq({"cluster", "split", "--queue", "nobody/orders"}), 3, "nobody");
+    CHECK(cluster.status().shards.size() == 1);
+}
+
+void check_views(const support::Shards& cluster) {
+    const auto status = json_of(cluster, {"cluster", "status"});
+    CHECK(status["groups"].size() == 2);
+    CHECK(status["shards"][1]["parent"] == 1);
+    CHECK(status["settings"]["replicas"] == 3);
+    CHECK(status["critical_zones"].empty());
+    const auto table = good(cluster.cmq({"cluster", "status", "-o", "table"})).out;
+    CHECK_MESSAGE(has(table, "replicas: 3, spares: 1"), table);
+    CHECK_MESSAGE(has(table, "shard 2: leader node"), table);
+    const auto top = good(
+        cluster.cmq({"top", "--shards", "--count", "1", "--interval", "100ms", "-o", "table"}));
+    for (const auto* part : {"BUSY %", "leaves", "stays"})
+        CHECK_MESSAGE(has(top.out, part), top.out);
+    CHECK(json_of(cluster, {"namespace", "create", "shop", "--shard", "2"})["shards"] ==
+          Json::array({"2"}));
+    const auto audit = good(cluster.cmq({"audit", "-o", "json"})).out;
+    for (const auto* part : {"replicas=3", "PlanShard", "queueName=1/leaves"})
+        CHECK_MESSAGE(has(audit, part), audit);
+}
+
+void await_metrics(const support::Shards& cluster) {
+    const auto& nodes = cluster.nodes();
+    const auto page_of = [&nodes](chaos::Number node) {
+        return support::run({support::tool("curl"), "--silent", "--noproxy", "*",
+                             nodes.url(node, "http") + "/metrics"})
+            .out;
+    };
+    nodes.await("metrics of shards", [&] {
+        const auto page = page_of(cluster.leader_of(1));
+        return has(page, "\ncmq_spares 1\n") && has(page, "\ncmq_shard_serving{shard=\"2\"} 1\n") &&
+               has(page_of(cluster.spare()), "\ncmq_shard 0\n");
+    });
+}
+
+}  // namespace
+
+TEST_SUITE("cluster") {
+    SCENARIO("cluster set refuses what is out of range, and keeps what it is not given") {
+        const support::Broker alone;
+        const auto set = [&alone](std::vector<std::string> words) {
+            words.insert(words.begin(), {"cluster", "set", "-o", "json"});
+            return alone.cmq(words);
+        };
+        CHECK(Json::parse(good(set({})).out)["replicas"] == 0);
+        CHECK_FALSE(has(good(alone.cmq({"cluster", "status", "-o", "json"})).out, "shard"));
+        check_refused(set({"--heal-after", "1m"}), 2, "cluster set --replicas 3");
+        check_refused(alone.cmq({"cluster", "add-shard"}), 7, "cluster set --replicas 3");
+        check_refused(alone.cmq({"cluster", "split"}), 7, "cluster set --replicas 3");
+        check_refused(set({"--replicas", "4"}), 2, "--replicas");
+        check_refused(set({"--replicas", "3", "--split-at-disk", "101"}), 2, "0 to 100");
+        check_refused(set({"--replicas", "3", "--copy-rate", "1023"}), 2, "1 KiB to 1 TiB");
+
+        good(set({"--replicas", "3", "--heal-after", "90s"}));
+        good(set({"--split-at-disk", "100", "--copy-rate", "1KiB"}));
+        const auto settings = Json::parse(good(set({})).out);
+        CHECK(settings["replicas"] == 3);
+        CHECK(settings["heal_after"] == 90);
+        CHECK(settings["split_at_disk"] == 100);
+        CHECK(settings["copy_rate"] == 1'024);
+        const auto findings = alone.cmq({"doctor", "-o", "json"}).out;
+        for (const auto* kind : {"shard-short", "no-spare"})
+            CHECK_MESSAGE(has(findings, kind), findings);
+    }
+
+    SCENARIO("a shard splits under load, and status, top, the audit log and the metrics show it") {
+        support::Shards cluster(7);
+        check_refusals(cluster);
+        chaos::Load leaving(light_load(cluster, "leaves")), staying(light_load(cluster, "stays"));
+
+        const auto preview = json_of(cluster, {"cluster", "split", "--dry-run"});
+        CHECK(preview["shard"] == 2);
+        CHECK(preview["nodes"].size() == 3);
+        CHECK_FALSE(preview["departing"].empty());
+        CHECK(cluster.status().shards.size() == 1);
+
+        const auto plan = json_of(cluster, {"cluster", "split", "--queue", "default/LEAVES"});
+        CHECK(plan["departing"][0]["name"] == "leaves");
+        cluster.await_settled();
+        leaving.stop();
+        staying.stop();
+        check_load(leaving, "departing queue");
+        check_load(staying, "other queue");
+        check_refused(cluster.cmq({"cluster", "add-shard"}), 7, "a shard needs 3");
+        check_views(cluster);
+        await_metrics(cluster);
+
+        // Without the directory's leader, any node asks the others.
+        const auto witness = cluster.spare();
+        for (const auto node : cluster.nodes_of(1)) cluster.nodes().kill(node);
+        cluster.nodes().await("status without shard 1", [&] {
+            const auto shown = cluster.cmq_at(witness, {"cluster", "status", "-o", "table"}).out;
+            return has(shown, "warning: shard 1 has no leader") &&
+                   has(shown, "shard 2: leader node");
+        });
+    }
+}
