@@ -6,6 +6,8 @@
 // Until then the copy is in a directory "unfinished". A backup that was killed leaves a member
 // behind, which has no vote and holds up no answer. The leader removes it
 // (engine/members/membership.h), or the next backup to the same directory does.
+//
+// With shards, one node joins for each (backup_shards.cpp).
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -146,6 +148,16 @@ Status leave_cluster(store::Files& files, client::Client& client, const fs::path
                     ". Take it out: cmq cluster remove " + *member);
 }
 
+/// For the node of `place`, or those of its shards. One that fails does not keep the others in.
+Status leave_all(store::Files& files, client::Client& client, const fs::path& place) {
+    auto left = leave_cluster(files, client, place);
+    for (const auto& folder : CMQ_TRY(shard_folders_in(files, place))) {
+        auto its = leave_cluster(files, client, folder);
+        if (left) left = std::move(its);
+    }
+    return left;
+}
+
 struct Backup final : Command {
     Backup() : Command("backup", "Back up a running broker or cluster") {}
     fs::path directory;
@@ -165,6 +177,9 @@ struct Backup final : Command {
             "and leaves when it is done, so the nodes must be able to connect to this machine. If "
             "the command is killed, the cluster removes that node within two minutes.");
         arguments.about(
+            "With several shards, one such node joins for each, and the backup has a directory for "
+            "each. Messages between shards wait for a moment at the end.");
+        arguments.about(
             "A backup contains the cluster secrets, and so all keys; only its owner can read it "
             "(mode 0700). With --without-secrets, keys and the secrets of subscriptions are in it "
             "only encrypted; messages are never encrypted. See cmq-recovery(7).");
@@ -176,7 +191,8 @@ struct Backup final : Command {
                 "local address that the nodes connect to (default: the address used to reach them)")
             .placeholder("ADDRESS");
         arguments.option("--port", port,
-                         "local port that the nodes connect to (default: any free port)");
+                         "local port that the nodes connect to; further shards take the next ones "
+                         "(default: any free port)");
         arguments.flag(
             "--without-secrets", without_secrets,
             "leave out the CA's key and the root key; a restore then needs them from a file");
@@ -206,8 +222,7 @@ struct Backup final : Command {
         Progress progress(context.err, context.progress(), "MiB copied");
         const Copying copying{*files, client, options.endpoints, deadline, interrupt, progress};
         const auto moment = copy(copying, place);
-        CMQ_TRY(
-            leave_cluster(*files, client, place));  // if this fails, the next backup does it first
+        CMQ_TRY(leave_all(*files, client, place));  // if this fails, the next backup does it first
         const auto kept = moment ? keep(context, copying, place, *moment, form)
                                  : Status(tl::unexpected(moment.error()));
         if (!kept || interrupt.happened()) (void)discard(place);
@@ -225,7 +240,7 @@ struct Backup final : Command {
     };
 
     Status discard_last(store::Files& files, client::Client& client, const fs::path& place) const {
-        CMQ_TRY(leave_cluster(files, client, place));
+        CMQ_TRY(leave_all(files, client, place));
         CMQ_TRY(discard(place));
         return files.make_directory(place);
     }
@@ -238,6 +253,72 @@ struct Backup final : Command {
             return fail(Code::exists,
                         "--without-secrets needs a broker that encrypts its secrets; finish the "
                         "upgrade of all nodes first");
+        if (cluster.settings.replicas != 0) {
+            CMQ_TRY(copy_shards(with, place));
+            return SystemClock().wall();
+        }
+        const auto copier = CMQ_TRY(join(with, cluster, place, {}, 0));
+        CMQ_TRY(await(with, *copier.running, cluster.groups.front().commit, copier.options));
+        copier.running->stop();
+        const auto moment = SystemClock().wall();
+        if (!with.interrupt.happened() && CMQ_TRY(with.client.admin().cluster()).shards.size() > 1)
+            return fail(Code::unavailable,
+                        "the cluster has got a second shard meanwhile; try again");
+        return moment;
+    }
+
+    /// Repeats the last step while a shard is splitting or has no leader.
+    Status copy_shards(const Copying& with, const fs::path& place) const {
+        constexpr int attempts_max = 40;
+        std::vector<Copier> copiers;
+        for (int attempt = 1;; ++attempt) {
+            const auto token = random_number() | 1;
+            const bool are_led = CMQ_TRY(catch_up(with, place, copiers));
+            if (with.interrupt.happened()) return {};
+            auto cut = are_led ? hold_at_one_moment(copiers, token, with.interrupt)
+                               : Status(fail(Code::unavailable, "a shard has no leader"));
+            if (cut) {
+                for (auto& copier : copiers) copier.running.reset();
+                cut = check_one_moment(with.files, copiers, token);
+            } else if (with.interrupt.wait_for(std::chrono::seconds{1})) {
+                return {};
+            } else if (with.deadline && SystemClock().steady() >= *with.deadline) {
+                cut.error().code = Code::timed_out;
+            } else if (attempt < attempts_max) {
+                continue;
+            }
+            if (!cut) cut.error().message += "; try again, and see: cmq cluster status";
+            return cut;
+        }
+    }
+
+    /// Starts a copier for each live shard that has none, and waits until all have caught up.
+    /// Returns false if a shard has no leader.
+    Result<bool> catch_up(const Copying& with, const fs::path& place,
+                          std::vector<Copier>& copiers) const {
+        const auto cluster = CMQ_TRY(with.client.admin().cluster());
+        if (cluster.groups.empty() ||
+            std::ranges::count(cluster.groups, std::string("0"), &client::ClusterGroup::leader) > 0)
+            return false;
+        for (const auto& group : cluster.groups) {
+            const ShardId shard{group.id};
+            if (std::ranges::count(copiers, shard, &Copier::shard) > 0) continue;
+            const auto folder = place / shard_folder(shard);
+            CMQ_TRY(with.files.make_directory(folder));
+            auto copier = CMQ_TRY(join(with, cluster, folder, shard, copiers.size()));
+            copiers.push_back(std::move(copier));
+        }
+        std::ranges::sort(copiers, {}, &Copier::shard);
+        for (const auto& group : cluster.groups) {
+            const auto& copier = *std::ranges::find(copiers, ShardId{group.id}, &Copier::shard);
+            CMQ_TRY(await(with, *copier.running, group.commit, copier.options));
+        }
+        return true;
+    }
+
+    /// `earlier`: how many copiers have a port already.
+    Result<Copier> join(const Copying& with, const client::ClusterDetails& cluster,
+                        const fs::path& place, ShardId shard, std::size_t earlier) const {
         node::Options options;
         options.data = place;
         options.listen = listen.empty() ? address_for(cluster) : listen;
@@ -245,7 +326,10 @@ struct Backup final : Command {
         options.dev = true;  // its files grow with what is in them
         options.only_copies = true;
         const auto drawn = CMQ_TRY(node::choose_ports(with.files, place, options.listen, 0));
-        options.peer_port = port.value_or(drawn.peer);
+        const auto chosen = port.value_or(0) == 0 ? std::size_t{drawn.peer} : *port + earlier;
+        if (chosen > UINT16_MAX)
+            return fail(Code::invalid, "--port: too high, as each shard takes one");
+        options.peer_port = static_cast<std::uint16_t>(chosen);
 
         Joining joining;
         joining.addresses = addresses_of(with.endpoints, cluster);
@@ -256,6 +340,7 @@ struct Backup final : Command {
         joining.data = place;
         joining.listen = options.listen;
         joining.port = 0;
+        joining.copies = shard;
         joining.advertise = options.advertise;
         joining.peer_address = net::local_authority(options.listen, *options.peer_port);
         if (joining.addresses.empty())
@@ -263,10 +348,8 @@ struct Backup final : Command {
         // The copy records its file of keys as read, like any node that joins. A restored broker
         // would otherwise import the file, and so undo what the files of other nodes have changed.
         options.keys = CMQ_TRY(join_cluster(with.files, joining)).keys;
-        const auto node = CMQ_TRY(node::Node::open(options));
-        CMQ_TRY(await(with, *node, cluster.groups.front().commit, options));
-        node->stop();
-        return SystemClock().wall();
+        auto running = CMQ_TRY(node::Node::open(options));
+        return Copier{shard, std::move(options), std::move(running)};
     }
 
     /// Waits until the node has all that was there when the command began.
@@ -307,18 +390,37 @@ struct Backup final : Command {
     }
 
     Status keep_or_remove_secrets(Context& context, store::Files& files,
-                                  const fs::path& place) const {
+                                  const std::vector<fs::path>& places) const {
         if (!without_secrets) {
             context.err << "cmq: the backup contains the cluster secrets, so whoever can read it "
                            "controls the broker; --without-secrets leaves them out\n";
             return {};
         }
-        if (CMQ_TRY(node::read_secrets_in_use(files, place)).old_tokens_until >
+        if (CMQ_TRY(node::read_secrets_in_use(files, places.front())).old_tokens_until >
             SystemClock().wall())
             context.err
                 << "cmq: warning: for a day after the upgrade, the backup has what it takes "
                    "to make a join token\n";
-        return node::remove_secrets(files, place);
+        for (const auto& place : places) CMQ_TRY(node::remove_secrets(files, place));
+        return {};
+    }
+
+    /// Verifies one data directory, and returns how many messages it has. Adds those that it had to
+    /// leave out to `unreadable`.
+    static Result<std::uint64_t> read_back(store::Files& files, const fs::path& place,
+                                           std::vector<broker::GivenUp>& unreadable) {
+        auto report = CMQ_TRY(node::verify(files, place));
+        if (report.log.sound() && report.state_problem) {
+            if (const auto left_out = leave_out_unreadable(files, place)) {
+                unreadable.insert(unreadable.end(), left_out->begin(), left_out->end());
+                report = CMQ_TRY(node::verify(files, place));
+            } else if (left_out.error().code != Code::corrupt) {
+                return tl::unexpected(left_out.error());
+            }
+        }
+        if (report.sound()) return report.state.messages;
+        return fail(Code::corrupt, "the copy is damaged: " + problem_in(report) +
+                                       ". Try again, on another disk if it comes again");
     }
 
     /// Verifies the copy and gives it its name. Does nothing if the command was interrupted.
@@ -326,27 +428,24 @@ struct Backup final : Command {
                 const Form& form) const {
         if (with.interrupt.happened()) return {};
         with.progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
-        auto report = CMQ_TRY(node::verify(with.files, place));
+        auto copies = CMQ_TRY(shard_folders_in(with.files, place));
+        if (copies.empty()) copies.push_back(place);
         std::vector<broker::GivenUp> unreadable;
-        if (report.log.sound() && report.state_problem) {
-            if (auto left_out = leave_out_unreadable(with.files, place)) {
-                unreadable = *std::move(left_out);
-                report = CMQ_TRY(node::verify(with.files, place));
-            } else if (left_out.error().code != Code::corrupt) {
-                return tl::unexpected(left_out.error());
-            }
+        std::uint64_t count = 0;
+        for (const auto& one : copies) {
+            const auto read = read_back(with.files, one, unreadable);
+            with.progress.clear();
+            if (with.interrupt.happened()) return {};
+            if (!read) return tl::unexpected(read.error());
+            count += *read;
         }
-        with.progress.clear();
-        if (with.interrupt.happened()) return {};
-        if (!report.sound())
-            return fail(Code::corrupt, "the copy is damaged: " + problem_in(report) +
-                                           ". Try again, on another disk if it comes again");
-        CMQ_TRY(keep_or_remove_secrets(context, with.files, place));
+        CMQ_TRY(keep_or_remove_secrets(context, with.files, copies));
         const auto backup = directory / to_rfc3339(moment);
-        CMQ_TRY(with.files.rename(place, backup));
+        if (copies.size() > 1) CMQ_TRY(write_manifest(with.files, place));
+        CMQ_TRY(with.files.rename(copies.size() > 1 ? place : copies.front(), backup));
+        CMQ_TRY(discard(place));
         CMQ_TRY(with.files.sync_directory(directory));
-        print(context.out, backup.string(),
-              backup_record(backup, report.state.messages, bytes_in(backup)), form);
+        print(context.out, backup.string(), backup_record(backup, count, bytes_in(backup)), form);
         if (unreadable.empty()) return {};
         std::string all;
         for (const auto& [queue, messages] : unreadable)
@@ -371,6 +470,10 @@ struct Restore final : Command {
             "damaged backup is rejected. Queues, messages, leases, client keys and the CA are "
             "restored. The new broker is a single node, even if the backup came from a cluster; "
             "other nodes can join it as usual. It treats the time since the backup as downtime.");
+        arguments.about(
+            "A backup of several shards becomes one node for each, in the directories shard-1, "
+            "shard-2 and so on of --data. Start them all. With --port, each takes a port 10 above "
+            "that of the one before.");
         arguments.about(
             "Only the owner can read the restored files, whatever their modes in the backup. "
             "--data may be the root of a new volume that contains lost+found.");
@@ -420,7 +523,9 @@ struct Restore final : Command {
             latest = *moment;
         }
         const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
-        CMQ_TRY(check_secrets(*files, backup));
+        const auto sources = CMQ_TRY(data_directories_of(*files, backup));
+        const auto nodes = CMQ_TRY(nodes_for(*files, backup, sources));
+        CMQ_TRY(check_secrets(*files, sources.front()));
         CMQ_TRY(files->make_directory(joining.data));
         for (const auto& name : CMQ_TRY(files->list(joining.data)))
             if (name != unfinished && name != lost_and_found)
@@ -428,11 +533,15 @@ struct Restore final : Command {
                                               printable(name) + "); nothing was done");
         const auto place = joining.data / unfinished;
         CMQ_TRY(discard(place));
-        const auto report = restore(context, *files, backup, place);
-        if (!report) (void)discard(place);
-        const auto messages = CMQ_TRY(report).state.messages;
+        const auto restored = restore_all(context, *files, sources, nodes);
+        if (!restored) (void)discard(place);
+        const auto messages = CMQ_TRY(restored);
         CMQ_TRY(put_in_place(*files, place));
-        const auto [file, access] = CMQ_TRY(write_configuration(*files, joining));
+        std::vector<Configured> configured;
+        for (const auto& one : nodes) {
+            auto its = CMQ_TRY(write_configuration(*files, one));
+            configured.push_back(std::move(its));
+        }
         print(context.out, "restored " + backup.string(),
               backup_record(backup, messages, bytes_in(joining.data)), form);
         const auto moment = parse_rfc3339(backup.filename().string());
@@ -444,10 +553,67 @@ struct Restore final : Command {
             context.err << "cmq: the broker has a new CA and one new operator key; make all other "
                            "keys again, and set the secrets of subscriptions again\n";
         context.err << "cmq: so that the commands find it:\n"
-                    << context_command(joining.data, access)
-                    << "\ncmq: start it with: cmq serve --config "
-                    << printable(shell_word(file.string())) << '\n';
+                    << context_command(joining.data, configured.front().access) << '\n';
+        for (const auto& one : configured)
+            context.err << "cmq: start " << (nodes.size() > 1 ? "each shard" : "it")
+                        << " with: cmq serve --config " << printable(shell_word(one.file.string()))
+                        << '\n';
         return {};
+    }
+
+    /// Returns where the node for each of `sources` will live and listen.
+    Result<std::vector<Joining>> nodes_for(store::Files& files, const fs::path& backup,
+                                           const std::vector<fs::path>& sources) const {
+        constexpr std::size_t ports_apart = 10;
+        if (sources.size() == 1) {
+            if (!CMQ_TRY(files.exists(backup / ".." / manifest_name)))
+                return std::vector<Joining>{joining};
+            return fail(Code::invalid, backup.string() +
+                                           " is one shard of a backup; name the directory above "
+                                           "it, which has them all");
+        }
+        if (!joining.advertise.empty() || !joining.peer_address.empty())
+            return fail(Code::invalid,
+                        "--advertise and --peer-address are for a single node, and this backup has "
+                        "several shards; give --listen, and edit each cmq.yaml afterwards");
+        std::vector<Joining> nodes;
+        for (const auto& source : sources) {
+            auto one = joining;
+            one.data /= source.filename();
+            const std::size_t base = joining.port.value_or(0);
+            const auto own_port = base == 0 ? base : base + ports_apart * nodes.size();
+            if (own_port > UINT16_MAX)
+                return fail(Code::invalid, "--port: too high, as each shard takes ten");
+            if (!nodes.empty()) one.port = static_cast<std::uint16_t>(own_port);
+            nodes.push_back(std::move(one));
+        }
+        return nodes;
+    }
+
+    /// Makes the nodes in the directory "unfinished". Returns how many messages they have.
+    Result<std::uint64_t> restore_all(const Context& context, store::Files& files,
+                                      const std::vector<fs::path>& sources,
+                                      std::vector<Joining> nodes) const {
+        std::uint64_t messages = 0;
+        for (std::size_t at = 0; at < nodes.size(); ++at) {
+            auto& there = nodes[at];
+            there.data = joining.data / unfinished;
+            if (nodes.size() > 1) there.data /= sources[at].filename();
+            messages += CMQ_TRY(restore(context, files, sources[at], there, nodes.front().data));
+        }
+        if (nodes.size() == 1) {
+            CMQ_TRY(node::begin_own_cluster(files, nodes.front().data));
+            return messages;
+        }
+        std::vector<node::RestoredShard> shards;
+        for (const auto& one : nodes) {
+            const auto ports = CMQ_TRY(node::choose_ports(files, one.data, one.listen, one.port));
+            shards.push_back({one.data, net::local_authority(one.listen, ports.peer),
+                              "https://" + net::local_authority(one.listen, ports.https),
+                              one.zone});
+        }
+        CMQ_TRY(node::begin_own_cluster(files, shards));
+        return messages;
     }
 
     Status check_secrets(store::Files& files, const fs::path& backup) const {
@@ -466,18 +632,25 @@ struct Restore final : Command {
                         "which keeps all messages but no keys");
     }
 
-    Result<node::VerifyReport> restore(const Context& context, store::Files& files,
-                                       const fs::path& backup, const fs::path& place) const {
-        auto there = joining;
-        there.data = place;
+    /// Copies and verifies one data directory, and returns how many messages it has. `first` is the
+    /// one that gets the secrets first.
+    Result<std::uint64_t> restore(const Context& context, store::Files& files,
+                                  const fs::path& backup, const Joining& there,
+                                  const fs::path& first) const {
+        const auto& place = there.data;
         CMQ_TRY(files.make_directory(place));
         CMQ_TRY(check_configuration(files, there));
         Progress progress(context.err, context.progress(), "MiB copied");
         CMQ_TRY(copy(files, backup, place, progress));
-        if (new_secrets) CMQ_TRY(node::replace_secrets(files, place));
-        if (!secrets.empty()) CMQ_TRY(node::restore_secrets(files, place, secrets));
+        if (place != first && (new_secrets || !secrets.empty())) {
+            CMQ_TRY(node::share_secrets(files, first, place));
+        } else if (new_secrets) {
+            CMQ_TRY(node::replace_secrets(files, place));
+        } else if (!secrets.empty()) {
+            CMQ_TRY(node::restore_secrets(files, place, secrets));
+        }
         progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
-        auto report = CMQ_TRY(node::verify(files, place));
+        const auto report = CMQ_TRY(node::verify(files, place));
         if (!report.sound_alone())
             return fail(Code::corrupt,
                         backup.string() +
@@ -487,8 +660,7 @@ struct Restore final : Command {
         if (const auto keys = config::read_keys(place / "identity" / "keys.yaml"); !keys)
             return fail(Code::corrupt, backup.string() + " lacks the keys of clients: " +
                                            keys.error().message + ". Take an earlier one");
-        CMQ_TRY(node::begin_own_cluster(files, place));
-        return report;
+        return report.state.messages;
     }
 
     /// The copies are private to their owner whatever modes the backup has: object storage and
@@ -530,7 +702,8 @@ struct Restore final : Command {
         constexpr auto last = "node.db";
         for (const auto& name : CMQ_TRY(files.list(place)))
             if (name != last) CMQ_TRY(files.rename(place / name, joining.data / name));
-        CMQ_TRY(files.rename(place / last, joining.data / last));
+        if (CMQ_TRY(files.exists(place / last)))  // Shards have one each.
+            CMQ_TRY(files.rename(place / last, joining.data / last));
         CMQ_TRY(discard(place));
         return files.sync_directory(joining.data);
     }
@@ -541,7 +714,8 @@ struct Restore final : Command {
 Result<fs::path> backup_in(store::Files& files, const fs::path& directory, Stamp until) {
     if (!CMQ_TRY(files.exists(directory)))
         return fail(Code::not_found, directory.string() + ": does not exist");
-    if (CMQ_TRY(files.exists(directory / "node.db"))) return directory;  // it is one
+    for (const auto* name : {"node.db", manifest_name})
+        if (CMQ_TRY(files.exists(directory / name))) return directory;  // it is one
     std::optional<std::string> first, chosen;
     for (const auto& name : CMQ_TRY(files.list(directory))) {  // sorted, so by time
         const auto moment = parse_rfc3339(name);

@@ -183,8 +183,9 @@ Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joi
     const auto told = CMQ_TRY(addresses_of(files, joining));
     const auto key = CMQ_TRY(node::joining_key(files, joining.data, token_text));
     const auto wish = CMQ_TRY(net::make_request(key));
-    const cluster::JoinRequest request{token_text,    wish,         told.peer,
-                                       told.endpoint, joining.zone, joining.replaces};
+    cluster::JoinRequest request{token_text,    wish,         told.peer,
+                                 told.endpoint, joining.zone, joining.replaces};
+    request.copies = joining.copies;
     const auto body =
         CMQ_TRY(client::join({with_scheme(joining.addresses), token.fingerprint,
                               std::string(cluster::join_path), cluster::encode(request)}));

@@ -27,6 +27,7 @@ struct Joining {
     std::string zone{};
     std::vector<std::string> names{};  // in its server certificate, beside the usual ones
     broker::NodeId replaces{};         // 0: nobody
+    ShardId copies{};                  // as in JoinRequest
 
     /// The arguments of `join` and `replace`.
     void describe(Arguments& arguments);

@@ -24,11 +24,36 @@ Result<T> with_advice(store::Files& files, const std::filesystem::path& data, Re
         return fail(Code::not_found, data.string() +
                                          " holds the settings of a broker; its data directory is " +
                                          (data / "data").string());
+    if (files.exists(data / manifest_name).value_or(false))
+        return fail(Code::not_found, data.string() + " holds several shards; name one, such as " +
+                                         (data / shard_folder(broker::first_shard)).string());
     const auto latest = backup_in(files, data, Stamp::max());
     if (!latest || *latest == data) return result;
     return fail(
         Code::not_found,
         data.string() + " holds backups; name one of them, the latest is " + latest->string());
+}
+
+/// Returns one report for all shards of a backup. Of each kind of problem it has the first.
+Result<node::VerifyReport> verify_shards(store::Files& files, const std::filesystem::path& data) {
+    using Report = node::VerifyReport;
+    Report all;
+    for (const auto& folder : CMQ_TRY(data_directories_of(files, data))) {
+        const auto one = CMQ_TRY(node::verify(files, folder));
+        all.log.findings.insert(all.log.findings.end(), one.log.findings.begin(),
+                                one.log.findings.end());
+        all.log.segments += one.log.segments;
+        all.log.body_files += one.log.body_files;
+        all.log.entries += one.log.entries;
+        all.log.bytes += one.log.bytes;
+        all.state.rows += one.state.rows;
+        all.state.messages += one.state.messages;
+        for (const auto problem :
+             {&Report::state_problem, &Report::identity_problem, &Report::certificates_problem,
+              &Report::membership_problem, &Report::secrets_problem})
+            if (!(all.*problem)) all.*problem = one.*problem;
+    }
+    return all;
 }
 
 struct Verify final : Command {
@@ -57,7 +82,7 @@ struct Verify final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         const auto files = store::system_files();
-        const auto report = CMQ_TRY(with_advice(*files, data, node::verify(*files, data)));
+        const auto report = CMQ_TRY(with_advice(*files, data, verify_shards(*files, data)));
         if (form.format == Format::plain) {
             print_findings(context.out, report, form.color);
         } else {
@@ -150,6 +175,9 @@ struct Repair final : Command {
             "joining as new nodes, so stop "
             "them all first. If the command is interrupted, the node does not start until it is "
             "run again. See cmq-recovery(7).");
+        arguments.about(
+            "If the cluster has other shards, the node stays in it, and continues only its own "
+            "shard; spares then take the places of the lost members. See cmq-scaling(7).");
         arguments.required("dir", data, "data directory of a stopped broker")
             .offers(Offer::directory);
         arguments.output({Format::plain, Format::json}, keys_of(json_of({}, {})));
@@ -202,7 +230,12 @@ struct Repair final : Command {
                         "have: cmq repair " +
                             shell_word(data.string()) + " --alone --apply");
         const bool was_removed = CMQ_TRY(node::was_removed(files, data));
-        CMQ_TRY(node::begin_own_cluster(files, data));
+        if (const auto shard = CMQ_TRY(node::go_on_alone(files, data))) {
+            context.err << "cmq: it continues shard " << shard->value
+                        << " alone, and serves once the other shards have answered; never start "
+                           "the other members of this shard again\n";
+            return {};
+        }
         context.err << "cmq: it is a cluster of its own now; "
                     << (was_removed ? "its old cluster is not affected, but no client may have "
                                       "both among its endpoints\n"
@@ -213,7 +246,8 @@ struct Repair final : Command {
 
     static void print_plan(std::ostream& out, const node::RepairPlan& plan) {
         if (plan.goes_on_alone)
-            out << "leave the cluster: " << lost_by_leaving << " is given up\n"
+            out << (plan.keeps_cluster ? "continue its shard alone: " : "leave the cluster: ")
+                << lost_by_leaving << " is given up\n"
                 << "    the log ends at term " << plan.last_entry.term.value << ", index "
                 << plan.last_entry.index.value
                 << ": choose the survivor with the highest term, then the highest index\n"
@@ -286,7 +320,8 @@ struct Repair final : Command {
                                      {"given_up", {"the root key, if it cannot be read"}}});
         if (plan.goes_on_alone)
             json["steps"].push_back({{"file", (data / "node.db").string()},
-                                     {"reason", "it leaves its cluster"},
+                                     {"reason", plan.keeps_cluster ? "it continues its shard alone"
+                                                                   : "it leaves its cluster"},
                                      {"given_up", {lost_by_leaving}}});
         json["given_up"] = nlohmann::ordered_json::array();
         for (const auto& [queue, messages] : plan.engine.given_up) {

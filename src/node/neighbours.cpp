@@ -91,7 +91,7 @@ void Neighbours::send(const raft::Message& message, const engine::JournalNote& n
 
 void Neighbours::on_message(raft::NodeId from, std::string_view bytes) {
     auto* engine = engine_.load();
-    if (!engine) return;
+    if (!engine || !takes_messages_) return;
     Decoder in(bytes);
     const auto wall = stamp_of(in.i64());
     const auto note = engine::decode_journal_note(in);

@@ -52,6 +52,9 @@ public:
 
     /// For a node that stops: refuses further calls, so that the callers ask another node.
     void take_no_calls() { takes_calls_ = false; }
+    /// For a backup: consensus messages are dropped from `hold_log` until `release_log`.
+    void hold_log() { takes_messages_ = false; }
+    void release_log() { takes_messages_ = true; }
     /// For a node that stops: its present calls to other nodes time out at `deadline`.
     void end_calls_at(Steady deadline);
 
@@ -90,6 +93,7 @@ private:
     std::function<void(raft::NodeId)> on_removed_;  // empty once it has been called
     std::atomic<engine::Engine*> engine_ = nullptr;
     std::atomic<bool> takes_calls_ = true;
+    std::atomic<bool> takes_messages_ = true;
     OnCall on_call_;         // set before engine_ is
     raft::NodeId followed_;  // the latest known leader; used only by `follow`
 

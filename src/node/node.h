@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "broker/shards.h"
 #include "node/options.h"
 #include "raft/types.h"
 
@@ -46,6 +47,14 @@ public:
     /// Whether the leader has answered the report of this node's file of keys, or the format in
     /// force needs none. Ask only once the node has caught up: it may still replay an older format.
     bool has_declared_keys() const;
+
+    // For the backup of a cluster with shards. errors  unavailable: the shard's leader has refused,
+    // or has not answered.
+    Status pause_shard(ShardId shard, const broker::PauseShard& pause);
+    Result<broker::ShardState> describe_shard(ShardId shard);  // with its owners
+    void hold_log();  // it takes no more entries, and goes on routing requests
+    void release_log();
+
     /// Creates a queue in the namespace of the first key. A queue that exists stays as it is.
     /// errors  invalid: the name; unavailable: there is no leader.
     Status create_queue(const std::string& name);

@@ -1,10 +1,53 @@
-// New nodes of the cluster: makes join tokens, and admits the nodes that bring them.
+// New nodes of the cluster: makes join tokens, and admits the nodes that bring them. Also what a
+// node asks of its shard while it makes a backup.
+
+#include <future>
 
 #include "base/log.h"
 #include "cluster/legacy/old_leader.h"
 #include "node/node_parts.h"
+#include "protocol/error_codes.h"
 
 namespace cmq::node {
+namespace {
+
+Result<broker::Reply> ask_shard_leader(cluster::Router& router, Steady now, ShardId shard,
+                                       cluster::Call call) {
+    constexpr std::chrono::seconds answer_timeout{5};
+    call.shard = shard;
+    call.deadline = now + answer_timeout;
+    const auto heard = std::make_shared<std::promise<broker::Outcome>>();
+    auto future = heard->get_future();
+    router.ask(std::make_shared<cluster::OwnErrand>(
+        now, std::move(call),
+        [heard](const broker::Answer& answer) { heard->set_value(answer.outcome); }));
+    auto outcome = future.get();
+    if (outcome) return *std::move(outcome);
+    const auto name = "shard " + std::to_string(shard.value);
+    if (outcome.error().reason == broker::Reason::change_under_way)
+        return fail(Code::unavailable, name + " is splitting, or paused for another backup");
+    return fail(Code::unavailable, name + ": " + protocol::wire_error(outcome.error()).text);
+}
+
+}  // namespace
+
+Status Node::pause_shard(ShardId shard, const broker::PauseShard& pause) {
+    CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), shard,
+                             cluster::Call{broker::Command{{}, pause}}));
+    return {};
+}
+
+Result<broker::ShardState> Node::describe_shard(ShardId shard) {
+    const cluster::Call call{engine::ClusterRequest{broker::DescribeShard{true}}};
+    const auto reply =
+        CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), shard, call));
+    const auto* state = std::get_if<broker::ShardState>(&reply);
+    if (state && state->report.shard == shard) return *state;
+    return fail(Code::unavailable, "shard " + std::to_string(shard.value) + " has no leader yet");
+}
+
+void Node::hold_log() { parts_->neighbours->hold_log(); }
+void Node::release_log() { parts_->neighbours->release_log(); }
 
 void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation& done) {
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
@@ -68,7 +111,8 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     if (!routable) return done(tl::unexpected(routable.error()));
     const engine::AddNode add{
         admitted->token.id, admitted->token.expires, request.peer_address, request.endpoint,
-        request.zone,       request.replaces,        request.knows,        admitted->key};
+        request.zone,       request.replaces,        request.knows,        admitted->key,
+        request.copies};
     const auto refused = [this, knows = request.knows](broker::Reason reason) {
         if (reason == broker::Reason::node_too_old) return broker::too_new(engine->format(), knows);
         return cluster::refusal(reason);

@@ -1,7 +1,12 @@
 #include "node/offline.h"
 
+#include <algorithm>
+
 #include "base/clock.h"
 #include "base/text.h"
+#include "broker/shards/owners.h"
+#include "engine/members/membership.h"
+#include "engine/members/posts.h"
 #include "engine/repair/sole_voter.h"
 #include "log/directory.h"
 #include "net/tls.h"
@@ -20,6 +25,7 @@ constexpr std::size_t copy_bytes = 1u << 20;
 constexpr auto other_remedies =
     ": cmq cluster replace --help. If the others are lost for good, or this is a backup, add "
     "--alone";
+constexpr auto no_replica = ": this node is no replica of a shard; take another node";
 
 /// Exists from the first change by which a node leaves its cluster until after the last.
 fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
@@ -304,12 +310,14 @@ std::optional<raft::NodeId> member_with_own_key(store::Files& files, const fs::p
     return own == nodes.end() ? std::nullopt : std::optional(own->node);
 }
 
-/// The cluster gets a new name, which is right only if no other node is to know it.
+/// The cluster gets a new name, which is right only if no other node is to know it. Other shards
+/// are, and then the copy of the directory has the name.
 Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& data,
                                         bool goes_on_alone) {
     auto self = CMQ_TRY(only_member(files, data));
     if (!self && goes_on_alone) self = member_with_own_key(files, data);
-    if (self) return cluster::identity_of(*self, hex_encode(random_bytes(16)));
+    const auto named = cluster_of_directory(files, data).value_or(std::nullopt);
+    if (self) return cluster::identity_of(*self, named.value_or(hex_encode(random_bytes(16))));
     return fail(Code::unavailable,
                 (data / "node.db").string() +
                     ": nobody knows which node of its cluster this is. Put the file back, or " +
@@ -391,6 +399,140 @@ Status outdate_nodes(store::Files& files, const fs::path& data) {
     return files.sync_directory(data);
 }
 
+// Shards.
+
+/// Returns null if there is none. A start does without a damaged one, too.
+cluster::SharedDirectory stored_directory(store::Files& files, const fs::path& data,
+                                          const cluster::Identity& identity) {
+    return read_directory(files, data, identity.cluster).value_or(nullptr);
+}
+
+/// Whether a node that goes on alone has other shards to work with. A backup and a node that was
+/// removed have none: they would take the shard from its members.
+Result<bool> stays_in_cluster(store::Files& files, const fs::path& data, raft::NodeId self,
+                              const broker::DirectoryHead& head) {
+    const auto own = std::ranges::find(head.nodes, self, &broker::NodeEntry::node);
+    if (own == head.nodes.end() || own->endpoint == engine::copier_endpoint) return false;
+    if (CMQ_TRY(was_removed(files, data))) return false;
+    const auto own_shard = engine::post_of(head.layout, self).shard;
+    return std::ranges::any_of(head.nodes, [&](const broker::NodeEntry& row) {
+        const auto post = engine::post_of(head.layout, row.node);
+        return post.shard != own_shard && post.duty != broker::Duty::spare &&
+               post.duty != broker::Duty::released;
+    });
+}
+
+/// The other shards know the node by its files, so new ones would not do. Returns whether there are
+/// such shards.
+Result<bool> check_can_stay(store::Files& files, const fs::path& data,
+                            const cluster::Identity& identity, const VerifyReport& report) {
+    const auto copy = stored_directory(files, data, identity);
+    if (!copy || !CMQ_TRY(stays_in_cluster(files, data, identity.node, copy->head))) return false;
+    if (engine::post_of(copy->head.layout, identity.node).duty == broker::Duty::spare)
+        return fail(Code::unavailable, data.string() + no_replica);
+    for (const auto& problem :
+         {report.certificates_problem, report.membership_problem, report.secrets_problem})
+        if (problem)
+            return fail(Code::unavailable,
+                        *problem +
+                            ". The other shards would not accept new ones: put the files "
+                            "back (all nodes have the same CA and secrets), or take another "
+                            "node");
+    return true;
+}
+
+/// A node that has run, and has stopped.
+struct StoppedNode {
+    fs::path data{};
+    cluster::Identity identity{};
+    engine::EndOfLog end{};
+};
+
+Result<StoppedNode> look_at_stopped(store::Files& files, const fs::path& data) {
+    CMQ_TRY(check_directory(files, data));
+    const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
+    CMQ_TRY(check_has_run(identity, data));
+    auto end =
+        CMQ_TRY(engine::look_at_end_of_log(files, data, identity->node, identity->incarnation));
+    return StoppedNode{data, *identity, std::move(end)};
+}
+
+/// Gives a node the only vote of its shard. The node does not start until `leaving` is removed.
+Status take_sole_vote(store::Files& files, const StoppedNode& stopped,
+                      const std::optional<engine::NewEpoch>& next) {
+    CMQ_TRY(create_durably(files, leaving_file(stopped.data)));
+    return engine::make_sole_voter(files, stopped.data, stopped.identity.node,
+                                   stopped.identity.incarnation, SystemClock().wall(), next);
+}
+
+/// `next`: nothing, if the cluster has no shards.
+Status enter_new_cluster(store::Files& files, const StoppedNode& stopped, const std::string& name,
+                         const std::optional<engine::NewEpoch>& next) {
+    const auto& data = stopped.data;
+    const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    CMQ_TRY(take_sole_vote(files, stopped, next));
+    auto identity = stopped.identity;
+    identity.cluster = name;
+    CMQ_TRY(issue_own_certificate(files, data / "identity", identity));
+    for (const auto& of_others : {directory_file(data), data / "nodes",
+                                  data / "identity" / "cluster.json", removed_file(data)})
+        CMQ_TRY(remove_durably(files, of_others));
+    CMQ_TRY(cluster::restore_identity(files, data, identity));
+    if (next && next->directory) {  // so that the start ignores the old nodes of the checkpoint
+        const auto& head = next->directory->head;
+        CMQ_TRY(write_nodes(files, data, {head.version, head.nodes}));
+        CMQ_TRY(write_directory(files, data, name, *next->directory));
+    }
+    return remove_durably(files, leaving_file(data));
+}
+
+/// Returns the directory of the first of `nodes`, with no other nodes than these. Each is the only
+/// replica of its shard, in an epoch that is higher than all so far.
+engine::NewEpoch epoch_of_new_cluster(const std::vector<StoppedNode>& nodes) {
+    auto copy = nodes.front().end.directory;
+    auto& layout = copy.head.layout;
+    ShardEpoch epoch{};
+    for (auto& [shard, entry] : layout.shards) {
+        epoch = std::max(epoch, entry.epoch);
+        if (entry.stage == broker::ShardStage::planned) entry.stage = broker::ShardStage::abandoned;
+    }
+    for (const auto& one : nodes) {
+        epoch = std::max(epoch, one.end.epoch);
+        while (broker::directory_version(ShardEpoch{epoch.value + 1}, {}) <=
+               one.end.directory.head.version)
+            ++epoch.value;
+    }
+    ++epoch.value;
+    copy.head.version = copy.tenants.as_of = broker::directory_version(epoch, {});
+    copy.head.nodes.clear();
+    copy.tenants.imported.clear();
+    layout.posts.clear();
+    for (const auto& one : nodes) {
+        const auto self = one.identity.node;
+        const auto& rows = one.end.directory.head.nodes;
+        const auto own = std::ranges::find(rows, self, &broker::NodeEntry::node);
+        // A node that was removed may have applied that. It corrects its row when it starts.
+        copy.head.nodes.push_back(own != rows.end() ? *own
+                                                    : broker::NodeEntry{self, "none", "none", {}});
+        copy.tenants.imported.push_back(self);
+        layout.posts[self] = {one.end.shard, broker::Duty::replica};
+        layout.shards[one.end.shard].stage = broker::ShardStage::live;
+        layout.shards[one.end.shard].epoch = epoch;
+        broker::merge_owners(copy.owners, one.end.directory.owners);
+    }
+    std::ranges::sort(copy.head.nodes, {}, &broker::NodeEntry::node);
+    std::ranges::sort(copy.tenants.imported);
+    return {epoch, std::move(copy)};
+}
+
+Status leave_for_good(store::Files& files, const StoppedNode& stopped) {
+    std::optional<engine::NewEpoch> next;
+    if (stopped.end.directory.head.layout.settings.replicas != 0)
+        next = epoch_of_new_cluster({stopped});
+    return enter_new_cluster(files, stopped, hex_encode(random_bytes(16)), next);
+}
+
 }  // namespace
 
 Result<VerifyReport> verify(store::Files& disk, const fs::path& data) {
@@ -426,6 +568,8 @@ Result<RepairPlan> plan_repair(store::Files& files, const fs::path& data, bool g
         identity = CMQ_TRY(cluster::look_at_identity(files, data));
     }
     if (goes_on_alone) CMQ_TRY(check_has_run(identity, data));
+    if (goes_on_alone && identity)
+        plan.keeps_cluster = CMQ_TRY(check_can_stay(files, data, *identity, report));
     if (report.certificates_problem && !goes_on_alone)
         CMQ_TRY(check_is_alone(files, data, identity, *report.certificates_problem,
                                "Copy ca.pem and ca_key.pem there from another node, or replace "
@@ -475,24 +619,67 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
 }
 
 Status begin_own_cluster(store::Files& files, const fs::path& data) {
-    CMQ_TRY(check_directory(files, data));
+    const auto stopped = CMQ_TRY(look_at_stopped(files, data));
+    return leave_for_good(files, stopped);
+}
+
+Status begin_own_cluster(store::Files& files, const std::vector<RestoredShard>& shards) {
+    std::vector<StoppedNode> nodes;
+    for (const auto& shard : shards) {
+        auto stopped = CMQ_TRY(look_at_stopped(files, shard.data));
+        for (auto& row : stopped.end.directory.head.nodes) {
+            if (row.node != stopped.identity.node) continue;
+            row.peer_address = shard.peer_address;
+            row.endpoint = shard.endpoint;
+            row.zone = shard.zone;
+        }
+        nodes.push_back(std::move(stopped));
+    }
+    const auto lacks = [](ShardId shard) {
+        return fail(Code::corrupt, "the backup lacks shard " + std::to_string(shard.value));
+    };
+    if (nodes.empty() || nodes.front().end.shard != broker::first_shard)
+        return lacks(broker::first_shard);
+    for (const auto& one : nodes)
+        for (const auto& owned : one.end.directory.owners)
+            if (std::ranges::count(nodes, owned.second,
+                                   [](const StoppedNode& each) { return each.end.shard; }) == 0)
+                return lacks(owned.second);
+    const std::optional next = epoch_of_new_cluster(nodes);
+    const auto name = hex_encode(random_bytes(16));
+    for (const auto& one : nodes) CMQ_TRY(enter_new_cluster(files, one, name, next));
+    return {};
+}
+
+Result<std::optional<ShardId>> go_on_alone(store::Files& files, const fs::path& data) {
+    const auto stopped = CMQ_TRY(look_at_stopped(files, data));
+    const auto& end = stopped.end;
+    const auto self = stopped.identity.node;
+    const auto stored = stored_directory(files, data, stopped.identity);
+    const auto& newest =
+        stored && stored->head.version > end.directory.head.version ? *stored : end.directory;
+    if (!CMQ_TRY(stays_in_cluster(files, data, self, newest.head))) {
+        CMQ_TRY(leave_for_good(files, stopped));
+        return std::nullopt;
+    }
+    const auto& layout = newest.head.layout;
+    if (!end.is_member || engine::post_of(layout, self).shard != end.shard ||
+        end.directory.head.format < broker::shard_format)
+        return fail(Code::unavailable, data.string() + no_replica);
+    const auto entry = layout.shards.find(end.shard);
+    const auto last =
+        std::max(end.epoch, entry == layout.shards.end() ? ShardEpoch{} : entry->second.epoch);
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
-    CMQ_TRY(check_has_run(identity, data));
-    const bool was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
-    CMQ_TRY(create_durably(files, leaving_file(data)));
-    const auto voted = engine::make_sole_voter(files, data, identity->node, identity->incarnation,
-                                               SystemClock().wall());
-    const bool is_unchanged = !was_leaving && !voted && voted.error().code == Code::unavailable;
-    if (is_unchanged) CMQ_TRY(remove_durably(files, leaving_file(data)));
-    CMQ_TRY(voted);
-    identity->cluster = hex_encode(random_bytes(16));
-    CMQ_TRY(issue_own_certificate(files, data / "identity", *identity));
-    for (const auto& of_others :
-         {data / "nodes", data / "identity" / "cluster.json", removed_file(data)})
-        CMQ_TRY(remove_durably(files, of_others));
-    CMQ_TRY(cluster::restore_identity(files, data, *identity));
-    return remove_durably(files, leaving_file(data));
+    // A first shard that recovers publishes no directory, and its node needs one to ask the others.
+    CMQ_TRY(write_directory(files, data, stopped.identity.cluster, newest));
+    CMQ_TRY(take_sole_vote(files, stopped, engine::NewEpoch{ShardEpoch{last.value + 1}}));
+    CMQ_TRY(remove_durably(files, leaving_file(data)));
+    return end.shard;
+}
+
+Result<engine::EndOfLog> look_at_shard(store::Files& files, const fs::path& data) {
+    auto stopped = CMQ_TRY(look_at_stopped(files, data));
+    return std::move(stopped.end);
 }
 
 Status note_removal(store::Files& files, const fs::path& data) {

@@ -9,6 +9,7 @@
 #include "base/result.h"
 #include "cluster/join/lost_identity.h"
 #include "engine/repair/repair.h"
+#include "engine/repair/sole_voter.h"
 #include "engine/repair/verify.h"
 #include "log/repair/verify.h"
 #include "store/files.h"
@@ -49,6 +50,7 @@ struct RepairPlan {
     bool was_leaving = false;       // an earlier attempt to go on alone was interrupted
     std::string secrets_problem{};  // not empty: the next start makes a new root key
     log::Position last_entry{};     // as far as the log can be read; index 0: none
+    bool keeps_cluster = false;     // it goes on alone in its shard, beside other shards
 
     bool empty() const {
         return !identity && certificates_problem.empty() && membership_problem.empty() &&
@@ -68,12 +70,29 @@ Status apply_repair(store::Files& files, const std::filesystem::path& data, cons
 
 /// Makes the node there the only member of a new cluster, with all its data. The new cluster has
 /// another name, so the old members and this node never talk to each other again (D13). The
-/// clients' keys and the CA stay.
+/// clients' keys and the CA stay. With shards, it serves only the names of its own.
 /// If this is interrupted, the node does not start until it has been repeated; the same holds from
 /// the moment that a plan with `goes_on_alone` is applied.
 /// errors  unavailable: it has no whole copy; corrupt, not_found: no node lives there; busy;
 ///         exists: of a newer format than this program knows; io, disk_full.
 Status begin_own_cluster(store::Files& files, const std::filesystem::path& data);
+
+/// The copy of one shard in a backup, and where it will be found.
+struct RestoredShard {
+    std::filesystem::path data{};
+    std::string peer_address{}, endpoint{}, zone{};
+};
+/// The same for all shards of a backup, the first one first: they become one new cluster. It cannot
+/// be repeated after an interruption. errors  also corrupt: a shard is missing.
+Status begin_own_cluster(store::Files& files, const std::vector<RestoredShard>& shards);
+
+/// For `cmq repair --alone`. If the cluster has other shards, the node stays in it and begins a new
+/// epoch of its shard, which is returned. Otherwise it is `begin_own_cluster`.
+/// errors  as that; unavailable also: the node is no replica of a shard.
+Result<std::optional<ShardId>> go_on_alone(store::Files& files, const std::filesystem::path& data);
+
+/// errors  as begin_own_cluster.
+Result<engine::EndOfLog> look_at_shard(store::Files& files, const std::filesystem::path& data);
 
 /// Keeps a node that was removed from its cluster from starting, until `begin_own_cluster`.
 Status note_removal(store::Files& files, const std::filesystem::path& data);

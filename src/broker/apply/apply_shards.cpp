@@ -306,6 +306,8 @@ Outcome on(Core& core, const Context& context, const PauseShard& command) {
     if (command.ends && is_known) shards.edit_own().pause_ends = {};
     if (command.ends || is_known) return Done{};
     if (shards.own().is_recovering) return refuse(Reason::moving);
+    if (shards.is_paused(context.now))
+        return refuse(Reason::change_under_way);  // by another backup
     if (const auto& split = shards.own().split;
         split && (split->stage == SplitStage::frozen || split->stage == SplitStage::finished))
         return refuse(Reason::change_under_way);

@@ -34,6 +34,7 @@ struct JoinRequest {
     std::string zone;          // may be empty
     broker::NodeId replaces;   // the node whose place it takes; 0: none
     broker::FormatVersion knows = broker::newest_format();  // the newest its program knows
+    ShardId copies{};  // the shard of which it makes a backup; 0: none, or there are no shards
 };
 
 struct JoinAnswer {

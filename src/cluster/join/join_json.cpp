@@ -142,14 +142,15 @@ std::string read_secret(Members& members) {
 }  // namespace
 
 std::string encode(const JoinRequest& request) {
-    const Json json{{"version", json_version},
-                    {"token", request.token},
-                    {"csr", request.csr},
-                    {"peer_address", request.peer_address},
-                    {"endpoint", request.endpoint},
-                    {"zone", request.zone},
-                    {"replaces", std::to_string(request.replaces.value)},
-                    {"knows", std::to_string(request.knows.value)}};
+    Json json{{"version", json_version},
+              {"token", request.token},
+              {"csr", request.csr},
+              {"peer_address", request.peer_address},
+              {"endpoint", request.endpoint},
+              {"zone", request.zone},
+              {"replaces", std::to_string(request.replaces.value)},
+              {"knows", std::to_string(request.knows.value)}};
+    if (request.copies != ShardId{}) json["copies"] = std::to_string(request.copies.value);
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
@@ -163,6 +164,7 @@ Result<JoinRequest> decode_join_request(std::string_view body) {
     request.endpoint = members.text("endpoint", broker::node_address_bytes_max);
     request.zone = members.text("zone", broker::zone_bytes_max, 0);
     request.replaces.value = members.number("replaces", 0);
+    request.copies.value = members.number("copies", 0);
     request.knows.value = members.number("knows", broker::oldest_format.value);
     if (members.first_wrong().empty()) return request;
     return fail(Code::invalid,

@@ -409,8 +409,13 @@ void ShardAgent::Parts::do_duty() {
     if (post.duty == broker::Duty::released) return around.renew();
     const auto& shards = copy->head.layout.shards;
     const auto found = shards.find(post.shard);
-    if (!around.local().is_log_empty || found == shards.end()) return;
+    if (found == shards.end()) return;
     const auto& entry = found->second;
+    // The parent that was to give the order may be lost.
+    if (entry.stage == broker::ShardStage::live && entry.parent != ShardId{} &&
+        around.local().label.shard == entry.parent)
+        return around.found_shard({post.shard});
+    if (!around.local().is_log_empty) return;
     const bool begins_empty = entry.parent == ShardId{} && entry.epoch == ShardEpoch{} &&
                               entry.stage != broker::ShardStage::abandoned;
     if (!begins_empty || post.duty == broker::Duty::leaving ||
@@ -441,6 +446,7 @@ void ShardAgent::Parts::serve(NodeId from, const DirectoryNews&, const Reply& re
 
 /// A founder of the repaired shard's child must not fork after it has said that it has not.
 void ShardAgent::Parts::serve(NodeId, const Census& census, const Reply& reply) {
+    if (census.finished == post.shard) around.found_shard({post.shard});
     around.fence({census.shard, census.epoch}, [this, reply](bool is_fenced) {
         if (is_fenced) return answer_census(reply);
         reply(fail(Code::unavailable, "this node is installing a snapshot"));

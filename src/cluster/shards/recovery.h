@@ -1,7 +1,12 @@
 // cluster/shards/recovery.h: a repaired shard finds out what it still owns.
 //
-// It asks the leader of every other shard, and the founders of its planned children, for a Census.
-// Once all have answered it commits EndRecovery; the first shard adopts the newest directory first.
+// It asks every node for a Census, and commits EndRecovery once these have answered:
+//
+//     the first shard's leader     which knows all children; the first shard needs every leader
+//     each child's leader          if anybody knows that its split finished; its founders then fork
+//     a majority of its founders   if nobody does; they can then never fork
+//
+// The first shard adopts the newest directory before that.
 #pragma once
 
 #include <memory>

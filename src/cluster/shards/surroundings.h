@@ -38,6 +38,7 @@ struct ReportAnswer {
 struct Census {
     ShardId shard{};
     ShardEpoch epoch{};
+    ShardId finished{};  // a child whose split was finished, so that its founders fork; 0: none
 };
 
 struct CensusAnswer {
@@ -88,7 +89,7 @@ public:
     /// Writes the copy to disk, then gives it to routing, keys and admission.
     virtual void keep(SharedDirectory directory) = 0;
     virtual void hint_leader(ShardId shard, NodeId leader) = 0;
-    virtual void found_shard(engine::ForkOrder order) = 0;  // on this node's empty log
+    virtual void found_shard(engine::ForkOrder order) = 0;  // see engine::Founder::found
     /// This node is released: it gets a new incarnation, erases its data, and goes on as a spare.
     virtual void renew() = 0;
     /// Makes an incoming node ignore epochs of its parent before `repaired`, unless it has

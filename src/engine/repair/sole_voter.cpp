@@ -1,9 +1,12 @@
 #include "engine/repair/sole_voter.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 
 #include "broker/codec.h"
+#include "broker/shards/directory_change.h"
+#include "broker/shards/shard_view.h"
 #include "engine/core/context.h"
 #include "engine/core/entry.h"
 #include "engine/storage/stores.h"
@@ -78,10 +81,52 @@ Result<std::string> parting_entry(const broker::State& state, const raft::Start&
     return std::move(writer).take();
 }
 
-}  // namespace
+/// Only in memory: the checkpoint stays as it is.
+Status apply_tail(broker::State& state, const raft::Start& start) {
+    for (const auto& entry : start.entries) {
+        if (entry.kind != raft::Kind::command) continue;
+        const auto view = CMQ_TRY(read_entry(*entry.payload, broker::newest_format()));
+        std::uint32_t slot = 0;
+        for (const auto bytes : view.commands) {
+            const auto command = CMQ_TRY(broker::decode(bytes));
+            (void)state.apply(command, view.stamp, entry.index, slot);  // A refusal is an answer.
+        }
+    }
+    return {};
+}
 
-Status make_sole_voter(store::Files& files, const std::filesystem::path& directory,
-                       raft::NodeId self, std::uint64_t incarnation, Stamp now) {
+std::vector<broker::Action> epoch_commands(const NewEpoch& next, Stamp now) {
+    constexpr std::size_t command_bytes_max = std::size_t{192} << 10;
+    std::vector<broker::Action> commands{broker::SkipNumbers{now}, broker::BeginEpoch{next.epoch}};
+    if (!next.directory) return commands;
+    const auto change = broker::change_between({}, *next.directory);
+    for (auto& part : broker::adoption_of(change, command_bytes_max))
+        commands.emplace_back(std::move(part));
+    commands.emplace_back(broker::EndRecovery{});
+    return commands;
+}
+
+Status add_epoch(LogEnd& end, broker::State& state, const raft::Start& start, raft::NodeId self,
+                 const NewEpoch& next, Stamp now) {
+    const auto stamp = CMQ_TRY(last_stamp(state, start));
+    CMQ_TRY(apply_tail(state, start));
+    const raft::Configuration alone{{self}, {}, {}, state.shard().id(), next.epoch};
+    end.add(raft::Kind::configuration, raft::encode(alone));
+    for (const auto& action : epoch_commands(next, now)) {
+        std::string command;
+        broker::encode({{}, action}, command);
+        EntryWriter writer(stamp, state.format());
+        writer.add(command);
+        end.add(raft::Kind::command, std::move(writer).take());
+    }
+    return {};
+}
+
+using UseOfStores = std::function<Status(broker::State&, const raft::Start&, log::Log&)>;
+
+/// Calls `use` with the state as of the checkpoint, and the entries after it.
+Status with_stores(store::Files& files, const std::filesystem::path& directory,
+                   std::uint64_t incarnation, const UseOfStores& use) {
     const auto ignore = [](const Error&) {};  // what cannot be read is an error of `recover`, too
     auto store = CMQ_TRY(StateStore::open(
         files, {state_folder(directory, first_group), first_group, broker::Options{}, ignore}));
@@ -96,12 +141,46 @@ Status make_sole_voter(store::Files& files, const std::filesystem::path& directo
         return fail(Code::unavailable, directory.string() +
                                            ": it had not received all messages when it stopped; "
                                            "take another node");
-    LogEnd end(start);
-    end.add(raft::Kind::configuration, raft::encode(raft::Configuration{{self}, {}}));
-    auto parting = CMQ_TRY(parting_entry(*store.state, start, self, now));
-    end.add(raft::Kind::command, std::move(parting));
-    (void)CMQ_TRY(log->append(end.commit()));
-    return {};
+    return use(*store.state, start, *log);
+}
+
+}  // namespace
+
+Result<EndOfLog> look_at_end_of_log(store::Files& files, const std::filesystem::path& directory,
+                                    raft::NodeId self, std::uint64_t incarnation) {
+    EndOfLog found;
+    const auto look = [&](broker::State& state, const raft::Start& start, log::Log&) -> Status {
+        CMQ_TRY(apply_tail(state, start));
+        auto members = start.base.configuration;
+        for (const auto& entry : start.entries)
+            if (entry.kind == raft::Kind::configuration)
+                members = CMQ_TRY(raft::decode_configuration(*entry.payload));
+        const auto shard = state.shard();
+        found = {shard.id(), shard.epoch(), raft::is_member(members, self), shard.pause(),
+                 shard.directory()};
+        return {};
+    };
+    CMQ_TRY(with_stores(files, directory, incarnation, look));
+    return found;
+}
+
+Status make_sole_voter(store::Files& files, const std::filesystem::path& directory,
+                       raft::NodeId self, std::uint64_t incarnation, Stamp now,
+                       const std::optional<NewEpoch>& next) {
+    const auto append = [&](broker::State& state, const raft::Start& start,
+                            log::Log& own_log) -> Status {
+        LogEnd end(start);
+        if (next) {
+            CMQ_TRY(add_epoch(end, state, start, self, *next, now));
+        } else {
+            end.add(raft::Kind::configuration, raft::encode(raft::Configuration{{self}, {}}));
+            auto parting = CMQ_TRY(parting_entry(state, start, self, now));
+            end.add(raft::Kind::command, std::move(parting));
+        }
+        (void)CMQ_TRY(own_log.append(end.commit()));
+        return {};
+    };
+    return with_stores(files, directory, incarnation, append);
 }
 
 }  // namespace cmq::engine

@@ -20,11 +20,13 @@ bool names_founder(const ForkOrder& order, raft::NodeId node) {
 
 }  // namespace
 
-/// Another founder passes an order on only after it has forked, so its word settles the matter.
+/// Another founder passes an order on only after it has forked. That does not lift a fence: the
+/// repaired parent may have kept the names without hearing that founder.
 void Founder::answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply) {
     if (consensus_.label().shard == order.shard) return reply(progress());
     auto allowed = check_log(order);
-    if (allowed && !names_founder(order, from)) allowed = check_sender(order);
+    if (allowed && (!names_founder(order, from) || raft::is_fenced(consensus_.raft())))
+        allowed = check_sender(order);
     if (!allowed) return reply(tl::unexpected(allowed.error()));
     fork(order);
     reply(progress());
@@ -54,6 +56,11 @@ Status Founder::check_sender(const ForkOrder& order) {
 }
 
 void Founder::found(const ForkOrder& order) {
+    if (order.voters.empty()) {
+        const auto last = order_at_end();
+        if (!group_.stops && last && last->shard == order.shard && check_log(*last)) fork(*last);
+        return;
+    }
     const auto& own = consensus_.raft();
     const bool is_blank = own.log.last() == raft::Index{} && own.configuration().voters.empty();
     if (group_.stops || !is_blank || order.index != raft::Index{}) return;
@@ -152,21 +159,32 @@ void Founder::advance() {
     }
 }
 
+/// Returns the order for the split with which the log ends, if it does.
+std::optional<ForkOrder> Founder::order_at_end() const {
+    const auto& entries = consensus_.raft().log;
+    const auto shard = group_.state.shard();
+    if (const auto& split = shard.split(); split && split->index == entries.last()) {
+        auto order = order_for(*split, {});
+        order.term = entries.last_term();
+        order.chain = entries.chain();
+        return order;
+    }
+    const auto* last = entries.find(entries.last());
+    if (!last || last->kind != raft::Kind::command) return {};
+    const auto view = read_entry(*last->payload, group_.options.newest_format);
+    if (!view || view->commands.empty()) return {};
+    const auto command = broker::decode(view->commands.front());
+    const auto* begin = command ? std::get_if<broker::BeginSplit>(&command->action) : nullptr;
+    if (!begin) return {};
+    return ForkOrder{begin->child, begin->nodes, {},          last->index,
+                     last->term,   last->chain,  view->stamp, {}};
+}
+
 /// Forks at the start if the log ends with a split.
 void Founder::plant() {
     if (tell_at_ != Steady{}) return;
     tell_at_ = group_.now() + founders_pause;
-    const auto& entries = consensus_.raft().log;
-    const auto* last = entries.find(entries.last());
-    if (!last || last->kind != raft::Kind::command) return;
-    const auto view = read_entry(*last->payload, group_.options.newest_format);
-    if (!view || view->commands.empty()) return;
-    const auto command = broker::decode(view->commands.front());
-    const auto* begin = command ? std::get_if<broker::BeginSplit>(&command->action) : nullptr;
-    if (!begin) return;
-    const ForkOrder order{begin->child, begin->nodes, {},          last->index,
-                          last->term,   last->chain,  view->stamp, {}};
-    if (check_log(order)) fork(order);
+    if (const auto order = order_at_end(); order && check_log(*order)) fork(*order);
 }
 
 }  // namespace cmq::engine

@@ -3,7 +3,7 @@
 //
 //     incoming ──ForkOrder──► forked ──a leader, all in sync──► trimmed: the parent may trim, too
 //        │                      ▲
-//        └─► fenced ────────────┘ only by order of a founder, or of the repaired parent
+//        └─► fenced ────────────┘ only by order of the repaired parent
 //
 // Nothing else forks a log: neither applying nor replaying a split does.
 #pragma once
@@ -20,7 +20,8 @@ public:
     Founder(GroupContext& group, Consensus& consensus) : group_(group), consensus_(consensus) {}
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
-    /// Begins a shard without a parent. Does nothing unless the log is empty.
+    /// Begins a shard without a parent, if the log is empty. An order without voters says that the
+    /// split of its shard was finished: it forks a log that ends with that split.
     void found(const ForkOrder& order);
 
     /// A shard was repaired, and must learn for good whether this node has forked from it.
@@ -38,6 +39,7 @@ private:
     raft::Index fork_index() const;
     ForkProgress progress() const;
     std::optional<ForkOrder> own_order() const;
+    std::optional<ForkOrder> order_at_end() const;
     void plant();
 
     GroupContext& group_;

@@ -105,4 +105,19 @@ Status replace_secrets(store::Files& files, const fs::path& data) {
     return install_secrets(files, data, held);
 }
 
+Status share_secrets(store::Files& files, const fs::path& first, const fs::path& data) {
+    const auto from = first / "identity";
+    for (const auto& file :
+         {from / "ca.pem", from / "ca_key.pem", from / "keys.yaml", from / "secret_id",
+          from / "secret_key", stored_secrets_file(first), secrets_in_use_file(first)}) {
+        if (!CMQ_TRY(files.exists(file))) continue;
+        const auto opened = CMQ_TRY(files.open(file, store::Open::reading));
+        const auto size = CMQ_TRY(opened->size());
+        const auto text = CMQ_TRY(opened->read(0, static_cast<std::size_t>(size)));
+        CMQ_TRY(write_whole(files, data / "identity" / file.filename(), text));
+    }
+    for (const auto* name : client_key_files) CMQ_TRY(discard_file(files, sealed_copy(data, name)));
+    return files.sync_directory(data / "identity");
+}
+
 }  // namespace cmq::node

@@ -22,5 +22,9 @@ Status restore_secrets(store::Files& files, const std::filesystem::path& data,
                        const std::filesystem::path& file);
 /// Makes a new CA, root key and first client key. What the old root key sealed stays unreadable.
 Status replace_secrets(store::Files& files, const std::filesystem::path& data);
+/// Gives `data` the secrets that one of the two has given to `first`: the shards of a cluster need
+/// the same ones.
+Status share_secrets(store::Files& files, const std::filesystem::path& first,
+                     const std::filesystem::path& data);
 
 }  // namespace cmq::node

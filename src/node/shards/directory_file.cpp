@@ -46,4 +46,18 @@ Result<cluster::SharedDirectory> read_directory(store::Files& files,
     return std::make_shared<const broker::DirectoryCopy>(std::move(copy));
 }
 
+Result<std::optional<std::string>> cluster_of_directory(store::Files& files,
+                                                        const std::filesystem::path& data) {
+    constexpr std::size_t head_bytes = 64;
+    if (!CMQ_TRY(files.exists(directory_file(data)))) return std::nullopt;
+    const auto file = CMQ_TRY(files.open(directory_file(data), store::Open::reading));
+    const auto head = CMQ_TRY(file->read(0, head_bytes));
+    Decoder in(head);
+    (void)in.u32();
+    (void)in.u8();
+    std::string name(in.text());
+    CMQ_TRY(read_directory(files, data, name));  // for its checksum
+    return name;
+}
+
 }  // namespace cmq::node

@@ -7,6 +7,8 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/result.h"
@@ -26,5 +28,9 @@ Status write_directory(store::Files& files, const std::filesystem::path& data,
 Result<cluster::SharedDirectory> read_directory(store::Files& files,
                                                 const std::filesystem::path& data,
                                                 std::string_view cluster_id);
+
+/// Returns the cluster that the file names; nothing if there is no file. errors  corrupt, io.
+Result<std::optional<std::string>> cluster_of_directory(store::Files& files,
+                                                        const std::filesystem::path& data);
 
 }  // namespace cmq::node
