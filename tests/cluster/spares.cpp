@@ -120,11 +120,14 @@ void check_namespace_deletion(const Caller& boss) {
     good(first({"queue", "create", "notes"}));
     const auto refused = leave(first);
     CHECK_MESSAGE(has(refused.err, "a shard still has"), refused.err);
+    CHECK_FALSE(has(good(boss({"audit"})).out, "DeleteNamespace"));
 
     const auto second = boss.with_key({"--namespace", "brief", "--role", "admin"});
     good(second({"queue", "delete", "notes", "--yes"}));
     good(leave(second));
     CHECK_FALSE(has(good(boss({"namespace", "list"})).out, "brief"));
+    const auto records = good(boss({"audit"})).out;  // of both shards
+    CHECK_MESSAGE((has(records, "DeleteNamespace") && has(records, "DeleteQueue")), records);
 }
 
 void check_each_shard_alone(SevenNodes& site, const Caller& boss, const Caller& team) {
