@@ -446,7 +446,7 @@ void ShardAgent::Parts::serve(NodeId from, const DirectoryNews&, const Reply& re
 
 /// A founder of the repaired shard's child must not fork after it has said that it has not.
 void ShardAgent::Parts::serve(NodeId, const Census& census, const Reply& reply) {
-    if (census.finished == post.shard) around.found_shard({post.shard});
+    if (census.finished != ShardId{}) around.found_shard({census.finished});
     around.fence({census.shard, census.epoch}, [this, reply](bool is_fenced) {
         if (is_fenced) return answer_census(reply);
         reply(fail(Code::unavailable, "this node is installing a snapshot"));

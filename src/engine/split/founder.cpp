@@ -144,6 +144,7 @@ std::optional<ForkOrder> Founder::own_order() const {
 /// its own: a leader has heartbeats, and a voter without a leader has elections.
 void Founder::advance() {
     if (group_.options.planted == Planted::fork_on_restart) plant();
+    if (!group_.repairs.empty()) fence_if_stale();  // it may have become incoming since
     const auto& own = consensus_.raft();
     if (own.configuration().shard == broker::first_shard || group_.stops) return;
     if (group_.now() < tell_at_) return;
