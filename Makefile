@@ -62,7 +62,7 @@ help:
 	@printf '%s\n' \
 	  'make            build/release/cmq' \
 	  'make demo       set up, then send and receive through a broker, and say what happens' \
-	  'make demo-cluster   three nodes on this machine, the leader killed under way' \
+	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
 	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
 	  'make test-amazon-tools   OpenTofu with the AWS provider, and Celery, against a broker; needs micromamba' \

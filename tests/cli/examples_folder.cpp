@@ -61,12 +61,12 @@ void check_report(const Copy& copy) {
     CHECK_MESSAGE(report.find("tests=\"3\" failures=\"0\"") != std::string::npos, report);
 }
 
-/// Metrics that `file` names are those of /metrics.
+/// Metrics that `file` names are those of /metrics. Those of shards have no samples on one node.
 void check_metrics(const std::string& file, const std::string& page) {
     const auto text = read_file(folder / file);
     const std::regex metric("cmq_[a-z_]+");
     for (std::sregex_iterator name(text.begin(), text.end(), metric), end; name != end; ++name)
-        CHECK_MESSAGE(std::regex_search(page, std::regex('\n' + name->str() + "[{ ]")),
+        CHECK_MESSAGE(std::regex_search(page, std::regex("\n(# TYPE )?" + name->str() + "[{ ]")),
                       name->str());
 }
 

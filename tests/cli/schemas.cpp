@@ -12,6 +12,7 @@
 #include "tests/cli/listed.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
+#include "tests/support/shards.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
@@ -65,6 +66,10 @@ public:
         const auto outcome = broker.cmq(words_in(whole), input);
         CAPTURE(outcome.err);
         return keep(whole, outcome.out);
+    }
+    /// As a client of `cluster`. `line` names its form.
+    void operator()(const Shards& cluster, const std::string& line) {
+        keep(line, good(cluster.cmq(words_in(line))).out);
     }
     /// One that prints no JSON.
     std::string plain(const std::string& line) const {
@@ -275,6 +280,16 @@ void join(Session& cmq) {
     join("replace " + node);
 }
 
+void use_shards(Session& cmq) {
+    const Shards cluster(6);
+    for (const auto* line :
+         {"queue create orders -o json", "queue create invoices -o json", "cluster set -o json",
+          "cluster add-shard --dry-run -o json", "cluster split --queue orders -o json",
+          "cluster status -o json", "namespace list -o json",
+          "top --shards --count 1 --interval 100ms -o ndjson"})
+        cmq(cluster, line);
+}
+
 void watch_events(Session& cmq) {
     cmq.follow("events --interval 100ms -o ndjson", [&] {
         while (cmq.notes().find("watching") == std::string::npos)
@@ -289,7 +304,7 @@ TEST_SUITE("cli") {
     SCENARIO("what commands print for programs is as its schema says") {
         Session cmq;
         for (const auto use : {look_around, use_queues, use_topics, use_transactions, use_schedules,
-                               use_tenants, watch_events, measure, keep_copies, join})
+                               use_tenants, watch_events, measure, keep_copies, join, use_shards})
             use(cmq);
         CHECK(missing(cmq.names, cmq.ran) == "");
         const auto schema = Json::parse(read_file("man/output.schema.json"));

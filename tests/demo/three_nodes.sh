@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Three nodes on this machine, the leader killed under way: three_nodes.sh BINARY
+# Three nodes on this machine, the leader killed under way; then four more, and a split under load:
+# three_nodes.sh BINARY
 #
 # Says what it does. Fails when a message is missing. Leaves nothing running and no files.
 set -euo pipefail
@@ -81,5 +82,32 @@ printf '%s\n' "$received" | sed 's/^/    /'
 for body in "sent to one node" "sent to the second node" "sent while one node was dead"; do
     grep -qx "$body" <<<"$received" || { echo "lost: $body" >&2; exit 1; }
 done
+
+say "7. Three copies are enough. Four more nodes join as spares, while a checked load runs."
+shown cluster set --replicas 3
+shown queue create clicks --visibility-timeout 2s
+CMQ_ENDPOINT=$(port_file 1 endpoint),$(port_file 2 endpoint),$(port_file 3 endpoint)
+"$cmq" bench --queue clicks --senders 1 --receivers 1 --rate 200 --duration 1h --verify -o json >"$folder/load.out" 2>"$folder/load.log" &
+process[load]=$!
+for number in 4 5 6 7; do start $number --join "$(port_file 1 endpoint)" --token "$("$cmq" cluster token)"; done
+for _ in {1..600}; do
+    "$cmq" cluster split --queue clicks --dry-run >/dev/null 2>&1 && break
+    read -rt 0.1 <> <(:) || true
+done
+shown cluster status -o table
+
+say "8. The busy queue moves to a shard of its own. Three spares copy the data and take over; one is left."
+shown send orders "stays in the first shard"
+shown cluster split --queue clicks -o table
+shown cluster status -o table
+
+say "9. The load ends, and accounts for every message that it sent."
+kill "${process[load]}"
+wait "${process[load]}" || true  # its status says that it was interrupted
+unset 'process[load]'
+grep -Eq '"good": ?true' "$folder/load.out" || { cat "$folder/load.out" "$folder/load.log" >&2; exit 1; }
+figure() { grep -Eo '"'"$1"'": ?[0-9]+' "$folder/load.out" | sed -n '1s/.*: *//p'; }
+echo "    $(figure sent) sent, none lost; the longest pause was $(figure longest_gap_ms) ms"
+shown receive orders
 
 say "Done. Nothing is left running."

@@ -14,10 +14,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not responding. Another failure may stop the cluster."
       - alert: CmqCopyMissing
-        expr: max(cmq_copies_in_sync) < count(up{job="cmq"})
+        expr: max(cmq_copies_in_sync) < count(up{job="cmq"}) unless on() cmq_spares
         for: 5m
         annotations:
           summary: At least one replica is not in sync.
+      - alert: CmqShardDown
+        expr: cmq_shard_serving == 0 or (max(cmq_shard) > 1 unless on() cmq_spares)
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: A shard is not serving, so its queues are unavailable. See cmq cluster status.
+      - alert: CmqShardShort
+        expr: cmq_shard_replicas_missing > 0
+        for: 15m
+        annotations:
+          summary: Shard {{ $labels.shard }} lacks a replica, and has not been healed. See cmq doctor.
+      - alert: CmqShardFull
+        expr: cmq_shard_disk_ratio > 0.75
+        for: 15m
+        annotations:
+          summary: Shard {{ $labels.shard }} fills three quarters of a disk, and has not split. Add nodes.
+      - alert: CmqOutboxBacklog
+        expr: cmq_outbox_messages > 1000
+        for: 15m
+        annotations:
+          summary: Messages of shard {{ $labels.shard }} are waiting for queues in other shards.
       - alert: CmqReplicaDiffers
         expr: max(cmq_replicas_differing) > 0
         annotations:

@@ -182,6 +182,7 @@ class Clusters(unittest.TestCase):
             node.eventually(lambda: probe(node, "readinessProbe"))
         self.check_one_cluster(nodes)
         self.assertEqual(sorted(member["zone"] for member in self.await_members(first)), ["a", "b", "c"])
+        first.eventually(lambda: self.assertEqual(json.loads(first.cmq("cluster", "set", "-o", "json"))["replicas"], 3))
         (scrape,) = objects["ServiceMonitor", "cmq"]["spec"]["endpoints"]
         self.assertIn("cmq_", first.get(scrape["path"], ports[scrape["port"]], ca))
         with socket.create_connection((first.address, ports[scrape["port"]])) as connection:
@@ -238,6 +239,11 @@ class Chart(unittest.TestCase):
         three, seven = render(*EXISTING_SECRET), render(*EXISTING_SECRET, "--set", "replicas=7")
         seven["StatefulSet", "cmq"]["spec"]["replicas"] -= 4
         self.assertEqual(three, seven)
+
+    def test_shards_have_three_replicas_unless_there_are_fewer_pods(self):
+        for values, replicas in [("replicas=7", 3), ("replicas=1", None), ("replicas=5,config.cluster.replicas=5", 5)]:
+            config = render(*EXISTING_SECRET, "--set", values)["ConfigMap", "cmq"]["data"]["cmq.yaml"]
+            self.assertEqual(yaml.safe_load(config)["cluster"].get("replicas"), replicas, values)
 
     def test_a_zone_given_as_a_value_wins(self):
         variables = pod_of(render(*EXISTING_SECRET, "--set", "zone.value=west"))["containers"][0]["env"]

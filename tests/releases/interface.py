@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from brokers import Broker, Endpoint, Program
+from brokers import Broker, Endpoint, Program, wait_until
 
 LIST = Path(__file__).resolve().with_name("interface.txt")
 
@@ -269,6 +269,23 @@ class Tour:
         self("cluster rotate start")
         self("key owner data/identity/secrets.pem")
 
+    def shards(self):
+        """Needs a cluster of its own: three replicas and three spares."""
+        brokers = [Broker(self.program, "shard1", "--port", "0", "--queue", "orders", "--queue", "invoices")]
+        api = brokers[0].use()
+        self("cluster set --replicas 3 --split-at-disk 0")
+        for number in range(2, 7):
+            brokers.append(Broker(self.program, f"shard{number}", "--port", "0", "--join",
+                                  self.program.environment["CMQ_ENDPOINT"],
+                                  "--token", self.program.run("cluster", "token").strip()))
+            brokers[-1].ready()
+        wait_until("there are three spares", lambda: api.signed("PlanShard", dryRun="true")["code"] == 0)
+        for line in ("cluster add-shard --dry-run", "cluster split --queue orders", "cluster status",
+                     "namespace create elsewhere --shard 2", "top --shards --count 1 --interval 100ms"):
+            self(line)
+        for broker in reversed(brokers):
+            broker.stop()
+
     def damage(self):
         """Damages the body of a message, so that the lists of verify and repair have items."""
         body = "a body that is damaged on disk"
@@ -367,6 +384,8 @@ def interface_of(binary, source, listed):
         if tour.has("cluster rotate"):
             tour.secrets()
         broker.stop()
+        if tour.has("cluster split"):
+            tour.shards()
         tour.damage()
     if missed := tour.offered - tour.seen:
         sys.exit(f"The class Tour of {__file__} must also run: {sorted(missed)}")
