@@ -25,7 +25,7 @@ Result<std::filesystem::path> backup_in(store::Files& files, const std::filesyst
 std::string ranges(const std::vector<broker::MessageId>& messages);
 
 // A backup of several shards has a data directory for each, and this file, which lists them.
-inline constexpr auto manifest_name = "shards";
+inline constexpr auto manifest_name = "shards.manifest";
 
 std::string shard_folder(ShardId shard);
 /// Returns the folders of shards that `place` has, by number.

@@ -84,7 +84,8 @@ Result<std::vector<std::filesystem::path>> data_directories_of(
     if (!CMQ_TRY(files.exists(file))) return std::vector<std::filesystem::path>{backup};
     constexpr std::size_t manifest_bytes_max = std::size_t{16} << 10;
     const auto opened = CMQ_TRY(files.open(file, store::Open::reading));
-    std::istringstream lines(CMQ_TRY(opened->read(0, manifest_bytes_max)));
+    const auto text = CMQ_TRY(opened->read(0, manifest_bytes_max));
+    std::istringstream lines(text);
     const auto damaged = fail(Code::corrupt, file.string() + ": is no list of shards");
     std::vector<std::filesystem::path> folders;
     for (std::string name; lines >> name;) {

@@ -608,7 +608,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
         CMQ_TRY(cluster::restore_identity(files, data, *identity));
     }
     if (!plan.membership_problem.empty()) CMQ_TRY(renew_membership(files, data, identity));
-    if (plan.engine.state) CMQ_TRY(outdate_nodes(files, data));
+    if (plan.engine.state && !plan.keeps_cluster) CMQ_TRY(outdate_nodes(files, data));
     CMQ_TRY(engine::apply_repair(files, data, plan.engine));
     const auto report = CMQ_TRY(examine(files, data));
     if (report.sound()) return {};

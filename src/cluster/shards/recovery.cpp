@@ -195,7 +195,7 @@ broker::DirectoryCopy Recovery::Parts::directory_to_adopt() const {
     auto copy = newest;
     auto& head = copy.head;
     ++head.version.value;  // The state may have the same one.
-    head.next_node_number += static_cast<std::uint64_t>(broker::nodes_max);
+    head.next_node_number += broker::nodes_max;
     const bool has_heard_all = std::ranges::all_of(head.nodes, [this](const auto& row) {
         return answered.contains(row.node) || is_own_node(row.node);
     });
