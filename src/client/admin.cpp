@@ -2,6 +2,7 @@
 
 #include "broker/shards/scale_rows.h"
 #include "client/answer.h"
+#include "client/calls.h"
 #include "client/session.h"
 
 namespace cmq::client {
@@ -52,13 +53,9 @@ Status Admin::set_scale(const broker::SetScale& scale) {
 Result<PlannedShard> Admin::plan_shard(const ShardWish& wish) {
     auth::Parameters parameters{{"dryRun", wish.is_dry_run ? "true" : "false"}};
     if (wish.parent != 0) parameters.emplace_back("shard", std::to_string(wish.parent));
-    const auto add_list = [&parameters](const char* name, const std::vector<std::string>& items) {
-        for (std::size_t at = 0; at < items.size(); ++at)
-            parameters.emplace_back(name + ('.' + std::to_string(at)), items[at]);
-    };
-    add_list("namespaceId", wish.namespaces);
-    add_list("queueName", wish.queues);
-    add_list("topicName", wish.topics);
+    add_list(parameters, "namespaceId", wish.namespaces);
+    add_list(parameters, "queueName", wish.queues);
+    add_list(parameters, "topicName", wish.topics);
     return decode_shard_plan(CMQ_TRY(session_.call("PlanShard", parameters)));
 }
 
