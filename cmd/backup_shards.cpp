@@ -35,7 +35,7 @@ Status check_has_owners(const std::vector<Copier>& copiers, const broker::Owners
 /// The first shard comes last, so that no other copy has a newer directory.
 Status pause_and_hold(const std::vector<Copier>& copiers, std::uint64_t token,
                       const StopSignal& stop) {
-    constexpr std::chrono::milliseconds glance{5};
+    constexpr std::chrono::milliseconds poll_interval{5};
     const SystemClock clock;
     const auto deadline = clock.steady() + cut_timeout;
     const auto too_slow = fail(Code::unavailable, "the copies do not keep up with their shards");
@@ -46,7 +46,7 @@ Status pause_and_hold(const std::vector<Copier>& copiers, std::uint64_t token,
         for (auto copied = copier->running->copied();
              copied.entries < state.report.commit || !copied.has_bodies;
              copied = copier->running->copied())
-            if (stop.wait_for(glance) || clock.steady() > deadline) return too_slow;
+            if (stop.wait_for(poll_interval) || clock.steady() > deadline) return too_slow;
         copier->running->hold_log();
     }
     if (clock.steady() > deadline) return too_slow;

@@ -15,7 +15,7 @@ from brokers import Endpoint, wait_until
 
 TCP_PORT, PUSH_PORT = 7802, 8000  # in a private network namespace
 HOUR = 3600
-TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT = 3, 7, 9
+TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, SHARD_FORMAT = 3, 7, 9, 15
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
 
 
@@ -257,6 +257,8 @@ def show(api, other, program, kept, version):
                 answers[f"SQS attributes {queue}"] = sqs(api, "GetQueueAttributes", queue, AttributeNames=["All"])
             answers[f"SQS tags {name}"] = sqs(api, "ListQueueTags", f"{name}-sqs")
             answers[f"SNS tags {name}"] = sns(api, "ListTagsForResource", ResourceArn=ARN.format("sns", f"{name}-sns"))
+    if version >= SHARD_FORMAT:
+        answers["scale settings"] = api.signed("DescribeCluster")["settings"]
     return answers
 
 

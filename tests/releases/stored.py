@@ -115,6 +115,8 @@ def write_nodes(program):
     for name in NODES[1:]:
         cluster.start(name, options=["--join", *cluster.join_options()])
     wait_until("all nodes vote", lambda: all(node["role"] != "learner" for node in cluster.status()["nodes"]))
+    if version >= objects.SHARD_FORMAT:
+        program.run("cluster", "set", "--replicas", "3", "--heal-after", "7m", "--split-at-disk", "0")
     fill("checkpointed")
     cluster.stop()
     cluster.start(*NODES)

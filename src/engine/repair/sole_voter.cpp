@@ -96,11 +96,11 @@ Status apply_tail(broker::State& state, const raft::Start& start) {
 }
 
 std::vector<broker::Action> epoch_commands(const NewEpoch& next, Stamp now) {
-    constexpr std::size_t command_bytes_max = std::size_t{192} << 10;
+    constexpr std::size_t part_bytes_max = std::size_t{192} << 10;
     std::vector<broker::Action> commands{broker::SkipNumbers{now}, broker::BeginEpoch{next.epoch}};
     if (!next.directory) return commands;
     const auto change = broker::change_between({}, *next.directory);
-    for (auto& part : broker::adoption_of(change, command_bytes_max))
+    for (auto& part : broker::adoption_of(change, part_bytes_max))
         commands.emplace_back(std::move(part));
     commands.emplace_back(broker::EndRecovery{});
     return commands;

@@ -1,0 +1,177 @@
+// A shard loses its majority, and one survivor continues it (cluster/shards/recovery.h).
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+
+#include "broker/shards/owners.h"
+#include "engine/repair/sole_voter.h"
+#include "tests/simulation/fleet.h"
+#include "tests/simulation/shop.h"
+
+namespace {
+
+using namespace cmq;
+using namespace cmq::simulation;
+using namespace std::chrono_literals;
+using broker::first_shard;
+using broker::SplitStage;
+
+constexpr ShardId second_shard{2};
+constexpr broker::Namespace own_space{1};
+constexpr std::array<std::size_t, 3> split_founders{4, 5, 6};
+constexpr std::array both_queues{"leaves", "stays"};
+
+/// Returns a fleet with a message in each queue, which has just planned to give "leaves" away.
+std::unique_ptr<Fleet> splitting_fleet(std::size_t nodes) {
+    auto fleet = std::make_unique<Fleet>(1, Fleet::Options{.nodes = nodes, .customers = false});
+    REQUIRE_MESSAGE(fleet->grow(), fleet->problem().value_or(""));
+    for (const auto* queue : both_queues) {
+        REQUIRE(fleet->call(request_of(broker::CreateQueue{queue, {}})));
+        REQUIRE(fleet->call(request_of(broker::Send{queue, 0, {}, {"a message"}})));
+    }
+    broker::PlanShard wish{first_shard, {}, false};
+    wish.names.push_back({own_space, "leaves"});
+    REQUIRE(fleet->plan(wish));
+    return fleet;
+}
+
+void await_stage(Fleet& fleet, SplitStage stage) {
+    const auto is_there = [&fleet, stage] {
+        const auto leader = fleet.leader_of(first_shard);
+        if (leader == 0) return false;
+        const auto split = fleet.view(leader).split();
+        return split && split->stage == stage;
+    };
+    REQUIRE_MESSAGE(fleet.live_until(1min, is_there), fleet.standing());
+}
+
+void await_rest(Fleet& fleet) {
+    REQUIRE_MESSAGE(fleet.live_until(2min, [&fleet] { return fleet.is_settled(); }),
+                    fleet.problem().value_or(fleet.standing()));
+}
+
+/// Loses the other replicas of `shard`, and does what `cmq repair --alone` does. Returns those.
+std::vector<std::size_t> repair_alone(Fleet& fleet, ShardId shard, std::size_t survivor) {
+    auto lost = fleet.replicas_of(shard);
+    std::erase(lost, survivor);
+    for (const auto node : lost) fleet.lose(node);
+    fleet.kill(survivor);
+    REQUIRE(engine::make_sole_voter(fleet.disk(survivor), "data", fleet.id(survivor),
+                                    fleet.settings(survivor).log.incarnation, fleet.wall(),
+                                    engine::NewEpoch{ShardEpoch{1}}));
+    fleet.start(survivor);
+    return lost;
+}
+
+std::size_t follower_of_first(const Fleet& fleet) { return fleet.leader_of(first_shard) % 3 + 1; }
+
+ShardId owner_of_leaves(const Fleet& fleet) {
+    return broker::owner_of(fleet.directory().owners, {own_space, "leaves"});
+}
+
+/// The lost nodes return and are turned away, and each queue has its message once.
+void check_recovered(Fleet& fleet, const std::vector<std::size_t>& lost) {
+    await_rest(fleet);
+    for (const auto node : lost) fleet.start(node);
+    CHECK(fleet.live_until(1min, [&] {
+        return std::ranges::all_of(lost, [&](std::size_t node) { return fleet.is_dropped(node); });
+    }));
+    for (const auto* queue : both_queues) {
+        CAPTURE(queue);
+        const auto got = fleet.call(request_of(broker::Receive{queue, 10, 3'600}, 0s));
+        REQUIRE(got);
+        CHECK(std::get<broker::Received>(*got).deliveries.size() == 1);
+    }
+    CHECK(fleet.finish().value_or("") == "");
+}
+
+}  // namespace
+
+TEST_SUITE("simulation") {
+    SCENARIO("a parent that is repaired before its split is decided keeps its names") {
+        for (const bool is_frozen : {false, true}) {
+            CAPTURE(is_frozen);
+            const auto made = splitting_fleet(6);
+            auto& fleet = *made;
+            if (is_frozen) {
+                await_stage(fleet, SplitStage::frozen);
+            } else {
+                REQUIRE(fleet.live_until(
+                    1min, [&] { return !fleet.local(split_founders[0]).is_log_empty; }));
+            }
+            const auto survivor = follower_of_first(fleet);
+            const auto lost = repair_alone(fleet, first_shard, survivor);
+            check_recovered(fleet, lost);
+            CHECK(owner_of_leaves(fleet) == first_shard);
+            CHECK(fleet.replicas_of(first_shard).size() == 3);  // The founders became spares.
+        }
+    }
+
+    SCENARIO("a founder that is lost with the parent's majority does not hold the repair up") {
+        const auto made = splitting_fleet(6);
+        auto& fleet = *made;
+        await_stage(fleet, SplitStage::frozen);
+        fleet.lose(split_founders[2]);
+        const auto lost = repair_alone(fleet, first_shard, follower_of_first(fleet));
+        check_recovered(fleet, lost);
+        CHECK(owner_of_leaves(fleet) == first_shard);
+    }
+
+    SCENARIO("a split that has finished stays so, whatever the survivor knows of it") {
+        enum class Knows : std::uint8_t { finish, freeze_only };
+        for (const auto knows : {Knows::finish, Knows::freeze_only})
+            for (const bool have_forked : {false, true}) {
+                CAPTURE(static_cast<int>(knows));
+                CAPTURE(have_forked);
+                const auto made = splitting_fleet(7);  // The spare hears of the finish.
+                auto& fleet = *made;
+                await_stage(fleet, SplitStage::frozen);
+                const auto survivor = follower_of_first(fleet);
+                if (knows == Knows::freeze_only) fleet.kill(survivor);
+                await_stage(fleet, SplitStage::finished);
+                if (!have_forked)
+                    for (const auto node : split_founders) fleet.kill(node);
+                fleet.live(2s);
+                const auto lost = repair_alone(fleet, first_shard, survivor);
+                for (const auto node : split_founders) fleet.start(node);
+                check_recovered(fleet, lost);
+                CHECK(owner_of_leaves(fleet) == second_shard);
+            }
+    }
+
+    SCENARIO("a repaired shard serves nothing until the first one has answered") {
+        const auto made = splitting_fleet(8);
+        auto& fleet = *made;
+        await_stage(fleet, SplitStage::trimmed);
+        await_rest(fleet);
+        const auto first_nodes = fleet.replicas_of(first_shard);
+        for (const auto node : first_nodes) fleet.kill(node);
+        const auto survivor = fleet.replicas_of(second_shard).at(0);
+        const auto lost = repair_alone(fleet, second_shard, survivor);
+        fleet.live(10s);
+        CHECK(fleet.view(survivor).is_recovering());
+        CHECK(fleet.agent(survivor).awaited().size() == first_nodes.size());
+        for (const auto node : first_nodes) fleet.start(node);
+        check_recovered(fleet, lost);
+        CHECK(fleet.replicas_of(second_shard).size() == 3);
+    }
+
+    SCENARIO("a repaired first shard takes the newest directory from the others") {
+        const auto made = splitting_fleet(6);
+        auto& fleet = *made;
+        await_stage(fleet, SplitStage::trimmed);
+        await_rest(fleet);
+        const auto survivor = follower_of_first(fleet);
+        fleet.kill(survivor);
+        REQUIRE(fleet.set({.heal_after = 1'234}));
+        fleet.live(2s);
+        const auto numbers = fleet.directory().head.next_node_number;
+        const auto lost = repair_alone(fleet, first_shard, survivor);
+        check_recovered(fleet, lost);
+        CHECK(fleet.view(survivor).layout().settings.heal_after == 1'234);
+        CHECK(fleet.directory().head.next_node_number > numbers);
+    }
+}
