@@ -670,8 +670,6 @@ Result<std::optional<ShardId>> go_on_alone(store::Files& files, const fs::path& 
     const auto last =
         std::max(end.epoch, entry == layout.shards.end() ? ShardEpoch{} : entry->second.epoch);
     const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    // A first shard that recovers publishes no directory, and its node needs one to ask the others.
-    CMQ_TRY(write_directory(files, data, stopped.identity.cluster, newest));
     CMQ_TRY(take_sole_vote(files, stopped, engine::NewEpoch{ShardEpoch{last.value + 1}}));
     CMQ_TRY(remove_durably(files, leaving_file(data)));
     return end.shard;

@@ -25,7 +25,7 @@ std::string numbered_lines(int first, int count) {
 }
 
 Shards::Words draining(const std::string& queue) {
-    return {"receive", queue, "--drain", "-o", "template={id} {body}"};
+    return {"receive", queue, "--drain", "-o", "template={body}"};
 }
 
 /// Publishes to "events" meanwhile, and returns the path of the backup.
@@ -89,7 +89,7 @@ void check_restored(const Shards& shards, const fs::path& backup, const std::str
     std::string remote;
     shards.nodes().await("the last message", [&] {
         remote += restored(draining("far")).out;
-        return remote.ends_with(" last\n");
+        return remote.ends_with("last\n");
     });
     CHECK(remote == local);
     CHECK(local.starts_with(before));
@@ -128,8 +128,8 @@ TEST_SUITE("cluster") {
         shards.split({"1", "--queue", "far", "--queue", "kept"});
         good(shards.cmq({"publish", "events", "--lines"}, numbered_lines(1, 5)));
         const auto before =
-            good(shards.cmq({"queue", "peek", "near", "-o", "template={id} {body}"})).out;
-        REQUIRE(before.ends_with(" 5\n"));
+            good(shards.cmq({"queue", "peek", "near", "-o", "template={body}"})).out;
+        REQUIRE(before == numbered_lines(1, 5));
 
         const auto backup = back_up_under_load(shards);
         shards.nodes().await("the copiers to leave",

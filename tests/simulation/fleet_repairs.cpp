@@ -74,6 +74,12 @@ ShardId owner_of_leaves(const Fleet& fleet) {
 
 /// The lost nodes return and are turned away, and each queue has its message once.
 void check_recovered(Fleet& fleet, const std::vector<std::size_t>& lost) {
+    const auto knows_of_repair = [&fleet] {
+        return std::ranges::any_of(fleet.layout().shards, [](const auto& one) {
+            return one.second.epoch == ShardEpoch{1};
+        });
+    };
+    REQUIRE_MESSAGE(fleet.live_until(1min, knows_of_repair), fleet.standing());
     await_rest(fleet);
     for (const auto node : lost) fleet.start(node);
     CHECK(fleet.live_until(1min, [&] {

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "broker/limits.h"
 #include "broker/shards/directory_change.h"
 #include "broker/shards/owners.h"
 #include "engine/members/posts.h"
@@ -44,7 +43,6 @@ struct Recovery::Parts {
 
     void ask(NodeId node);
     void hear(NodeId node, const CensusAnswer& answer);
-    broker::DirectoryCopy directory_to_adopt() const;
     void conclude();
     void commit_from(const Commands& commands, std::size_t at);
 
@@ -190,27 +188,10 @@ void Recovery::Parts::hear(NodeId node, const CensusAnswer& answer) {
     if (broker::DirectoryCopy copy; broker::apply_change(copy, answer.directory)) consider(copy);
 }
 
-/// Lost entries may have given numbers to nodes and to a shard that no reachable node knows of.
-broker::DirectoryCopy Recovery::Parts::directory_to_adopt() const {
-    auto copy = newest;
-    auto& head = copy.head;
-    ++head.version.value;  // The state may have the same one.
-    head.next_node_number += broker::nodes_max;
-    const bool has_heard_all = std::ranges::all_of(head.nodes, [this](const auto& row) {
-        return answered.contains(row.node) || is_own_node(row.node);
-    });
-    auto& shards = head.layout.shards;
-    const auto last = shards.empty() ? broker::first_shard : shards.rbegin()->first;
-    if (!has_heard_all && last < broker::shard_max)
-        shards[ShardId{last.value + 1}].stage = broker::ShardStage::abandoned;
-    return copy;
-}
-
-/// A first shard whose state is ahead of every copy has adopted one in an earlier attempt.
 void Recovery::Parts::conclude() {
     const auto commands = std::make_shared<std::vector<broker::Action>>();
-    if (is_first() && newest.head.version >= own.adopted) {
-        const auto change = broker::change_between({}, directory_to_adopt());
+    if (is_first() && newest.head.version > own.adopted) {
+        const auto change = broker::change_between({}, newest);
         for (auto& part : broker::adoption_of(change, recovered_bytes_max))
             commands->emplace_back(std::move(part));
     }
