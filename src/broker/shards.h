@@ -132,9 +132,7 @@ struct ReplicaReport {
 
 /// What a shard's leader knows. It is made after a majority has confirmed the leader.
 struct ShardReport {
-    ShardId shard {
-        std::vector<ShardId> known_owners{};  // all that its table names, rising
-    };
+    ShardId shard{};
     ShardEpoch epoch{};
     NodeId leader{};
     std::uint64_t term = 0, commit = 0;
@@ -147,6 +145,7 @@ struct ShardReport {
     bool can_split = false;          // something could depart, and something stay
     bool has_stale_secrets = false;  // under the old root key of the adopted rotation
     bool is_recovering = false;
+    std::vector<ShardId> known_owners{};  // all that its table names, rising
 };
 
 /// Each node sends it to the first shard's leader once a second.
