@@ -165,6 +165,24 @@ TEST_SUITE("simulation") {
         CHECK(fleet.replicas_of(second_shard).size() == 3);
     }
 
+    SCENARIO("a founder that has answered a census forks only by word of the repaired parent") {
+        const auto made = splitting_fleet(6);
+        auto& fleet = *made;
+        const auto founder = split_founders[0];
+        REQUIRE(fleet.live_until(1min, [&] { return fleet.view(founder).split().has_value(); }));
+        for (std::size_t node = 1; node <= fleet.count(); ++node)
+            if (node != founder) fleet.kill(node);
+        fleet.machine(founder).tell(engine::LookAtShard{
+            [](const std::optional<engine::ShardNews>&) {}, {first_shard, ShardEpoch{1}}});
+        for (const auto epoch : {ShardEpoch{}, ShardEpoch{1}}) {
+            fleet.live(2s);
+            fleet.machine(founder).tell(engine::FoundShard{{second_shard, {}, epoch}});
+            fleet.live(2s);
+            const bool has_forked = fleet.local(founder).label.shard == second_shard;
+            CHECK(has_forked == (epoch == ShardEpoch{1}));
+        }
+    }
+
     SCENARIO("a repaired first shard takes the newest directory from the others") {
         const auto made = splitting_fleet(6);
         auto& fleet = *made;
@@ -175,7 +193,11 @@ TEST_SUITE("simulation") {
         REQUIRE(fleet.set({.heal_after = 1'234}));
         fleet.live(2s);
         const auto numbers = fleet.directory().head.next_node_number;
+        for (const auto node : split_founders) fleet.kill(node);
         const auto lost = repair_alone(fleet, first_shard, survivor);
+        fleet.live(10s);
+        CHECK(fleet.view(survivor).is_recovering());  // It waits for its own child, too.
+        for (const auto node : split_founders) fleet.start(node);
         check_recovered(fleet, lost);
         CHECK(fleet.view(survivor).layout().settings.heal_after == 1'234);
         CHECK(fleet.directory().head.next_node_number > numbers);

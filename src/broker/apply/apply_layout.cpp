@@ -126,6 +126,10 @@ void adopt_directory(Core& core, DirectoryChange change, Stamp now) {
     if (head.rotation != rotation_of(core)) core.tenants.rotation.edit(0) = head.rotation;
     if (head.audit_limits != core.audit_log.limits()) core.audit_log.set_limits(head.audit_limits);
     if (head.layout != shards.layout()) shards.edit_layout() = head.layout;
+    // A repair may yet undo the split of a shard that is not live. Its names come again when it is.
+    if (!shards.own().is_recovering)
+        std::erase_if(change.owners,
+                      [&shards](const auto& owned) { return !shards.is_live(owned.second); });
     const auto before = std::exchange(shards.edit_own().version, head.version);
     if (shards.merge(change.owners) || before == LogIndex{}) mark_foreign(core);
 }

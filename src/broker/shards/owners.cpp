@@ -243,6 +243,12 @@ bool merge_owners(Owners& owners, const Owners& others) {
     return has_changed;
 }
 
+ShardStage stage_of_shard(const ShardLayout& layout, ShardId shard) {
+    if (shard == first_shard) return ShardStage::live;
+    const auto entry = layout.shards.find(shard);
+    return entry == layout.shards.end() ? ShardStage::planned : entry->second.stage;
+}
+
 bool is_among(const std::vector<OwnedName>& names, const OwnedName& name) {
     return std::ranges::binary_search(names, name) ||
            std::ranges::binary_search(names, rest_of(name.space));

@@ -30,6 +30,9 @@ std::vector<ShardId> owners_of(const Owners& owners, Namespace space);
 /// Keeps the higher shard for each name. Returns whether `owners` changed.
 bool merge_owners(Owners& owners, const Owners& others);
 
+/// A shard that the layout does not list counts as planned, except for the first.
+ShardStage stage_of_shard(const ShardLayout& layout, ShardId shard);
+
 /// Chooses about half of the load: whole namespaces first, then sets of linked names. It cuts a
 /// link only if one such set dominates. Returns none if the shard cannot be divided.
 /// The rest of a namespace stands for all of it, and has its sums.

@@ -40,10 +40,7 @@ ShardLayout& Shards::edit_layout() {
 }
 
 bool Shards::is_live(ShardId shard) const {
-    const auto& shards = layout().shards;
-    const auto found = shards.find(shard);
-    return shard == first_shard ||
-           (found != shards.end() && found->second.stage == ShardStage::live);
+    return stage_of_shard(layout(), shard) == ShardStage::live;
 }
 
 bool Shards::is_released(NodeId node) const {

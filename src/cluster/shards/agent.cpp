@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/shards/directory_change.h"
+#include "broker/shards/owners.h"
 #include "cluster/shards/coordinator.h"
 #include "cluster/shards/courier.h"
 #include "cluster/shards/recovery.h"
@@ -27,6 +28,22 @@ constexpr std::size_t adoption_bytes_max = std::size_t{192} << 10;
 
 LogIndex version_or_zero(const SharedDirectory& copy) {
     return copy ? copy->head.version : LogIndex{};
+}
+
+ShardEpoch recorded_epoch(const broker::ShardLayout& layout, ShardId shard) {
+    const auto entry = layout.shards.find(shard);
+    return entry == layout.shards.end() ? ShardEpoch{} : entry->second.epoch;
+}
+
+/// A node that was away during a repair may know of a split that the repair has undone.
+SharedDirectory without_abandoned_owners(SharedDirectory copy) {
+    const auto is_abandoned = [&layout = copy->head.layout](const auto& owned) {
+        return broker::stage_of_shard(layout, owned.second) == broker::ShardStage::abandoned;
+    };
+    if (std::ranges::none_of(copy->owners, is_abandoned)) return copy;
+    auto cleaned = *copy;
+    std::erase_if(cleaned.owners, is_abandoned);
+    return std::make_shared<const broker::DirectoryCopy>(std::move(cleaned));
 }
 
 const broker::ShardState* shard_state_in(const broker::Answer& answer) {
@@ -213,7 +230,7 @@ void ShardAgent::Parts::take(SharedDirectory newer) {
         return;
     if (copy) older.push_back(copy);
     if (older.size() > older_copies_max) older.pop_front();
-    copy = std::move(newer);
+    copy = without_abandoned_owners(std::move(newer));
     last_change.reset();
     contact.leaders.clear();  // routing ignores a leader whose post it does not know
     next_duty = {};
@@ -405,16 +422,20 @@ void ShardAgent::Parts::do_duty() {
     if (around.now() < next_duty) return;
     next_duty = around.now() + report_interval;
     const auto self = around.self().node;
-    const auto post = engine::post_of(copy->head.layout, self);
+    const auto& layout = copy->head.layout;
+    const auto post = engine::post_of(layout, self);
+    const auto label = around.local().label;
+    // The survivor of a repair has its shard's only copy, whatever its post was before.
+    if (label.epoch > recorded_epoch(layout, label.shard)) return;
     if (post.duty == broker::Duty::released) return around.renew();
-    const auto& shards = copy->head.layout.shards;
+    const auto& shards = layout.shards;
     const auto found = shards.find(post.shard);
     if (found == shards.end()) return;
     const auto& entry = found->second;
     // The parent that was to give the order may be lost.
     if (entry.stage == broker::ShardStage::live && entry.parent != ShardId{} &&
-        around.local().label.shard == entry.parent)
-        return around.found_shard({post.shard});
+        label.shard == entry.parent)
+        return around.found_shard({post.shard, {}, recorded_epoch(layout, entry.parent)});
     if (!around.local().is_log_empty) return;
     const bool begins_empty = entry.parent == ShardId{} && entry.epoch == ShardEpoch{} &&
                               entry.stage != broker::ShardStage::abandoned;
@@ -446,7 +467,7 @@ void ShardAgent::Parts::serve(NodeId from, const DirectoryNews&, const Reply& re
 
 /// A founder of the repaired shard's child must not fork after it has said that it has not.
 void ShardAgent::Parts::serve(NodeId, const Census& census, const Reply& reply) {
-    if (census.finished != ShardId{}) around.found_shard({census.finished});
+    if (census.finished != ShardId{}) around.found_shard({census.finished, {}, census.epoch});
     around.fence({census.shard, census.epoch}, [this, reply](bool is_fenced) {
         if (is_fenced) return answer_census(reply);
         reply(fail(Code::unavailable, "this node is installing a snapshot"));

@@ -36,6 +36,7 @@ struct Recovery::Parts {
     void consider(const broker::DirectoryCopy& copy);
     bool has_recorded_split(ShardId child) const;
     bool is_finished_child(ShardId shard) const;
+    bool is_given_up(ShardId shard) const;
     std::vector<NodeId> silent_founders(const broker::ShardEntry& child) const;
     std::vector<NodeId> awaited_for(ShardId shard, const broker::ShardEntry& entry) const;
     std::vector<NodeId> awaited() const;
@@ -98,7 +99,7 @@ void Recovery::Parts::consider(const broker::DirectoryCopy& copy) {
     if (copy.head.version > newest.head.version && lists_self) newest = copy;
 }
 
-/// Then this shard's own state has all that the child could tell.
+/// Then this shard's own state knows which names the child took.
 bool Recovery::Parts::has_recorded_split(ShardId child) const {
     return own.split && own.split->child == child &&
            own.split->stage >= broker::SplitStage::finished;
@@ -111,6 +112,15 @@ bool Recovery::Parts::is_finished_child(ShardId shard) const {
     return entry->second.stage == broker::ShardStage::live || has_recorded_split(shard) ||
            forked.contains(shard) ||
            std::ranges::any_of(owners, [shard](const auto& one) { return one.second == shard; });
+}
+
+/// Whether the shard was abandoned and its founders were released. It then owns nothing, although a
+/// node that missed an earlier repair may say so.
+bool Recovery::Parts::is_given_up(ShardId shard) const {
+    return broker::stage_of_shard(layout(), shard) == broker::ShardStage::abandoned &&
+           std::ranges::none_of(layout().posts, [shard](const auto& one) {
+               return one.second.shard == shard && one.second.duty == broker::Duty::incoming;
+           });
 }
 
 /// Returns none once a majority cannot fork any more: the child then never gets a leader.
@@ -128,11 +138,12 @@ std::vector<NodeId> Recovery::Parts::silent_founders(const broker::ShardEntry& c
 /// needs every other one, as any may have adopted the newest directory.
 std::vector<NodeId> Recovery::Parts::awaited_for(ShardId shard,
                                                  const broker::ShardEntry& entry) const {
-    if (shard == own.shard || led.contains(shard) || has_recorded_split(shard)) return {};
-    const bool is_child = entry.parent == own.shard;
-    if (is_child && !is_finished_child(shard)) return silent_founders(entry);
+    if (shard == own.shard || led.contains(shard)) return {};
     const bool has_directory =
         entry.stage == broker::ShardStage::live && (is_first() || shard == broker::first_shard);
+    if (!has_directory && has_recorded_split(shard)) return {};
+    const bool is_child = entry.parent == own.shard;
+    if (is_child && !is_finished_child(shard)) return silent_founders(entry);
     std::vector<NodeId> nodes;
     if (!is_child && !has_directory) return nodes;
     for (const auto& row : newest.head.nodes) {
@@ -195,6 +206,7 @@ void Recovery::Parts::conclude() {
         for (auto& part : broker::adoption_of(change, recovered_bytes_max))
             commands->emplace_back(std::move(part));
     }
+    std::erase_if(owners, [this](const auto& owned) { return is_given_up(owned.second); });
     commands->emplace_back(broker::EndRecovery{owners});
     commit_from(commands, 0);
 }

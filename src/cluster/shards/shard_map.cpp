@@ -19,7 +19,9 @@ void ShardMap::learn(SharedDirectory directory) {
     if (!directory || (directory_ && directory->head.version <= directory_->head.version)) return;
     directory_ = std::move(directory);
     std::erase_if(owners_, [this](const auto& entry) {
-        return broker::owner_of(directory_->owners, entry.first) >= entry.second;
+        return broker::owner_of(directory_->owners, entry.first) >= entry.second ||
+               broker::stage_of_shard(directory_->head.layout, entry.second) ==
+                   broker::ShardStage::abandoned;
     });
     nodes_.clear();
     for (const auto& entry : directory_->head.nodes) {

@@ -58,7 +58,8 @@ Status Founder::check_sender(const ForkOrder& order) {
 void Founder::found(const ForkOrder& order) {
     if (order.voters.empty()) {
         const auto last = order_at_end();
-        if (!group_.stops && last && last->shard == order.shard && check_log(*last)) fork(*last);
+        if (group_.stops || !last || last->shard != order.shard) return;
+        if (check_log(*last) && check_sender(order)) fork(*last);
         return;
     }
     const auto& own = consensus_.raft();

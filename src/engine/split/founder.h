@@ -21,7 +21,8 @@ public:
 
     void answer(raft::NodeId from, const ForkOrder& order, const BulkReply& reply);
     /// Begins a shard without a parent, if the log is empty. An order without voters says that the
-    /// split of its shard was finished: it forks a log that ends with that split.
+    /// split of its shard was finished: it forks a log that ends with that split, unless it is
+    /// from before a repair of the parent.
     void found(const ForkOrder& order);
 
     /// A shard was repaired, and must learn for good whether this node has forked from it.

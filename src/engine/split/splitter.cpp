@@ -89,7 +89,11 @@ std::optional<Splitter::Step> Splitter::prepare(const SplitSituation& at) {
     if (child == ShardId{} || at.now < again_ || !at.are_replicas_in_sync) return {};
     if (!have_all(at, entry.founders, caught_up_at(at.applied))) return {};
     again_ = at.now + attempt_pause;  // in case it is refused
-    return propose(broker::BeginSplit{child, entry.founders, entry.names});
+    // The survivor of a repair may take an earlier attempt for the one that finished, so all must
+    // have the same names.
+    const bool is_retry = at.split && at.split->child == child;
+    return propose(
+        broker::BeginSplit{child, entry.founders, is_retry ? at.split->names : entry.names});
 }
 
 std::optional<Splitter::Step> Splitter::decide(const SplitSituation& at,

@@ -156,6 +156,32 @@ TEST_SUITE("unit/cluster") {
         CHECK(around.renewals > 0);
     }
 
+    SCENARIO("the survivor of a repair does not erase its data, even if it had been released") {
+        auto copy = copy_at(7);
+        copy.head.layout.posts[id_of(4)] = {ShardId{2}, broker::Duty::released};
+        for (const bool is_repaired : {false, true}) {
+            Noted around(4);
+            around.shard.label = {ShardId{2}, ShardEpoch{is_repaired ? 1U : 0U}};
+            ShardAgent agent(around, shared(copy));
+            agent.advance();
+            CHECK(around.renewals == (is_repaired ? 0U : 1U));
+        }
+    }
+
+    SCENARIO("a node forgets that names belong to a shard which was abandoned") {
+        auto stale = copy_at(7);
+        stale.owners[{broker::Namespace{1}, "orders"}] = ShardId{2};
+        auto newer = stale;
+        newer.head.version = LogIndex{8};
+        newer.head.layout.shards[ShardId{2}].stage = broker::ShardStage::abandoned;
+        Noted around(4);
+        ShardAgent agent(around, shared(stale));
+        agent.advance();
+        answer_and_go_on(around, agent, from_leader(newer));
+        CHECK(agent.directory()->head.version == LogIndex{8});
+        CHECK(agent.directory()->owners.empty());
+    }
+
     SCENARIO("without an answer a node tries the first shard's nodes in turn, then another's") {
         auto copy = copy_at(7);
         copy.head.nodes.push_back(row_of(5));

@@ -85,6 +85,13 @@ TEST_SUITE("unit/engine") {
         CHECK(parent.next<broker::DecideSplit>().finishes);
     }
 
+    SCENARIO("another attempt at a split has the names of the one before") {
+        Parent parent;
+        const std::vector<broker::OwnedName> names{{broker::Namespace{1}, "orders"}};
+        parent.at.split = broker::SplitRecord{SplitStage::cancelled, parent.child, {}, names};
+        CHECK((parent.next<broker::BeginSplit>().names == names));
+    }
+
     SCENARIO("a split that was abandoned is cancelled, and its founders are let go") {
         Parent parent;
         parent.reach(SplitStage::frozen);

@@ -491,6 +491,22 @@ TEST_SUITE("unit/broker") {
         CHECK(reason_of(other.apply(commands.front())) == Reason::change_under_way);
     }
 
+    SCENARIO("a shard adopts an owner only once that is live") {
+        TwoShards site;
+        const auto shop = site.create_namespace("shop").number;
+        site.other.adopt(site.first);
+        REQUIRE(site.other.apply(CreateQueue{"q", {}}, shop));
+        ChangeLayout rumour{site.first.view().version()};
+        rumour.owners[owned_name(shop, "q")] = third;
+        REQUIRE(site.first.apply(rumour));
+        for (const auto stage : {ShardStage::planned, ShardStage::abandoned, ShardStage::live}) {
+            site.first.put_entry(third, stage, second);
+            site.other.adopt(site.first);
+            const bool is_served = site.other.apply(Send{"q", 0, {}, {"body"}}, shop).has_value();
+            CHECK(is_served == (stage != ShardStage::live));
+        }
+    }
+
     SCENARIO("a change of the layout is refused if the layout has changed since it was decided") {
         TwoShards site;
         const auto seen = site.first.view().version();
