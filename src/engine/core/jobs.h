@@ -233,7 +233,7 @@ struct FromPeer {
     Stamp wall;  // of its node's clock when it was sent
     std::optional<JournalNote> note;
 };
-/// Another node sent something of a version that this program may not know.
+/// The cluster has this version in force, which this program may not know.
 struct MetFormat {
     broker::FormatVersion format;
 };

@@ -373,7 +373,8 @@ void Administration::tell_the_silent() {
 void Administration::reached(raft::NodeId node) {
     if (group_.stops || self().peer_address.empty()) return;
     OwnRow own{self()};
-    if (group_.formats.in_force() < broker::tenant_format) own.row.name.clear();
+    const auto format = std::max(group_.formats.in_force(), group_.cluster_format);
+    if (format < broker::tenant_format) own.row.name.clear();
     group_.ask(node, own, [this](const Result<BulkAnswer>& answer) {
         const auto* found = answer ? std::get_if<DirectoryFound>(&*answer) : nullptr;
         if (found) directory_.heard(group_.state, found->directory);
