@@ -89,6 +89,7 @@ void check_three_replicas(const SevenNodes& site) {
         good(site.at(spare, site.boss)({"health", "--wait", "60s"}));
         site.at(spare, site.boss).check_round_trip(body);
     }
+    good(site.boss({"cluster", "drain", site.cluster.nodes().id(spares.front())}));
     for (const auto node : replicas)
         site.cluster.nodes().await("the replica has the messages", [&] {
             return site.metric(node, "cmq_log_bytes_written_total") >= before[node] + 40'000;

@@ -131,6 +131,9 @@ void Administration::begin(const broker::TransferLead& transfer, const Continuat
 void Administration::begin(const broker::DrainNode& drain, const Continuation& done) {
     const auto node = drain.node;
     if (node != consensus_.raft().self) {
+        const auto duty = post_of(group_.state.shard().layout(), node).duty;
+        if (duty == broker::Duty::spare || duty == broker::Duty::released)
+            return done(done_answer());  // It leads nothing.
         if (!raft::is_member(consensus_.raft().configuration(), node))
             return commands_.refuse(done, broker::Reason::node_missing);
         return group_.ask(node, StandBack{}, [this, done](const Result<BulkAnswer>& answer) {
