@@ -26,9 +26,11 @@ std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
 
 Routing::Twice twice(const Call& call) {
     using enum broker::Repetition;
-    if (std::holds_alternative<engine::ClusterRequest>(call.what) ||
-        std::holds_alternative<broker::TestSubscription>(call.what))
-        return no_effect;
+    if (const auto* request = std::get_if<engine::ClusterRequest>(&call.what)) {
+        const auto* plan = std::get_if<broker::PlanShard>(request);
+        return plan && !plan->is_dry_run ? harmful : no_effect;
+    }
+    if (std::holds_alternative<broker::TestSubscription>(call.what)) return no_effect;
     const auto* command = std::get_if<broker::Command>(&call.what);
     return command ? broker::traits_of(command->action).repetition : harmless;
 }
