@@ -231,7 +231,7 @@ Status Node::Parts::start_listeners() {
     api_figures = std::make_unique<server::ApiFigures>(registry);
     router = std::make_unique<cluster::Router>(router_options(), clock, keyring, *engine);
     connect_sharding();
-    keys->start(*router, *engine);
+    keys->start(*router, *engine, chores.is_in_first_shard(identity.node));
     chores.rotation = std::make_unique<Rotation>(Rotation::Ports{
         identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
         clock, [this] { return use_secrets(); }, [this] { return chores.directory(); }});

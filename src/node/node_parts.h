@@ -15,6 +15,7 @@
 #include "cluster/join/identity.h"
 #include "cluster/join/join.h"
 #include "engine/engine.h"
+#include "engine/members/posts.h"
 #include "metrics/registry.h"
 #include "net/loops.h"
 #include "net/server.h"
@@ -47,6 +48,10 @@ struct Chores {
     std::unique_ptr<Recurring> recurring;
     std::unique_ptr<Rotation> rotation;
 
+    bool is_in_first_shard(NodeId node) const {
+        const auto copy = directory();
+        return !copy || engine::post_of(copy->head.layout, node).shard == broker::first_shard;
+    }
     bool lacks_first_shard() const {
         const auto copy = directory();
         return copy && !copy->head.layout.shards.empty() && standing().misses_first;

@@ -86,10 +86,10 @@ void Keys::rebuild() {
     woken_.notify_one();
 }
 
-void Keys::start(cluster::Router& router, engine::Engine& engine) {
+void Keys::start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard) {
     router_ = &router;
     engine_ = &engine;
-    leads_alone_ = engine.leads();
+    leads_alone_ = is_in_first_shard && engine.leads();
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
     if (leads_alone_ && !table_matches_file()) await_declaration();
 }

@@ -48,8 +48,9 @@ public:
     void know(broker::TenantsView tenants);
     /// Builds the table again, because the root keys have changed.
     void refresh();
-    /// Begins to declare the file. A node that leads alone waits until an edit is in force.
-    void start(cluster::Router& router, engine::Engine& engine);
+    /// Begins to declare the file. A node that leads the first shard alone waits until an edit is
+    /// in force.
+    void start(cluster::Router& router, engine::Engine& engine, bool is_in_first_shard);
     void stop();
     /// Takes the file as it was read again, and waits for a while until it is in force.
     void redeclare(std::vector<auth::Credential> file);
