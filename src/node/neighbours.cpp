@@ -119,6 +119,13 @@ void Neighbours::follow(raft::NodeId leader) {
         links_->hurry(old, cluster::Stream::calls, clock_.steady() + old_leader_patience);
 }
 
+/// After a fork the parent's leader is not a replaced one: calls to it keep their time.
+void Neighbours::follow_shard(ShardId shard) {
+    if (shard == ShardId{}) return;
+    const auto old = std::exchange(followed_shard_, shard);
+    if (old != ShardId{} && old != shard) followed_ = {};
+}
+
 void Neighbours::end_calls_at(Steady deadline) {
     for (const auto& node : nodes()) links_->hurry(node.node, cluster::Stream::calls, deadline);
 }

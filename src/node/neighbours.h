@@ -63,6 +63,7 @@ public:
     void ask(raft::NodeId to, std::string request, engine::BulkAnswered answered);
     void know(broker::DirectoryView directory);
     void follow(raft::NodeId leader);  // the leader, at each change; 0: unknown
+    void follow_shard(ShardId shard);  // of the log, before `follow` gets its leader; 0: unknown
 
     broker::DirectoryView directory();  // as known now
     std::vector<broker::NodeEntry> nodes() { return directory().nodes; }
@@ -94,8 +95,9 @@ private:
     std::atomic<engine::Engine*> engine_ = nullptr;
     std::atomic<bool> takes_calls_ = true;
     std::atomic<bool> takes_messages_ = true;
-    OnCall on_call_;         // set before engine_ is
-    raft::NodeId followed_;  // the latest known leader; used only by `follow`
+    OnCall on_call_;            // set before engine_ is
+    raft::NodeId followed_;     // the latest known leader; used only in a group's turn
+    ShardId followed_shard_{};  // the same
 
     std::mutex mutex_;
     std::condition_variable_any changed_;

@@ -207,7 +207,10 @@ Status Node::Parts::start_engine() {
     };
     engine_options.on_tenants = std::bind_front(&Keys::know, keys.get());
     if (chores.sharding)
-        engine_options.on_shard = std::bind_front(&Sharding::know, chores.sharding.get());
+        engine_options.on_shard = [this](engine::ShardNews news) {
+            neighbours->follow_shard(news.label.shard);
+            chores.sharding->know(std::move(news));
+        };
     options.push.private_networks |= options.dev;
     pushing = CMQ_TRY(Pushing::open(options.push, clock));
     engine_options.on_push = [this](engine::PushNews news) {
