@@ -3,10 +3,11 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "base/text.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cli/shard_table.h"
 #include "client/client.h"
@@ -140,11 +141,14 @@ void show_growth(Progress& progress, const client::ClusterDetails& cluster,
                   std::to_string(percent) + '%');
 }
 
-/// The cluster does the work. A leader that changes meanwhile does not end the wait.
-Status await_growth(Context& context, client::Client& client, const client::PlannedShard& plan) {
+/// The cluster does the work. A leader that changes meanwhile does not end the wait. Returns
+/// false if a signal has ended it.
+Result<bool> await_growth(Context& context, client::Client& client,
+                          const client::PlannedShard& plan) {
+    const Interrupt interrupt([] {});
     Progress progress(context.err, context.progress(), "MiB copied");
     const auto name = "shard " + std::to_string(plan.shard);
-    for (;; std::this_thread::sleep_for(growth_poll)) {
+    while (!interrupt.wait_for(growth_poll)) {
         const auto cluster = client.admin().cluster();
         if (!cluster) {
             const auto code = cluster.error().code;
@@ -160,9 +164,10 @@ Status await_growth(Context& context, client::Client& client, const client::Plan
         if (shard->stage == "abandoned")
             return fail(Code::unavailable,
                         name + " was given up, and no queue has moved; see: cmq doctor");
-        if (has_grown(*cluster, *shard)) return {};
+        if (has_grown(*cluster, *shard)) return true;
         show_growth(progress, *cluster, *shard, plan.bytes_to_copy);
     }
+    return false;
 }
 
 const std::vector<Column> departure_columns{{"kind", "KIND"},
@@ -215,7 +220,12 @@ void describe_growth(Arguments& arguments, bool& is_dry_run) {
 Status grow(Context& context, client::Client& client, const client::Admin::ShardWish& wish) {
     const auto form = CMQ_TRY(context.form());
     const auto plan = CMQ_TRY(client.admin().plan_shard(wish));
-    if (!wish.is_dry_run) CMQ_TRY(await_growth(context, client, plan));
+    if (!wish.is_dry_run && !CMQ_TRY(await_growth(context, client, plan))) {
+        context.err << "cmq: the cluster goes on making shard " << plan.shard
+                    << "; see: cmq cluster status\n";
+        context.status = exit_code::interrupted;
+        return {};
+    }
     print_growth(context.out, plan, wish.is_dry_run, form);
     return {};
 }
