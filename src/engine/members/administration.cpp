@@ -93,6 +93,8 @@ void Administration::begin(const broker::DescribeCluster&, const Continuation& d
 }
 
 void Administration::begin(const AddNode& add, const Continuation& done) {
+    if (add.copies != ShardId{} && group_.state.shard().layout().settings.replicas == 0)
+        return commands_.refuse(done, broker::Reason::shard_missing);
     const broker::AddNode row{add.token,    add.token_expires, add.peer_address,
                               add.endpoint, add.zone,          add.replaces,
                               add.knows,    add.key,           add.copies};
