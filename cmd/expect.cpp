@@ -21,7 +21,6 @@ namespace {
 namespace fs = std::filesystem;
 using expect::Expectation;
 using std::chrono::milliseconds;
-using Clock = std::chrono::steady_clock;
 
 constexpr milliseconds pipe_poll{50};  // between two attempts to write to a pipe
 
@@ -298,6 +297,7 @@ private:
     /// Gives up if nobody reads a named pipe in time: then nobody would publish, either.
     Status tell_ready(const Context& context, const Interrupt& interrupt,
                       const std::vector<Expectation>& all, Expecting& expecting) const {
+        using Clock = std::chrono::steady_clock;
         const auto end = CMQ_TRY(context.client_options()).deadline;
         const auto longest = std::ranges::max(all, {}, &Expectation::within).within;
         const auto latest =
