@@ -515,7 +515,7 @@ engine::NewEpoch epoch_of_new_cluster(const std::vector<StoppedNode>& nodes) {
         // A node that was removed may have applied that. It corrects its row when it starts.
         copy.head.nodes.push_back(own != rows.end() ? *own
                                                     : broker::NodeEntry{self, "none", "none", {}});
-        copy.tenants.imported.push_back(self);
+        copy.tenants.imported.push_back(self.value);
         layout.posts[self] = {one.end.shard, broker::Duty::replica};
         layout.shards[one.end.shard].stage = broker::ShardStage::live;
         layout.shards[one.end.shard].epoch = epoch;
