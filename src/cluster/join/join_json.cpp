@@ -164,7 +164,7 @@ Result<JoinRequest> decode_join_request(std::string_view body) {
     request.endpoint = members.text("endpoint", broker::node_address_bytes_max);
     request.zone = members.text("zone", broker::zone_bytes_max, 0);
     request.replaces.value = members.number("replaces", 0);
-    request.copies.value = members.number("copies", 0);
+    if (members.has("copies")) request.copies.value = members.number("copies", 0);
     request.knows.value = members.number("knows", broker::oldest_format.value);
     if (members.first_wrong().empty()) return request;
     return fail(Code::invalid,
