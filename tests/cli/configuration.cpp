@@ -353,6 +353,19 @@ TEST_SUITE("cli") {
         CHECK(broker.finish().status == 0);
     }
 
+    TEST_CASE("serve with free ports creates a data directory that does not exist") {
+        Home home;
+        REQUIRE(home.cmq({"init", "broker"}).status == 0);
+        Process broker({cmq_binary(), "serve", "--config", "broker/cmq.yaml", "--port", "0",
+                        "--data", "new/data", "--print-env"},
+                       {.environment = home.environment, .directory = home.directory.path()});
+        take_environment(home, broker, 4);
+        CHECK(home.cmq({"queue", "create", "q"}).status == 0);
+        CHECK(is_private(home.directory.path() / "new/data"));
+        broker.signal(SIGTERM);
+        CHECK(broker.finish().status == 0);
+    }
+
     TEST_CASE("a secret that is in no file of its own is not told, and its variable not printed") {
         Home home;
         REQUIRE(home.cmq({"init", "broker"}).status == 0);

@@ -201,6 +201,7 @@ Result<StoredPorts> choose_ports(store::Files& files, const fs::path& directory,
     if (missing.empty()) return ports;
     const auto drawn = CMQ_TRY(net::free_ports(address, missing.size()));
     for (std::size_t at = 0; at < missing.size(); ++at) *missing[at] = drawn[at];
+    CMQ_TRY(files.make_directory(directory));
     CMQ_TRY(write_ports(files, directory, ports));
     return ports;
 }
