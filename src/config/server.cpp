@@ -304,9 +304,8 @@ const std::vector<Row>& cluster_rows() {
           "sends are refused while a replica is missing"},
          copies()},
         {{"cluster.replicas", "3 or 5", "",
-          "nodes that hold each shard; further nodes become spares; it is used once, and after "
-          "that "
-          "cmq cluster set --replicas changes the number"},
+          "nodes that hold each shard; further nodes become spares; it is used once, and only in "
+          "a cluster with no more nodes than that; otherwise, use cmq cluster set --replicas"},
          [](Draft& draft, const std::string& text) -> Status {
              if (text != "3" && text != "5")
                  return fail(Code::invalid, '"' + text + "\" is not 3 or 5");

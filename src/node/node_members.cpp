@@ -100,10 +100,11 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     const auto admitted = cluster::admit(*house, request, clock.wall());
     if (!admitted) return done(tl::unexpected(admitted.error()));
     // A node that joined a new cluster before that would hold a replica, and might be one too many.
-    const bool can_set_replicas =
-        engine->format() >= broker::shard_format ||
-        (neighbours->nodes().size() <= 1 && broker::newest_format() >= broker::shard_format);
-    if (options.replicas != 0 && can_set_replicas && engine->leads() && !chores.directory())
+    const auto members = std::ssize(neighbours->nodes());
+    const bool can_set_replicas = engine->format() >= broker::shard_format ||
+                                  (members <= 1 && broker::newest_format() >= broker::shard_format);
+    const bool will_set_replicas = options.replicas != 0 && members <= options.replicas;
+    if (will_set_replicas && can_set_replicas && engine->leads() && !chores.directory())
         return done(fail(Code::unavailable, "cluster.replicas is not in force yet, try again"));
     if (const auto used = engine->format(); request.knows < used)
         return done(tl::unexpected(broker::too_new(used, request.knows)));

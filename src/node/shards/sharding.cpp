@@ -17,6 +17,7 @@ constexpr std::chrono::seconds shard_call_timeout{2};
 constexpr std::chrono::seconds disk_measurement_interval{5};
 constexpr std::chrono::milliseconds overview_interval{500};
 constexpr std::chrono::milliseconds replicas_retry_pause{100};
+constexpr std::chrono::seconds surplus_check_interval{5};
 
 bool copy_lists(const cluster::SharedDirectory& copy, NodeId node) {
     return copy && std::ranges::count(copy->head.nodes, node, &broker::NodeEntry::node) > 0;
@@ -239,11 +240,32 @@ bool Sharding::should_set_replicas() const {
     return options_.replicas != 0 && local_.leads && !local_.directory && !agent_->directory();
 }
 
-/// It waits until all nodes know the format. A refusal is repeated like that.
+/// It waits until all nodes know the format, and while the cluster has more nodes than `replicas`:
+/// only an operator's command may make a node give up its copy. A refusal is repeated like that.
 void Sharding::set_replicas() {
     if (!should_set_replicas() || now() < next_proposal_) return;
     next_proposal_ = now() + replicas_retry_pause;
     if (ports_->engine.format() < broker::shard_format) return;
+    next_proposal_ = Steady::max();
+    submit(engine::ClusterRequest{broker::DescribeCluster{}}, [this](const broker::Answer& answer) {
+        next_proposal_ = now() + replicas_retry_pause;
+        if (!answer.outcome) return;
+        const auto& view = std::get<broker::ClusterView>(*answer.outcome);
+        if (view.settings.replicas != 0) return;
+        if (std::ssize(view.nodes) <= options_.replicas) return propose_replicas();
+        next_proposal_ = now() + surplus_check_interval;
+        if (std::exchange(has_warned_of_surplus_, true)) return;
+        log::warn("replicas_not_set",
+                  {{"replicas", options_.replicas},
+                   {"nodes", view.nodes.size()},
+                   {"detail",
+                    "more nodes hold a copy; to make the others spares, run: cmq cluster "
+                    "set --replicas " +
+                        std::to_string(options_.replicas)}});
+    });
+}
+
+void Sharding::propose_replicas() {
     next_proposal_ = Steady::max();
     broker::SetScale scale;
     scale.replicas = options_.replicas;

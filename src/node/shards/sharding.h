@@ -113,6 +113,7 @@ private:
     void measure_disk();
     bool should_set_replicas() const;
     void set_replicas();
+    void propose_replicas();
     void publish();
     void describe(const engine::Continuation& done);
     void end_waits();
@@ -131,6 +132,7 @@ private:
     Steady next_measurement_{};
     Steady next_overview_{};
     Steady next_proposal_{};  // of the number of replicas; max: one is under way
+    bool has_warned_of_surplus_ = false;
 
     mutable std::mutex mutex_;
     cluster::SharedDirectory directory_;
