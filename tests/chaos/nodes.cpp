@@ -59,8 +59,11 @@ Number Nodes::add(Place place) {
     return count() - 1;
 }
 
+/// A busy machine may need longer than `answer_time`, which is short so that failovers are quick.
 std::string Nodes::join_token() const {
-    auto client = client::Client::open(broker({0}));
+    auto options = broker({0});
+    options.connect_time = options.answer_time = patience;
+    auto client = client::Client::open(options);
     const auto token =
         client ? client->admin().create_join_token(10min) : tl::unexpected(client.error());
     if (!token) throw std::runtime_error("no join token: " + token.error().message);
