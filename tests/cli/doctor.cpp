@@ -90,6 +90,9 @@ public:
                             ',' + node("2", other) + "]}";
         fake_.on("DescribeCluster", [answer](const auto&) { return answer; });
     }
+    void has_cluster(const Json& cluster) {
+        fake_.on("DescribeCluster", [answer = cluster.dump()](const auto&) { return answer; });
+    }
     ProcessOptions options() const {
         auto options = broker().options();
         options.environment["CMQ_ENDPOINT"] = fake_.url();
@@ -99,6 +102,48 @@ public:
 private:
     FakeBroker fake_;
 };
+
+/// A healthy cluster: nodes 1 to 3 are shard 1, nodes 4 to 6 are shard 2, and node 7 is a spare.
+Json two_shards() {
+    auto cluster = Json::parse(R"({"code":0,"message":"","copies_in_sync":3,"format_version":5,
+        "groups":[],"settings":{"replicas":3,"healAfterSeconds":600,"rezoneAfterSeconds":3600,
+        "splitAtDiskPercent":60,"splitAtLoadPercent":70,"splitLoadForSeconds":300,
+        "copyRateBytes":1024}})");
+    auto node = Json::parse(R"({"incarnation":1,"address":"","endpoint":"","zone":"","lag":0,
+        "progress":"","state":"up","in_sync":true,"newest_format":6})");
+    for (int number = 1; number <= 7; ++number) {
+        const bool is_spare = number == 7;
+        node["id"] = std::to_string(number);
+        node["number"] = number;
+        node["shard"] = is_spare ? 0 : (number + 2) / 3;
+        node["role"] = is_spare ? "spare" : "voter";
+        node["duty"] = is_spare ? "spare" : "replica";
+        cluster["nodes"].push_back(node);
+    }
+    auto shard = Json::parse(R"({"stage":"live","epoch":0,"copies_in_sync":3,"queues":0,
+        "messages":0,"stored_bytes":0,"outbox_messages":999,"busy_percent":0,"disk_percent":59,
+        "split":"trimmed","recovering":false})");
+    for (int id = 1; id <= 2; ++id) {
+        shard["id"] = id;
+        shard["parent"] = id - 1;
+        shard["leader"] = std::to_string(3 * id);
+        cluster["shards"].push_back(shard);
+    }
+    return cluster;
+}
+
+/// Returns what doctor says about the cluster: "KIND: WHAT" for each finding and suggestion.
+Words diagnosis(const Json& cluster) {
+    Patient patient;
+    patient.has_cluster(cluster);
+    const auto outcome = run({cmq_binary(), "doctor", "-o", "json"}, patient.options());
+    REQUIRE_MESSAGE(!outcome.out.empty(), outcome.err);
+    const auto answer = Json::parse(outcome.out);
+    Words lines;
+    for (const auto& one : answer["findings"])
+        lines.push_back(one["finding"].get<std::string>() + ": " + one["what"].get<std::string>());
+    return lines;
+}
 
 }  // namespace
 
@@ -260,6 +305,42 @@ TEST_SUITE("cli") {
         CHECK(says(doctor(options)["open-files"], "remedy", "ulimit -n"));
         serve.signal(SIGTERM);
         CHECK(serve.finish().status == 0);
+    }
+
+    SCENARIO("doctor finds a shard that does not serve, is full, or cannot deliver") {
+        CHECK(diagnosis(two_shards()).empty());
+        const auto with = [](const char* key, const Json& value) {
+            auto cluster = two_shards();
+            cluster["shards"][1][key] = value;
+            return diagnosis(cluster);
+        };
+        CHECK(with("leader", "0") == Words{"shard-down: shard 2 has no leader"});
+        CHECK(with("recovering", true) ==
+              Words{"shard-recovering: shard 2 was repaired, and is not serving yet"});
+        CHECK(with("disk_percent", 60) == Words{"shard-full: shard 2 fills 60 % of a disk"});
+        CHECK(with("outbox_messages", 1'000) ==
+              Words{"outbox-backlog: 1000 messages of shard 2 wait for queues in other shards"});
+    }
+
+    SCENARIO("doctor finds the nodes that shards lack, and suggests shards to five nodes") {
+        auto cluster = two_shards();
+        auto& nodes = cluster["nodes"];
+        const std::string down = "node-down: node 4 () is down";
+        nodes[3]["state"] = "down";
+        CHECK(diagnosis(cluster) == Words{down});
+        cluster["shards"][1]["split"] = "finished";
+        CHECK(diagnosis(cluster) ==
+              Words{down, "split-waits: a split waits for node 4 of shard 2"});
+        cluster["shards"][1]["split"] = "trimmed";
+        nodes.erase(6);
+        CHECK(diagnosis(cluster) == Words{down, "shard-short: shard 2 has 2 of 3 replicas",
+                                          "no-spare: the cluster has no spare node"});
+        nodes.erase(3);
+        cluster.erase("settings");
+        CHECK(diagnosis(cluster) ==
+              Words{"replicas-unset: each of the 5 nodes holds a copy of all messages"});
+        cluster["nodes"].erase(4);
+        CHECK(diagnosis(cluster).empty());
     }
 
     SCENARIO("doctor finds a clock that is wrong") {

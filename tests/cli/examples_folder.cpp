@@ -61,13 +61,17 @@ void check_report(const Copy& copy) {
     CHECK_MESSAGE(report.find("tests=\"3\" failures=\"0\"") != std::string::npos, report);
 }
 
-/// Metrics that `file` names are those of /metrics. Those of shards have no samples on one node.
+/// Metrics that `file` names are those of /metrics. Those about all shards have no samples without
+/// shards; tests/cluster/growth.cpp looks for them.
 void check_metrics(const std::string& file, const std::string& page) {
     const auto text = read_file(folder / file);
     const std::regex metric("cmq_[a-z_]+");
-    for (std::sregex_iterator name(text.begin(), text.end(), metric), end; name != end; ++name)
-        CHECK_MESSAGE(std::regex_search(page, std::regex("\n(# TYPE )?" + name->str() + "[{ ]")),
+    const std::regex about_shards("cmq_shard_[a-z_]+|cmq_spares|cmq_outbox_messages");
+    for (std::sregex_iterator name(text.begin(), text.end(), metric), end; name != end; ++name) {
+        const std::string start = std::regex_match(name->str(), about_shards) ? "\n# TYPE " : "\n";
+        CHECK_MESSAGE(std::regex_search(page, std::regex(start + name->str() + "[{ ]")),
                       name->str());
+    }
 }
 
 }  // namespace
