@@ -4,11 +4,14 @@
 
 #include <chrono>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "check/checker.h"
+#include "tests/chaos/load.h"
 #include "tests/support/shards.h"
 
 using namespace cmq::support;
@@ -17,23 +20,112 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string numbered_lines(int first, int count) {
-    std::string lines;
-    for (int number = first; number < first + count; ++number)
-        lines += std::to_string(number) + '\n';
-    return lines;
+cmq::client::Client patient_client(cmq::client::Options options) {
+    options.answer_time = std::chrono::minutes{1};
+    return cmq::client::Client::open(std::move(options)).value();
 }
 
-Shards::Words draining(const std::string& queue) {
-    return {"receive", queue, "--drain", "-o", "template={body}"};
-}
+/// Publishes numbers to "events" and consumes them from "near" and "far", first in the cluster and
+/// then in its restored backup. Each queue has a checker, which takes both as one history.
+class History {
+public:
+    explicit History(const cmq::chaos::Nodes& nodes)
+        : nodes_(nodes), client_(patient_client(nodes.broker())) {}
 
-/// Publishes to "events" meanwhile, and returns the path of the backup.
-fs::path back_up_under_load(const Shards& shards) {
-    const std::jthread publisher([&shards](const std::stop_token& stop) {
-        for (int first = 1'000; !stop.stop_requested(); first += 5) {
-            CHECK(shards.cmq({"publish", "events", "--lines"}, numbered_lines(first, 5)).status ==
-                  0);
+    void continue_at(const std::string& endpoint) {
+        auto options = nodes_.broker();
+        options.endpoints = endpoint;
+        client_ = patient_client(options);
+    }
+
+    /// A backup need not have what is published while it is made.
+    enum class Kept { certainly, perhaps };
+
+    void publish(Kept kept) {
+        const cmq::check::Name name{0, next_++};
+        const std::vector bodies{std::to_string(name.sequence)};
+        const auto call = cmq::client::publishing("events", bodies, {.dedup_id = bodies.front()});
+        const auto asked = now();
+        nodes_.await("publish", [&] { return client_.put(call.value()).has_value(); });
+        for (auto& [queue, checker] : checkers_) {
+            checker.add(cmq::check::SendStarted{name, name.sequence, asked});
+            if (kept == Kept::certainly)
+                checker.add(cmq::check::SendAcknowledged{name, now()});
+            else
+                checker.add(cmq::check::SendUnknown{name});
+        }
+    }
+
+    /// Receives and deletes up to the latest message. Returns the numbers, as they came.
+    std::vector<std::uint64_t> consume(const std::string& queue) {
+        std::vector<std::uint64_t> numbers;
+        nodes_.await("latest message in " + queue, [&] {
+            while (numbers.empty() || numbers.back() + 1 != next_)
+                if (!consume_some(queue, numbers)) return false;
+            return true;
+        });
+        return numbers;
+    }
+
+    void check_verdicts() const {
+        for (const auto& [queue, checker] : checkers_) {
+            const auto verdict = checker.verdict(cmq::check::Checker::Queue::drained, now());
+            cmq::chaos::say("restored backup, " + queue + ": " + cmq::chaos::text_of(verdict));
+            CHECK(verdict.good());
+            CHECK(verdict.duplicates_unexplained() == 0);
+        }
+    }
+
+private:
+    cmq::check::Moment now() const {
+        return std::chrono::duration_cast<cmq::check::Moment>(std::chrono::steady_clock::now() -
+                                                              start_);
+    }
+
+    bool consume_some(const std::string& queue, std::vector<std::uint64_t>& numbers) {
+        auto& checker = checkers_.at(queue);
+        const auto asked = now();
+        const auto messages = client_.receive(queue, {16, std::chrono::seconds{1}});
+        const cmq::check::Span span{asked, now()};
+        if (!messages) {
+            if (messages.error().code != cmq::Code::empty)
+                checker.add(cmq::check::ReceiveUnknown{span});
+            return false;
+        }
+        ++answers_;
+        for (const auto& message : *messages) {
+            const cmq::check::Name name{0, std::stoull(message.body)};
+            const auto handle = std::hash<std::string>{}(message.handle);
+            const auto receives = static_cast<std::uint32_t>(message.receives);
+            numbers.push_back(name.sequence);
+            checker.add(cmq::check::Received{name, name.sequence, handle, receives, answers_, span,
+                                             std::chrono::seconds{30}});
+            const auto deleting = now();
+            const auto refused = client_.delete_messages(queue, std::vector{message.handle});
+            if (refused && refused->empty())
+                checker.add(cmq::check::DeleteAcknowledged{name, handle, {deleting, now()}});
+            else
+                checker.add(cmq::check::DeleteUnknown{name, handle});
+        }
+        return true;
+    }
+
+    const cmq::chaos::Nodes& nodes_;
+    cmq::client::Client client_;
+    std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
+    std::map<std::string, cmq::check::Checker> checkers_ = [] {
+        std::map<std::string, cmq::check::Checker> checkers;
+        for (const auto* queue : {"near", "far"}) checkers.try_emplace(queue);
+        return checkers;
+    }();
+    std::uint64_t next_ = 0, answers_ = 0;
+};
+
+/// Publishes meanwhile, and returns the path of the backup.
+fs::path back_up_under_load(const Shards& shards, History& history) {
+    const std::jthread publisher([&history](const std::stop_token& stop) {
+        while (!stop.stop_requested()) {
+            CHECK_NOTHROW(history.publish(History::Kept::perhaps));
             std::this_thread::sleep_for(std::chrono::milliseconds{20});
         }
     });
@@ -58,7 +150,7 @@ void check_refusals(const Shards& shards, const fs::path& backup) {
 
 /// One command put each message into "near" and into the outbox towards "far". So the two queues
 /// are equal only if the copies of both shards fit together.
-void check_restored(const Shards& shards, const fs::path& backup, const std::string& before) {
+void check_restored(const Shards& shards, const fs::path& backup, History& history) {
     const auto data = shards.nodes().directory() / "restored";
     const auto said =
         good(shards.cmq({"restore", backup.string(), "--data", data.string(), "--port=0"})).err;
@@ -84,15 +176,11 @@ void check_restored(const Shards& shards, const fs::path& backup, const std::str
     shards.nodes().await("both restored shards", [&] {
         return restored({"queue", "list"}).status == 0;
     });
-    good(restored({"publish", "events", "last"}));
-    const auto local = good(restored(draining("near"))).out;
-    std::string remote;
-    shards.nodes().await("the last message", [&] {
-        remote += restored(draining("far")).out;
-        return remote.ends_with("last\n");
-    });
-    CHECK(remote == local);
-    CHECK(local.starts_with(before));
+    history.continue_at(environment.at("CMQ_ENDPOINT"));
+    history.publish(History::Kept::certainly);
+    const auto local = history.consume("near");
+    CHECK(history.consume("far") == local);
+    history.check_verdicts();
     good(restored({"namespace", "create", "later"}));
 }
 
@@ -126,17 +214,17 @@ TEST_SUITE("cluster") {
         for (const std::string queue : {"near", "far"})
             good(shards.cmq({"subscribe", "events", queue, "--to", "queue:" + queue}));
         shards.split({"1", "--queue", "far", "--queue", "kept"});
-        good(shards.cmq({"publish", "events", "--lines"}, numbered_lines(1, 5)));
-        const auto before =
-            good(shards.cmq({"queue", "peek", "near", "-o", "template={body}"})).out;
-        REQUIRE(before == numbered_lines(1, 5));
+        History history(shards.nodes());
+        for (int deleted = 0; deleted < 3; ++deleted) history.publish(History::Kept::certainly);
+        for (const auto* queue : {"near", "far"}) history.consume(queue);
+        for (int waiting = 0; waiting < 5; ++waiting) history.publish(History::Kept::certainly);
 
-        const auto backup = back_up_under_load(shards);
+        const auto backup = back_up_under_load(shards, history);
         shards.nodes().await("the copiers to leave",
                              [&] { return shards.status().nodes.size() == 6; });
         good(shards.cmq({"verify", backup.string()}));
         check_refusals(shards, backup);
-        check_restored(shards, backup, before);
+        check_restored(shards, backup, history);
         check_repair(shards);
     }
 }
