@@ -10,10 +10,17 @@ namespace {
 using namespace cmq;
 using namespace std::chrono_literals;
 
+/// An answer that it gave up on would hide messages for the queue's whole visibility timeout.
+client::Options patient_options(const chaos::Nodes& nodes) {
+    auto options = nodes.broker();
+    options.answer_time = options.patience = 1min;
+    return options;
+}
+
 /// Receives until it has `expected` messages. Returns their bodies, in order.
 std::vector<std::string> drained(const chaos::Nodes& nodes, const std::string& queue,
                                  std::size_t expected) {
-    auto consumer = client::Client::open(nodes.broker());
+    auto consumer = client::Client::open(patient_options(nodes));
     REQUIRE(consumer);
     std::vector<std::string> bodies;
     nodes.await("the messages of " + queue, [&] {
@@ -32,7 +39,7 @@ TEST_SUITE("cluster") {
         "a queue keeps its messages and leases through a split, and lives without the parent") {
         support::Shards cluster(6);
         auto& nodes = cluster.nodes();
-        auto user = client::Client::open(nodes.broker());
+        auto user = client::Client::open(patient_options(nodes));
         REQUIRE(user);
         const std::vector<std::string> bodies{"one", "two", "three"};
         for (const auto* queue : {"leaves", "stays"}) {
@@ -43,9 +50,9 @@ TEST_SUITE("cluster") {
         REQUIRE(leased);
 
         const auto child = cluster.split({"1", "--queue", "leaves"});
-        const auto parents = cluster.nodes_of(1);
-        const auto founders = cluster.nodes_of(child);
-        REQUIRE(founders.size() == 3);
+        const std::vector<chaos::Number> parents{0, 1, 2}, founders{3, 4, 5};
+        nodes.await("founders in the new shard",
+                    [&] { return cluster.nodes_of(child) == founders; });
         const std::array handles{leased->at(0).handle};
         const auto refused = user->delete_messages("leaves", handles);
         REQUIRE(refused);

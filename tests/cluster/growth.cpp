@@ -1,6 +1,7 @@
 // The commands with which an operator makes a cluster grow, and watches it.
 #include <doctest/doctest.h>
 
+#include <map>
 #include <nlohmann/json.hpp>
 
 #include "tests/chaos/load.h"
@@ -33,9 +34,26 @@ load::LoadOptions light_load(const support::Shards& cluster, std::string queue) 
     return options;
 }
 
+/// Waits until each queue has got more messages, so that the load surrounds what comes between.
+void await_sends(const support::Shards& cluster) {
+    auto client = client::Client::open(cluster.nodes().broker()).value();
+    std::map<std::string, std::uint64_t> first_seen;
+    cluster.nodes().await("sends to both queues", [&] {
+        int busy = 0;
+        for (const auto& queue : client.all_queues("", client::Client::Counts::wanted)
+                                     .value_or(std::vector<client::QueueName>{})) {
+            const auto sent = queue.counts.value_or(client::QueueCounts{}).sent;
+            if (sent > first_seen.try_emplace(queue.name, sent).first->second + 3) ++busy;
+        }
+        return busy == 2;
+    });
+}
+
 void check_load(chaos::Load& running, const std::string& name) {
     const auto report = running.finish();
-    chaos::say("split, " + name + ": " + chaos::text_of(report));
+    chaos::say("split, " + name + ": " +
+               std::to_string(report.refused + report.unknown + report.failed) +
+               " client errors; " + chaos::text_of(report));
     const auto verdict = report.verdict.value_or(check::Verdict{});
     CHECK(verdict.acknowledged > 0);
     CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
@@ -57,9 +75,10 @@ void check_views(const support::Shards& cluster) {
     CHECK(status["shards"][1]["parent"] == 1);
     CHECK(status["settings"]["replicas"] == 3);
     CHECK(status["critical_zones"].empty());
-    const auto table = good(cluster.cmq({"cluster", "status", "-o", "table"})).out;
-    CHECK_MESSAGE(has(table, "replicas: 3, spares: 1"), table);
-    CHECK_MESSAGE(has(table, "shard 2: leader node"), table);
+    cluster.nodes().await("the spare and the leader of shard 2 in the table", [&] {
+        const auto table = cluster.cmq({"cluster", "status", "-o", "table"}).out;
+        return has(table, "replicas: 3, spares: 1") && has(table, "shard 2: leader node");
+    });
     const auto top = good(
         cluster.cmq({"top", "--shards", "--count", "1", "--interval", "100ms", "-o", "table"}));
     for (const auto* part : {"BUSY %", "leaves", "stays"})
@@ -71,7 +90,7 @@ void check_views(const support::Shards& cluster) {
         CHECK_MESSAGE(has(audit, part), audit);
 }
 
-void await_metrics(const support::Shards& cluster) {
+void await_metrics(const support::Shards& cluster, chaos::Number spare) {
     const auto& nodes = cluster.nodes();
     const auto page_of = [&nodes](chaos::Number node) {
         return support::run({support::tool("curl"), "--silent", "--noproxy", "*",
@@ -80,8 +99,12 @@ void await_metrics(const support::Shards& cluster) {
     };
     nodes.await("metrics of shards", [&] {
         const auto page = page_of(cluster.leader_of(1));
+        for (const std::string name :
+             {"cmq_shard_replicas_missing", "cmq_shard_stored_bytes", "cmq_shard_disk_ratio",
+              "cmq_shard_busy_ratio", "cmq_shard_splitting", "cmq_outbox_messages"})
+            if (!has(page, '\n' + name + "{shard=\"2\"} ")) return false;
         return has(page, "\ncmq_spares 1\n") && has(page, "\ncmq_shard_serving{shard=\"2\"} 1\n") &&
-               has(page_of(cluster.spare()), "\ncmq_shard 0\n");
+               has(page_of(spare), "\ncmq_shard 0\n");
     });
 }
 
@@ -119,6 +142,7 @@ TEST_SUITE("cluster") {
         support::Shards cluster(7);
         check_refusals(cluster);
         chaos::Load leaving(light_load(cluster, "leaves")), staying(light_load(cluster, "stays"));
+        await_sends(cluster);
 
         const auto preview = json_of(cluster, {"cluster", "split", "--dry-run"});
         CHECK(preview["shard"] == 2);
@@ -129,17 +153,20 @@ TEST_SUITE("cluster") {
         const auto plan = json_of(cluster, {"cluster", "split", "--queue", "default/LEAVES"});
         CHECK(plan["departing"][0]["name"] == "leaves");
         cluster.await_settled();
+        await_sends(cluster);
         leaving.stop();
         staying.stop();
         check_load(leaving, "departing queue");
         check_load(staying, "other queue");
         check_refused(cluster.cmq({"cluster", "add-shard"}), 7, "a shard needs 3");
         check_views(cluster);
-        await_metrics(cluster);
+        std::vector<chaos::Number> spares;
+        cluster.nodes().await("the spare", [&] { return !(spares = cluster.nodes_of(0)).empty(); });
+        const auto witness = spares.at(0);
+        await_metrics(cluster, witness);
 
         // Without the directory's leader, any node asks the others.
-        const auto witness = cluster.spare();
-        for (const auto node : cluster.nodes_of(1)) cluster.nodes().kill(node);
+        for (chaos::Number node = 0; node < 3; ++node) cluster.nodes().kill(node);
         cluster.nodes().await("status without shard 1", [&] {
             const auto shown = cluster.cmq_at(witness, {"cluster", "status", "-o", "table"}).out;
             return has(shown, "warning: shard 1 has no leader") &&

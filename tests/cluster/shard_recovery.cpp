@@ -187,9 +187,8 @@ void check_restored(const Shards& shards, const fs::path& backup, History& histo
 void check_repair(Shards& shards) {
     auto& nodes = shards.nodes();
     good(shards.cmq({"send", "kept", "before the loss"}));
-    const auto members = shards.nodes_of(2);
     const auto survivor = shards.leader_of(2);
-    for (const auto member : members) nodes.kill(member);
+    for (cmq::chaos::Number member = 3; member < 6; ++member) nodes.kill(member);
     const auto repaired =
         good(shards.cmq({"repair", nodes.data(survivor).string(), "--alone", "--apply"}));
     CHECK_MESSAGE(repaired.out.starts_with("continue its shard alone: "), repaired.out);
