@@ -91,7 +91,7 @@ CMQ_ENDPOINT=$(port_file 1 endpoint),$(port_file 2 endpoint),$(port_file 3 endpo
 process[load]=$!
 for number in 4 5 6 7; do start $number --join "$(port_file 1 endpoint)" --token "$("$cmq" cluster token)"; done
 for _ in {1..600}; do
-    "$cmq" cluster split --queue clicks --dry-run >/dev/null 2>&1 && break
+    [[ $("$cmq" cluster status -o table) == *"spares: 4"* ]] && break
     read -rt 0.1 <> <(:) || true
 done
 shown cluster status -o table
