@@ -1,11 +1,14 @@
 // Real processes in three zones grow from 3 to 10 nodes under light traffic; then a node is lost
-// for good, and then a zone. Only `make chaos` runs it; tests/cluster/growth.cpp is the short form.
+// for good, and then a zone. And a shard with a backlog splits, which measures the pause and the
+// disks. Only `make chaos` runs them; tests/cluster/growth.cpp is the short form.
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <atomic>
 #include <deque>
+#include <filesystem>
+#include <future>
 #include <map>
 #include <thread>
 
@@ -54,6 +57,13 @@ public:
             }
         for (const auto& fault : faults_) FAIL_CHECK(fault);
         for (const auto& [text, times] : errors_) errors[text] += times;
+    }
+
+    /// Only after `finish`.
+    std::uint64_t delivered() const {
+        std::uint64_t sum = 0;
+        for (const auto& lane : lanes_) sum += lane.received;
+        return sum;
     }
 
 private:
@@ -123,12 +133,16 @@ void start_traffic(const support::Shards& cluster, std::deque<Traffic>& traffic)
 }
 
 /// Waits until every client has gone through all its lanes several times.
-void await_traffic(const support::Shards& cluster, const std::deque<Traffic>& traffic) {
-    for (int round = 0; round < 5; ++round)
-        for (const auto& one : traffic) {
-            const auto before = one.rounds();
-            cluster.nodes().await("traffic", [&] { return one.rounds() > before; });
-        }
+void await_traffic(const support::Shards& cluster, const std::deque<Traffic>& traffic,
+                   const std::string& when) {
+    std::vector<std::uint64_t> before;
+    before.reserve(traffic.size());
+    for (const auto& one : traffic) before.push_back(one.rounds());
+    for (std::uint64_t round = 1; round <= chaos::amount(10, 2); ++round)
+        for (std::size_t at = 0; at < traffic.size(); ++at)
+            cluster.nodes().await("traffic",
+                                  [&] { return traffic[at].rounds() >= before[at] + round; });
+    chaos::say("growth: traffic flows " + when);
 }
 
 /// Shards::join gives out the zones in turn.
@@ -153,9 +167,109 @@ void lose_a_node(support::Shards& cluster) {
     CHECK(std::ranges::count(cluster.nodes_of(2), spare) == 1);
 }
 
+/// Sends to two new queues at the same time, so that their messages share the files of the log.
+void store_interleaved(const support::Shards& cluster, std::uint64_t bytes_each) {
+    constexpr std::size_t body_bytes = 32'768;
+    std::vector<std::future<Result<load::LoadReport>>> runs;
+    for (const auto* queue : {"orders", "returns"}) {
+        chaos::make_queue(cluster.nodes().broker(), queue);
+        load::LoadOptions options;
+        options.broker = cluster.nodes().broker();
+        options.over = load::Over::tcp;
+        options.queue = queue;
+        options.batch = options.window = 4;
+        options.body_bytes = body_bytes;
+        options.count = bytes_each / body_bytes;
+        runs.push_back(
+            std::async(std::launch::async, [options] { return load::run_load(options); }));
+    }
+    for (auto& run : runs) {
+        const auto report = run.get();
+        REQUIRE_MESSAGE(report, report.error().message);
+    }
+}
+
+/// Returns the size of the node's log and state, without the emptied files that wait for reuse.
+std::uint64_t bytes_on_disk(const std::filesystem::path& data) {
+    std::uint64_t sum = 0;
+    for (const auto* folder : {"log", "state"})
+        for (const auto& file : std::filesystem::directory_iterator(data / folder)) {
+            std::error_code is_no_file;
+            if (const auto size = file.file_size(is_no_file); !is_no_file) sum += size;
+        }
+    return sum;
+}
+
+/// Reports each disk once all are within the aim, or none has shrunk for a minute and a half.
+void report_disks(const support::Shards& cluster) {
+    constexpr std::uint64_t aim_percent = 130, mebibyte = 1 << 20;
+    const auto since = std::chrono::steady_clock::now();
+    std::map<chaos::Number, std::uint64_t> live;
+    cluster.nodes().await("size of both shards", [&] {
+        for (const auto& shard : cluster.status().shards) {
+            if (shard.stored_bytes == 0) return false;
+            for (const auto node : cluster.nodes_of(shard.id)) live[node] = shard.stored_bytes;
+        }
+        return true;
+    });
+    auto shrunk = since;
+    for (auto least = UINT64_MAX; std::chrono::steady_clock::now() < shrunk + 90s;
+         std::this_thread::sleep_for(500ms)) {
+        std::uint64_t all = 0, worst_percent = 0;
+        for (const auto& [node, bytes] : live) {
+            const auto size = bytes_on_disk(cluster.nodes().data(node));
+            all += size;
+            worst_percent = std::max(worst_percent, size * 100 / bytes);
+        }
+        if (all + mebibyte < least) {
+            least = all;
+            shrunk = std::chrono::steady_clock::now();
+        }
+        if (worst_percent <= aim_percent) break;
+    }
+    chaos::say("split: the disks shrank for " + std::to_string((shrunk - since) / 1s) + " s");
+    for (const auto& [node, bytes] : live) {
+        const auto size = bytes_on_disk(cluster.nodes().data(node));
+        chaos::say(
+            "split: node " + std::to_string(node) + " has " + std::to_string(size / mebibyte) +
+            " MiB on disk for " + std::to_string(bytes / mebibyte) +
+            " MiB of messages: " + std::to_string(size * 100 / bytes) + " %, and the aim is 130");
+    }
+}
+
+void judge(chaos::Load& running, const std::string& name) {
+    const auto report = running.finish();
+    chaos::say(name + ": " + std::to_string(report.refused + report.unknown + report.failed) +
+               " client errors; " + chaos::text_of(report));
+    const auto verdict = report.verdict.value_or(check::Verdict{});
+    CHECK(verdict.acknowledged > 0);
+    CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
+}
+
 }  // namespace
 
 TEST_SUITE("chaos") {
+    SCENARIO("a shard with a backlog splits under load, and both halves free their disks" *
+             doctest::skip(!chaos::is_long())) {
+        support::Shards cluster(6);
+        store_interleaved(cluster, std::uint64_t{chaos::amount(500, 50)} << 20);
+        const auto light = [&cluster](std::string queue) {
+            auto options = chaos::verified(cluster.nodes().broker(), std::move(queue));
+            options.rate = 100;
+            return options;
+        };
+        chaos::Load leaving(light("leaves")), staying(light("stays"));
+        const auto since = std::chrono::steady_clock::now();
+        REQUIRE(cluster.split({"--queue", "returns", "--queue", "leaves"}) == 2);
+        chaos::say("split: took " +
+                   std::to_string((std::chrono::steady_clock::now() - since) / 1ms) + " ms");
+        leaving.stop();
+        staying.stop();
+        judge(leaving, "split: departing queue");
+        judge(staying, "split: other queue");
+        report_disks(cluster);
+    }
+
     SCENARIO("a cluster grows to ten nodes, loses one, and then a zone" *
              doctest::skip(!chaos::is_long())) {
         support::Shards cluster(3, {"--heal-after", "10s"});
@@ -172,27 +286,28 @@ TEST_SUITE("chaos") {
         for (std::size_t number = 0; number < ordered_queues; number += 3)
             words.insert(words.end(), {"--queue", ordered_queue(number)});
         REQUIRE(cluster.split(words) == 2);
-        await_traffic(cluster, traffic);
+        await_traffic(cluster, traffic, "in two shards");
         while (nodes.count() < 10) cluster.join();
         cluster.await_settled();
         REQUIRE(cluster.split({"1"}) == 3);
-        await_traffic(cluster, traffic);
+        await_traffic(cluster, traffic, "in three shards");
 
         lose_a_node(cluster);
-        await_traffic(cluster, traffic);
+        await_traffic(cluster, traffic, "after the loss of a node");
         for (chaos::Number node = 0; node < nodes.count(); ++node)
             if (zone_of(node) == 1) nodes.kill(node);
-        await_traffic(cluster, traffic);
+        await_traffic(cluster, traffic, "after the loss of a zone");
 
         std::map<std::string, std::uint64_t> errors;
-        for (auto& one : traffic) one.finish(nodes, errors);
+        std::uint64_t delivered = 0;
+        for (auto& one : traffic) {
+            one.finish(nodes, errors);
+            delivered += one.delivered();
+        }
+        chaos::say("growth: messages of 100 queues and the topic: " + std::to_string(delivered));
         chaos::say("growth: kinds of errors that clients saw: " + std::to_string(errors.size()));
         for (const auto& [text, times] : errors)
             chaos::say("growth:     " + std::to_string(times) + " times " + text);
-        const auto report = checked.finish();
-        chaos::say("growth: load: " + chaos::text_of(report));
-        const auto verdict = report.verdict.value_or(check::Verdict{});
-        CHECK(verdict.acknowledged > 0);
-        CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
+        judge(checked, "growth: load");
     }
 }
