@@ -1,4 +1,4 @@
-"""Starts three real nodes from what the Helm chart renders, and from the Compose file. Run by `make test-chart`.
+"""Starts real nodes from what the Helm chart renders, and from the Compose file. Run by `make test-chart`.
 
 Only paths and host names are replaced: each node gets a directory as its root, and a loopback address as its host.
 """
@@ -134,7 +134,8 @@ class Clusters(unittest.TestCase):
         ca.write_text(run(BINARY, "init", "--secrets", secrets))
         key.write_text(os.urandom(24).hex() + "\n")
         files = f"secrets.cluster={secrets},secrets.secretKey={key},secrets.ca={ca}"
-        return render("--set-file", files, "--set", "serviceMonitor.enabled=true,config.limits.disk_reserve=200MiB")
+        self.values = ("--set-file", files, "--set", "serviceMonitor.enabled=true,config.limits.disk_reserve=200MiB")
+        return render(*self.values)
 
     def start_pod(self, objects, ordinal):
         pod = pod_of(objects)
@@ -154,7 +155,8 @@ class Clusters(unittest.TestCase):
             else:
                 continue
             node.mount(mounts[volume["name"]], files, source["defaultMode"])
-        fields = {"metadata.name": str(node.number), "metadata.labels['topology.kubernetes.io/zone']": "abc"[ordinal]}
+        zone = "abc"[ordinal % 3]
+        fields = {"metadata.name": str(node.number), "metadata.labels['topology.kubernetes.io/zone']": zone}
         variables = {
             each["name"]: each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
             for each in container["env"]
@@ -195,6 +197,25 @@ class Clusters(unittest.TestCase):
         again = self.start_pod(objects, 0)
         self.await_members(again)
         self.assertEqual(again.cmq("receive", "orders"), "kept\n")
+
+    def test_four_more_pods_are_spares_and_allow_a_second_shard(self):
+        three = self.install()
+        nodes = [self.start_pod(three, ordinal) for ordinal in range(3)]
+        self.check_one_cluster(nodes)
+        first = nodes[0]
+        first.cmq("send", "orders", "kept")
+        seven = render(*self.values, "--set", "replicas=7")
+        nodes += [self.start_pod(seven, ordinal) for ordinal in range(3, 7)]
+
+        def check_shards(expected):
+            members = json.loads(first.cmq("cluster", "status", "-o", "json"))["nodes"]
+            self.assertEqual(sorted(member["shard"] or 0 for member in members if member["state"] == "up"), expected)
+
+        first.eventually(lambda: check_shards([0, 0, 0, 0, 1, 1, 1]))
+        first.eventually(lambda: first.cmq("cluster", "split", "--queue", "orders", "--dry-run"))
+        first.cmq("cluster", "split", "--queue", "orders")
+        first.eventually(lambda: check_shards([0, 1, 1, 1, 2, 2, 2]))
+        self.assertEqual(nodes[-1].cmq("receive", "orders"), "kept\n")
 
     def test_the_compose_file_forms_a_cluster(self):
         services = yaml.safe_load((PACKAGE / "compose/compose.yaml").read_text())["services"]
