@@ -74,6 +74,11 @@ public:
             std::make_unique<Process>(std::vector<std::string>{cmq_binary(), "serve"}, options);
     }
 
+    /// Adds a line to the section "cluster", for the next starts.
+    void add_setting(const std::string& line) const {
+        directory_.write("cmq.yaml", read_file(path("cmq.yaml")) + "  " + line + '\n');
+    }
+
     int end(int node, int signal) {
         running_.at(node)->signal(signal);
         const int status = running_.at(node)->finish().status;
@@ -229,6 +234,23 @@ void check_spares(IdenticalNodes& nodes) {
     CHECK(nodes.foundings() == 1);
 }
 
+/// `nodes` have four members, of which 2 and 3 are voters; node 1 runs under the name 9.
+void check_setting_takes_no_copy(IdenticalNodes& nodes) {
+    nodes.add_setting("replicas: 3");
+    for (const int node : {1, 2, 3}) nodes.end(node, SIGKILL);
+    for (const int node : {1, 2, 3}) nodes.start(node, node == 1 ? "9" : "");
+    await("the leader leaves the copies alone", [&] {
+        return std::ranges::any_of(Order{1, 2, 3}, [&](int node) {
+            return has(read_file(nodes.log_file(node)), "replicas_not_set");
+        });
+    });
+    nodes.start(4);
+    nodes.await_page(4, "\"ready\":true");
+    const auto roles =
+        nodes.await_output(4, {"cluster", "status", "-o", "template={id} {role}"}, "327681");
+    CHECK_FALSE(has(roles, "spare"));
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -288,8 +310,10 @@ TEST_SUITE("cluster") {
 
         // Two empty nodes wait for the third. That has no majority, until it continues alone.
         two_wiped.await_page(1, "silent: " + host_of(3));
-        const auto refused = two_wiped.cmq(1, {"--timeout", "1s", "queue", "list"});
-        CHECK_MESSAGE(has(refused.err, "in no cluster yet"), refused.err);
+        await("a request is refused, with the reason", [&] {
+            const auto refused = two_wiped.cmq(1, {"--timeout", "1s", "queue", "list"});
+            return has(refused.err, "in no cluster yet");
+        });
         two_wiped.start(3);
         two_wiped.await_page(1, "the cluster has no leader");
         REQUIRE(two_wiped.end(3, SIGTERM) == 0);
@@ -301,6 +325,7 @@ TEST_SUITE("cluster") {
             two_wiped.check_has_message(node);
         }
 
+        check_setting_takes_no_copy(restarted);
         for (const auto& nodes : clusters) CHECK(nodes.foundings() == 1);
     }
 

@@ -22,6 +22,13 @@ bool has_on_disk(const fs::path& data, const std::string& text) {
     return false;
 }
 
+/// An election may interrupt the command, so it is repeated.
+void heal_after(const support::Shards& cluster, const std::string& delay) {
+    cluster.nodes().await("another delay", [&] {
+        return cluster.cmq({"cluster", "set", "--heal-after", delay}).status == 0;
+    });
+}
+
 bool shows_first_node(const support::Shards& cluster, std::uint64_t incarnation,
                       const std::string& duty) {
     return std::ranges::any_of(cluster.status().nodes, [&](const client::ClusterNode& shown) {
@@ -40,17 +47,16 @@ TEST_SUITE("cluster") {
         support::good(cluster.cmq({"queue", "create", "orders"}));
         const std::vector<std::string> bodies{"a body that three nodes keep"};
         REQUIRE(user->send("orders", bodies));
+        cluster.await_settled();  // a slow replica may have been left out
 
         nodes.kill(0);  // the founder, which has no certificate on its disk
         REQUIRE(has_on_disk(nodes.data(0), bodies.front()));
         const auto killed = std::chrono::steady_clock::now();
-        nodes.await("a shorter delay", [&] {
-            return cluster.cmq({"cluster", "set", "--heal-after", "2s"}).status == 0;
-        });
+        heal_after(cluster, "2s");
         nodes.await("three copies", [&] { return shows_first_node(cluster, 1, "released"); });
         const auto took = std::chrono::steady_clock::now() - killed;
         MESSAGE("with --heal-after 2s, three copies were back after " << took / 1ms << " ms");
-        support::good(cluster.cmq({"cluster", "set", "--heal-after", "1h"}));
+        heal_after(cluster, "1h");
         CHECK(cluster.nodes_of(1) == std::vector<chaos::Number>{1, 2, 3});
 
         nodes.start(0);

@@ -106,7 +106,9 @@ void check_revocation(const SevenNodes& site, const Caller& team) {
     const auto worker = team.with_key({"--allow", "inspect:orders"});
     good(worker({"queue", "show", "orders"}));
     const auto id = worker.environment.at("CMQ_SECRET_ID");
-    CHECK(team.json({"key", "disable", id}).at("lacking").empty());
+    site.cluster.nodes().await("confirmation by every node", [&] {
+        return team.json({"key", "disable", id}).at("lacking").empty();
+    });
     for (chaos::Number node = 0; node < 7; ++node)
         CHECK(site.at(node, worker)({"queue", "show", "orders"}).status == unauthenticated_status);
 }

@@ -137,8 +137,9 @@ void split_off_tenant(chaos::Nodes& nodes) {
         words.insert(words.begin(), cmq_binary());
         return run(words, {.environment = nodes.environment()});
     };
-    const auto set = command({"cluster", "set", "--replicas", "3"});
-    REQUIRE_MESSAGE(set.status == 0, set.err);
+    await("the number of replicas is set", [&] {
+        return command({"cluster", "set", "--replicas", "3"}).status == 0;
+    });
     for (int spare = 0; spare < 3; ++spare) nodes.add();
     await("the spares have reported", [&] {
         return command({"cluster", "split", "1", "--namespace", "2", "--dry-run"}).status == 0;
