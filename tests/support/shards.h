@@ -33,7 +33,12 @@ public:
         for (const auto* option : {"--split-at-disk", "--split-at-load"})
             if (std::ranges::count(settings, std::string(option)) == 0)
                 words.insert(words.end(), {option, "0"});
-        good(cmq(words));
+        Outcome set;
+        nodes_.await("answer to cmq cluster set", [&] {
+            constexpr int unavailable_status = 12;  // an election has interrupted it
+            return (set = cmq(words)).status != unavailable_status;
+        });
+        good(set);
         while (nodes_.count() < count) join();
         await_settled();
     }
