@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/limits.h"
+#include "broker/permission.h"
 
 namespace cmq::cluster {
 namespace {
@@ -128,6 +129,13 @@ bool moves_clock(const Call& call) {
     return command && std::holds_alternative<broker::MoveClock>(command->action);
 }
 
+/// Returns null unless `call` deletes a queue; the same command also deletes topics.
+const broker::DeleteQueue* queue_deletion_in(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    if (!command || broker::kind_of(command->space) != broker::Kind::queue) return nullptr;
+    return std::get_if<broker::DeleteQueue>(&command->action);
+}
+
 const broker::RemoveNode* removal_in(const Call& call) {
     const auto* request = std::get_if<engine::ClusterRequest>(&call.what);
     return request ? std::get_if<broker::RemoveNode>(request) : nullptr;
@@ -138,6 +146,24 @@ Call look_up_call(broker::Namespace space, std::string_view queue) {
     broker::Query query{space, broker::GetQueue{queue}};
     query.is_follow_up = true;
     return {std::move(query)};
+}
+
+/// The same for a source of dead letters, which is a queue or a subscription.
+Call source_look_up_call(broker::Namespace space, std::string_view source) {
+    auto call = look_up_call(space, source);
+    if (const auto name = broker::subscription_in(source))
+        std::get<broker::Query>(call.what).question =
+            broker::GetSubscription{name->topic, name->name};
+    return call;
+}
+
+/// Whether `answer` shows a source that needs its dead-letter queue; those of SQS and SNS do not.
+bool keeps_dead_letter_queue(broker::Answer& answer) {
+    if (const auto* queue = reply_in<broker::QueueView>(answer))
+        return !queue->attributes.sqs_redrive;
+    const auto* subscription = reply_in<broker::SubscriptionView>(answer);
+    return subscription && !subscription->attributes.sns_rules &&
+           !subscription->queue.attributes.sqs_redrive;
 }
 
 /// Asks for further pages until the question's limit is reached, and answers with all as one.
@@ -313,6 +339,7 @@ private:
     void check_dead_letter_queue(const NamedLink& link);
     void follow_chain(const NamedLink& link, std::string next);
     void check_cmq_rules(const NamedLink& link);
+    void check_deletion(const broker::DeleteQueue& deletion);
     /// Returns whether a look-up got no verdict; then it has ended the call.
     bool has_failed(const broker::Answer& answer) const;
 
@@ -327,6 +354,7 @@ private:
 void FanOut::begin() {
     const auto& routes = *ports_.routes;
     if (const auto* removal = removal_in(*call_)) return remove_node(*removal);
+    if (const auto* deletion = queue_deletion_in(*call_)) return check_deletion(*deletion);
     if (const auto link = link_named_by(*call_))
         return link->changes ? check_dead_letter_queue(*link) : check_target(*link);
     if (page_wanted_by(*call_)) {
@@ -726,6 +754,29 @@ void FanOut::check_cmq_rules(const NamedLink& link) {
     });
 }
 
+/// A shard that is down does not keep the queue; its dead letters wait in their outbox.
+void FanOut::check_deletion(const broker::DeleteQueue& deletion) {
+    const auto space = std::get<broker::Command>(call_->what).space;
+    target_.name = deletion.queue;
+    add_sources(space, {&target_}, [this, space] {
+        std::vector<Call> calls;
+        calls.reserve(target_.sources.size());
+        for (const auto& source : target_.sources)
+            calls.push_back(source_look_up_call(space, source.second));
+        ask_each(calls, [this](PartAnswers& answers) {
+            const auto keeper = std::ranges::find_if(answers, keeps_dead_letter_queue);
+            if (keeper == answers.end()) return ports_.done(std::nullopt);
+            const auto& name =
+                target_.sources[static_cast<std::size_t>(keeper - answers.begin())].second;
+            const bool is_shown = !call_->client || broker::permits(call_->client->rights,
+                                                                    broker::Verb::inspect, name);
+            refuse(Reason::dead_letters,
+                   (is_shown ? '"' + name + '"' : "one that this key may not inspect") +
+                       " sends its dead letters to this queue: set another there first, or none");
+        });
+    });
+}
+
 }  // namespace
 
 bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
@@ -736,6 +787,8 @@ bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
         question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call))
         return true;
     if (removal_in(call)) return routes.shard_of(call) != broker::first_shard;
+    if (queue_deletion_in(call))
+        return routes.shards_of(std::get<broker::Command>(call.what).space).size() > 1;
     if (question_in<broker::GetQueue>(call)) {
         const auto space = std::get<broker::Query>(call.what).space;
         return call.client && broker::kind_of(space) == broker::Kind::queue &&

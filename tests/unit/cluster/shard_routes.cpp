@@ -431,6 +431,19 @@ TEST_SUITE("unit/cluster") {
                                   {broker::Command{customer, broker::MoveMessages{"b", "c"}}}));
     }
 
+    SCENARIO("a queue is not deleted while one of another shard needs it for its dead letters") {
+        TwoShards shards;
+        const Call deletion{broker::Command{customer, broker::DeleteQueue{"a"}}};
+        CHECK(shards.verdict(deletion) == "sent");
+        shards.link("b", "a");
+        shards.queues[second_shard].front().attributes.sqs_redrive = true;
+        CHECK(shards.verdict(deletion) == "sent");
+        shards.link("f", "a");
+        CHECK(shards.verdict(deletion).starts_with("\"f\" sends its dead letters to this queue"));
+        shards.down = second_shard;
+        CHECK(shards.verdict(deletion) == "sent");
+    }
+
     SCENARIO("the pages of the audit log have each record of each shard once, the newest first") {
         TwoShards shards;
         broker::ListAudit question;
