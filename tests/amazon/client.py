@@ -6,6 +6,7 @@ import json
 import os
 import secrets
 import subprocess
+import time
 
 from errors import Refusal
 
@@ -24,12 +25,39 @@ def only(*drivers):
     return mark
 
 
-# With two shards, tests/cluster/routing.cpp has given these names to each in turn, so that links cross between them.
-CROSSING_NAMES = (f"crossing{1000 + place}" for place in range(int(os.environ.get("CMQ_TEST_CROSSING_NAMES", "0"))))
+def within_a_shard(why):
+    """Marks a case that does not hold for a link between shards. man/scaling.md states each such difference."""
+    def mark(case):
+        case.why_within_a_shard = why
+        return case
+    return mark
+
+
+class CurrentCase:
+    """What crossing.py learns about a case, and the names that it gives the case in order to make its links cross."""
+
+    def __init__(self):
+        self.begin()
+
+    def begin(self, crossing_names=()):
+        self.links_cross, self.crossing_names = bool(crossing_names), iter(crossing_names)
+        self.names, self.commands, self.seeded_links = [], [], []
+
+
+current = CurrentCase()
 
 
 def fresh_name():
-    return next(CROSSING_NAMES, f"n{secrets.token_hex(6)}")
+    current.names.append(next(current.crossing_names, f"n{secrets.token_hex(6)}"))
+    return current.names[-1]
+
+
+def await_outboxes(have_delivered):
+    """Waits for a condition if links cross shards. Within a shard it does not: messages must be there at once."""
+    deadline = time.monotonic() + 3 * ARRIVAL_SECONDS
+    while current.links_cross and not have_delivered():
+        assert time.monotonic() < deadline, "the messages did not cross"
+        time.sleep(0.05)
 
 
 def arn_of(service, name):
@@ -38,6 +66,7 @@ def arn_of(service, name):
 
 def cmq(*words):
     """Returns what the command prints."""
+    current.commands.append(words)
     done = subprocess.run([os.environ["CMQ_BINARY"], *words], capture_output=True, encoding="utf-8")
     assert done.returncode == 0, f"cmq {' '.join(words)}: exit status {done.returncode}: {done.stderr}"
     return done.stdout
@@ -174,6 +203,11 @@ class Queue:
         """Returns how many messages are ready, in flight and delayed."""
         attributes = self.attributes()
         return tuple(int(attributes[f"ApproximateNumberOfMessages{which}"]) for which in ("", "NotVisible", "Delayed"))
+
+    def arrived(self, count):
+        """Returns this queue once it has `count` messages that may come from another shard."""
+        await_outboxes(lambda: sum(self.counts()) >= count)
+        return self
 
     def send(self, body="hello", **parameters):
         message = {"MessageBody": body, **parameters}

@@ -35,6 +35,16 @@ def explain(error, client):
     return "\n".join([*lines, f"{type(error).__name__}: {error}"[:1000], "last calls:", *client.last_calls()])
 
 
+def passes(title, case, client):
+    try:
+        case(client)
+    except Exception as error:
+        print(f"FAIL  {title}\n{textwrap.indent(explain(error, client), ' ' * 6)}", flush=True)
+        return False
+    print(f"ok    {title}", flush=True)
+    return True
+
+
 def main(driver_name, pattern=""):
     driver = DRIVERS[driver_name]()
     passed = failed = skipped = 0
@@ -45,13 +55,9 @@ def main(driver_name, pattern=""):
             print(f"skip  {title}")
             skipped += 1
             continue
-        client = Client(driver)
-        try:
-            case(client)
-            print(f"ok    {title}", flush=True)
+        if passes(title, case, Client(driver)):
             passed += 1
-        except Exception as error:
-            print(f"FAIL  {title}\n{textwrap.indent(explain(error, client), ' ' * 6)}", flush=True)
+        else:
             failed += 1
     print(f"{driver_name}: {passed} passed, {failed} failed, {skipped} skipped")
     return 1 if failed or not passed else 0

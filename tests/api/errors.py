@@ -1,6 +1,7 @@
 """Each row of the wire contract's error table that a queue or topic request can cause, word for word.
 
-Usage: errors.py HOST:PORT SECRET_ID SECRET_KEY. One line a row; exit status 1 when one differs.
+Usage: errors.py HOST:PORT SECRET_ID SECRET_KEY [small]. One line a row; exit status 1 when one differs.
+"small" leaves out the rows that take millions of messages and thousands of queues.
 """
 
 import http.client
@@ -148,6 +149,9 @@ row(4000, "(10691)too many delimeters", ask("PublishMessage", msgBody="x", routi
 row(4000, "(10700)parameters lack of routingKey", ask("PublishMessage", msgBody="x", **keys))
 row(4000, "(10120)message body can't be empty", ask("PublishMessage", msgBody="", **tags), "published")
 row(4400, "(10230)exceed maximum message size", ask("PublishMessage", msgBody="x" * 65537, msgTag__0="a", **tags), "published")
+
+if sys.argv[4:] == ["small"]:
+    sys.exit(1 if wire.failures else 0)
 
 # How much there may be
 at_once(500, "Subscribe", subscriptionName="s%d", protocol="queue", endpoint=q, **tags)

@@ -5,7 +5,7 @@ Written against the contract with the standard library only, so that it shares n
 """
 
 import http.client
-import random
+import os
 import sys
 import threading
 import time
@@ -13,7 +13,7 @@ import time
 import wire
 from wire import check, go, java, netkiddy, php, python, styles
 
-queue = "sdk-" + str(random.randint(0, 10**9))
+queue = "sdk-queue"
 answer = python.call("CreateQueue", queueName=queue, maxMsgHeapNum=1000000, pollingWaitSeconds=0,
                      visibilityTimeout=30, maxMsgSize=65536, msgRetentionSeconds=345600, rewindSeconds=3600)
 check("create: code 0, queueId", answer["code"] == 0 and answer["queueId"].startswith("queue-"), answer)
@@ -91,7 +91,8 @@ answer = python.call("ListQueue", searchWord=queue, withCounts="true")
 names = ("queueId", "activeMsgNum", "inactiveMsgNum", "delayMsgNum", "minMsgTime")
 check("withCounts: the same numbers as GetQueueAttributes", answer["totalCount"] == 1 and
       all(answer["queueList"][0][name] == attributes[name] for name in names), (answer, attributes))
-connection = http.client.HTTPConnection(wire.host, timeout=60)
+# A node has the metrics of its own shard's queues, and a spare has none.
+connection = http.client.HTTPConnection(os.environ.get("CMQ_TEST_METRICS_HOST", wire.host), timeout=60)
 connection.request("GET", "/metrics")
 page = connection.getresponse().read().decode().splitlines()
 phases = {"ready": "activeMsgNum", "in_flight": "inactiveMsgNum", "delayed": "delayMsgNum"}
@@ -141,7 +142,7 @@ check("no rewind: 6050", answer["code"] == 6050, answer)
 answer = python.call("sendmessage", queueName=plain, msgBody="x")
 check("actions in any case", answer["code"] == 0, answer)
 
-topic = "topic-" + str(random.randint(0, 10**9))
+topic = "sdk-topic"
 
 
 def refused(name, number, action, **given):
@@ -174,7 +175,7 @@ refused("six tags", 10720, "PublishMessage", topicName=topic, msgBody="x", **{f"
 answer = python.call("PublishMessage", topicName=topic, msgBody="@published", msgTag__1="b", routingKey="")
 check("publish", answer["code"] == 0 and answer["msgId"].isdigit(), answer)
 published = answer.get("msgId")
-answer = python.call("ReceiveMessage", queueName=plain)
+answer = python.call("ReceiveMessage", queueName=plain, **({"pollingWaitSeconds": 30} if wire.links_cross else {}))
 check("the copy keeps its id", (answer.get("msgBody"), answer.get("msgId")) == ("@published", published), answer)
 answer = go.call("BatchPublishMessage", topicName=topic, msgBody__0="1", msgBody__1="2", msgTag__0="a", routingKey="")
 check("publish a batch", answer["code"] == 0 and len(answer["msgList"]) == 2, answer)

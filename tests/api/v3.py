@@ -8,6 +8,7 @@ import hashlib
 import hmac
 import http.client
 import json
+import os
 import sys
 import time
 from urllib.parse import urlencode
@@ -147,7 +148,11 @@ sent = call("tdmq", "SendCmqMsg", QueueName="tdmq-q", MsgContent="hello", DelayS
 check("send", sent.get("Result") is True and sent["MsgId"].isdigit(), sent)
 published = call("tdmq", "PublishCmqMsg", TopicName="tdmq-t", MsgContent="hello", MsgTag=["c"])
 check("publish", published.get("Result") is True, published)
-shown = call("tdmq", "DescribeCmqQueueDetail", QueueName="tdmq-q")
+for _ in range(300 if "CMQ_TEST_LINKS_CROSS" in os.environ else 1):  # See wire.py.
+    shown = call("tdmq", "DescribeCmqQueueDetail", QueueName="tdmq-q")
+    if shown.get("QueueDescribe", {}).get("ActiveMsgNum") == 2:
+        break
+    time.sleep(0.1)
 check("two messages", shown.get("QueueDescribe", {}).get("ActiveMsgNum") == 2, shown)
 shown = call("tdmq", "DescribeCmqTopicDetail", TopicName="tdmq-t")
 check("topic", shown.get("TopicDescribe", {}).get("SubscriptionCount") == 1, shown)

@@ -9,6 +9,7 @@ import hashlib
 import hmac
 import http.client
 import json
+import os
 import random
 import sys
 import time
@@ -16,6 +17,8 @@ from urllib.parse import quote, quote_plus
 
 host, secret_id, secret_key = sys.argv[1:4]
 failures = 0
+# tests/cluster/routing.cpp says so if subscriptions lead to another shard, where messages arrive a little later.
+links_cross = "CMQ_TEST_LINKS_CROSS" in os.environ
 
 
 def check(name, good, seen=None):

@@ -16,16 +16,29 @@ using Words = std::vector<std::string>;
 
 namespace {
 
-/// Seven nodes: a shard, three for its child, and a spare that is asked.
+/// By default seven nodes: a shard, three for its child, and a spare that is asked.
 class ThroughSpare {
 public:
-    support::Shards cluster{7};
+    explicit ThroughSpare(std::size_t nodes = 7) : cluster(nodes), node_(nodes - 1) {}
 
-    /// Splits shard 1. From then on the node that is asked is the spare that is left.
-    void split(Words names) {
-        names.insert(names.begin(), "1");
-        REQUIRE(cluster.split(names) == 2);
+    support::Shards cluster;
+
+    /// From then on the node that is asked is a spare that is left.
+    void split(std::uint64_t shard, Words names) {
+        names.insert(names.begin(), std::to_string(shard));
+        REQUIRE(cluster.split(names) == shard + 1);
         node_ = cluster.spare();
+    }
+
+    /// Moves the operator's namespace to shard 2, so that shard 1 has none of its queues.
+    void split_off_namespace() {
+        support::good(cluster.cmq({"namespace", "create", "staying"}));
+        split(1, {"--namespace", "1"});
+    }
+
+    std::string host_of(chaos::Number node) const {
+        const auto url = cluster.nodes().url(node, "http");
+        return url.substr(url.rfind('/') + 1);
     }
 
     chaos::Number node() const { return node_; }
@@ -40,53 +53,64 @@ public:
     /// Returns the command line of a script in tests/api.
     Words script(const std::string& name, const Words& more = {}) const {
         const auto signer = cluster.nodes().broker().signer;
-        const auto url = cluster.nodes().url(node_, "http");
-        Words words{support::python(), "tests/api/" + name, url.substr(url.rfind('/') + 1),
-                    signer.secret_id, signer.secret_key};
+        Words words{support::python(), "tests/api/" + name, host_of(node_), signer.secret_id,
+                    signer.secret_key};
         words.insert(words.end(), more.begin(), more.end());
         return words;
     }
 
-    void check_script(const std::string& name, const Words& more = {}) const {
-        const auto outcome = support::run(script(name, more));
+    void check_script(const std::string& name, const Words& more = {},
+                      const support::ProcessOptions& options = {}) const {
+        const auto outcome = support::run(script(name, more), options);
         CHECK_MESSAGE(outcome.status == 0, name << ": " << outcome.out << outcome.err);
     }
 
-    /// Runs the SQS and SNS cases that match `pattern`, the first `crossing` names of which lie in
-    /// the two shards in turn.
-    void check_amazon(const std::string& pattern, unsigned crossing) const {
+    /// Runs the SQS and SNS cases that match `pattern`. Returns the options of a split that
+    /// separates the ends of each link that `check_crossing_amazon` will make.
+    Words check_amazon(const std::string& pattern) const {
+        run_amazon({"plan", plan_file(), pattern});
+        return Json::parse(support::read_file(plan_file())).at("departing").get<Words>();
+    }
+
+    void check_crossing_amazon() const { run_amazon({"cross", plan_file()}); }
+
+private:
+    std::string plan_file() const { return cluster.nodes().directory() / "crossing.json"; }
+
+    void run_amazon(Words words) const {
         const auto& nodes = cluster.nodes();
         const auto signer = nodes.broker().signer;
         auto environment = nodes.environment();
         environment["CMQ_ENDPOINT"] = nodes.url(node_, "https");
         environment["CMQ_BINARY"] = std::filesystem::absolute(support::cmq_binary());
-        environment["CMQ_TEST_CROSSING_NAMES"] = std::to_string(crossing);
         for (const std::string service : {"SQS", "SNS", "STS"})
             environment["AWS_ENDPOINT_URL_" + service] = nodes.url(node_, "http");
         environment["AWS_ACCESS_KEY_ID"] = signer.secret_id;
         environment["AWS_SECRET_ACCESS_KEY"] = signer.secret_key;
         environment["AWS_REGION"] = environment["AWS_DEFAULT_REGION"] = "us-east-1";
         environment["AWS_EC2_METADATA_DISABLED"] = "true";
-        const auto outcome =
-            support::run({support::python({"boto3"}), "tests/amazon/run.py", "boto3", pattern},
-                         {.environment = environment});
+        words.insert(words.begin(), {support::python({"boto3"}), "tests/amazon/crossing.py"});
+        const auto outcome = support::run(words, {.environment = environment});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        if (chaos::is_long()) chaos::say(outcome.out);
     }
 
-private:
-    chaos::Number node_ = 6;
+    chaos::Number node_;
 };
 
-/// Returns the options that make every other one of the first `count` names of
-/// tests/amazon/client.py depart, as a queue and as a topic.
-Words departure_of_crossing_names(unsigned count, const Words& suffixes) {
-    Words words;
-    for (unsigned number = 0; number < count; number += 2)
-        for (const auto& suffix : suffixes) {
-            const auto name = "crossing" + std::to_string(1'000 + number) + suffix;
-            words.insert(words.end(), {"--queue", name, "--topic", name});
-        }
-    return words;
+/// Runs the tests of the CMQ API, of API 3.0 and of the TCP protocol; "sdk-queue" must be in shard
+/// 2. The other scripts in tests/api configure their own broker, or measure one process. The last
+/// rows of errors.py would write two million messages to three disks, for limits that each shard
+/// checks alone.
+void check_cmq_scripts(ThroughSpare& spare, support::ProcessOptions options) {
+    auto& nodes = spare.cluster.nodes();
+    nodes.write_keys(spare.node(), {"{id: AKIDother, secret_key: other}"});
+    nodes.hang_up(spare.node());
+    options.environment["CMQ_TEST_METRICS_HOST"] = spare.host_of(spare.cluster.leader_of(2));
+    for (const auto* name : {"sdk.py", "v3.py", "ranges.py"}) spare.check_script(name, {}, options);
+    spare.check_script("errors.py", {"small"}, options);
+    const auto secure = nodes.url(spare.node(), "tcps");
+    spare.check_script("tcp.py", {"0", secure.substr(secure.rfind(':') + 1), "7"}, options);
 }
 
 void check_lists(const ThroughSpare& spare) {
@@ -116,18 +140,20 @@ void check_trace(const ThroughSpare& spare, const std::string& id) {
 
 TEST_SUITE("cluster") {
     SCENARIO("a spare serves every API across a split, and merges what the shards have") {
-        constexpr unsigned crossing = 16;
         ThroughSpare spare;
         support::good(spare.cluster.cmq({"queue", "create", "traced"}));
         support::good(spare.cluster.cmq({"queue", "set", "traced", "--trace", "on"}));
         const auto sent = spare.ask("SendMessage", {{"queueName", "traced"}, {"msgBody", "x"}});
 
+        auto names = spare.check_amazon(
+            "raw delivery passes on|released messages become|the sources of a dead letter|"
+            "must be json and name an existing|cannot close a cycle");
+
         support::Process sender(spare.script("tcp_nodes.py", {"0", "order"}));
         REQUIRE(sender.read_line() == "sending");
-        auto names = departure_of_crossing_names(crossing, {""});
         for (const auto* name : {"q", "traced", "list-b", "list-d", "plain", "seventh"})
             names.insert(names.end(), {"--queue", name});
-        spare.split(names);
+        spare.split(1, names);
         sender.type("\n");
         REQUIRE(sender.read_line() == "sending");
         const auto ordered = sender.finish();
@@ -136,41 +162,35 @@ TEST_SUITE("cluster") {
         check_lists(spare);
         check_trace(spare, sent.at("msgId").get<std::string>());
         spare.check_script("ranges.py");  // Its dead-letter queues lie in shard 2.
-        spare.check_amazon(
-            "raw delivery passes on|released messages become|the sources of a dead letter|"
-            "must be json and name an existing|cannot close a cycle",
-            crossing);
+        spare.check_crossing_amazon();
     }
 }
 
 TEST_SUITE("chaos") {
-    SCENARIO("the tests of every API pass through a spare, in a namespace of shard 2" *
+    SCENARIO("the tests of CMQ and TCP pass through a spare, in a namespace of shard 2" *
              doctest::skip(!chaos::is_long())) {
         ThroughSpare spare;
-        support::good(spare.cluster.cmq({"namespace", "create", "staying"}));
-        spare.split({"--namespace", "1"});
-        auto& nodes = spare.cluster.nodes();
-        nodes.write_keys(spare.node(), {"{id: AKIDother, secret_key: other}"});
-        nodes.hang_up(spare.node());
-        for (const auto* name : {"sdk.py", "v3.py", "ranges.py"}) spare.check_script(name);
-        const auto secure = nodes.url(spare.node(), "tcps");
-        spare.check_script("tcp.py", {"0", secure.substr(secure.rfind(':') + 1), "7"});
-        spare.check_amazon("", 0);
+        spare.split_off_namespace();
+        check_cmq_scripts(spare, {});
     }
 
-    // The other cases expect a message at the instant at which its publish is answered.
-    SCENARIO("subscriptions and dead letters of SQS and SNS cross between two shards" *
+    SCENARIO("the tests of CMQ and TCP pass through a spare, with every link crossing shards" *
              doctest::skip(!chaos::is_long())) {
-        constexpr unsigned crossing = 80;
         ThroughSpare spare;
-        spare.split(departure_of_crossing_names(crossing, {"", ".fifo"}));
-        spare.check_amazon(
-            "publishing: (an envelope|subject and|raw delivery|each subscriber|a deleted queue|"
-            "a published message|a structured message|ten messages|a fifo topic passes)|"
-            "dead letters: (a redrive policy (takes|must)|a message is delivered|released messages|"
-            "a dead letter (queue has|keeps|no longer)|the receive count|an empty redrive|"
-            "the sources of|a queue can)|cannot close a cycle|"
-            "queues: (queues are listed|a list of queues)",
-            crossing);
+        Words names;
+        for (const auto* name :
+             {"sdk-queue", "sdk-queue-plain", "cmq-q", "tdmq-q", "plain", "chained", "errors", "q"})
+            names.insert(names.end(), {"--queue", name});
+        spare.split(1, names);
+        check_cmq_scripts(spare, {.environment = {{"CMQ_TEST_LINKS_CROSS", "true"}}});
+    }
+
+    SCENARIO("the tests of SQS and SNS pass through a spare, and again with every link crossing" *
+             doctest::skip(!chaos::is_long())) {
+        support::need_npm_packages();
+        ThroughSpare spare(10);
+        spare.split_off_namespace();
+        spare.split(2, spare.check_amazon(""));
+        spare.check_crossing_amazon();
     }
 }

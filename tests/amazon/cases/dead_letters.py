@@ -1,7 +1,6 @@
 """Redrive policies, and tasks that move dead letters back. Debian's clients are older than those tasks."""
 
 import json
-import time
 
 from client import ARRIVAL_SECONDS, advance, arn_of, binary, bodies, cmq, fresh_name, only, string
 from errors import refused
@@ -114,7 +113,7 @@ def a_message_becomes_a_dead_letter_at_the_next_receive_and_not_before(aws):
         assert (source.counts(), dead.counts()) == ((1, 0, 0), (0, 0, 0))
         source.send("next", MessageGroupId="a")
         assert bodies(source.receive()) == ["next"]
-        assert bodies(dead.drain()) == ["poison"]
+        assert bodies(dead.arrived(1).drain()) == ["poison"]
 
 
 def a_late_delete_of_the_last_receive_leaves_no_dead_letter(aws):
@@ -132,7 +131,7 @@ def a_redrive_policy_follows_the_api_that_made_it(aws):
     cmq("queue", "set", source.name, "--dead-letter", other.name)
     assert json.loads(cmq("queue", "show", source.name, "-o", "json"))["sqs_redrive"] is False
     source.hide(source.in_flight(), 0)
-    assert other.counts() == (1, 0, 0)
+    assert other.arrived(1).counts() == (1, 0, 0)
     cmq("queue", "set", source.name, "--dead-letter", dead.name, "--sqs-redrive", "on")
     source.hide(source.in_flight(), 0)
     assert dead.counts() == (0, 0, 0)
@@ -225,11 +224,11 @@ def a_task_returns_each_dead_letter_to_its_own_source_as_a_new_message(aws):
     sources = (first, aws.queue(RedrivePolicy=_policy(dead)))
     for source in sources:
         _fail(source, source.name, MessageAttributes={"a": string("b")})
-    _start(aws, dead)
+    _start(aws, dead.arrived(2))
     assert "DestinationArn" not in _ended_task(aws, dead)
     assert dead.counts() == (0, 0, 0)
     for source in sources:
-        [message] = source.receive()
+        [message] = source.arrived(1).receive()
         assert (message["Body"], message["MessageAttributes"]) == (source.name, {"a": string("b")})
         assert message["Attributes"]["ApproximateReceiveCount"] == "1"
 
@@ -240,11 +239,11 @@ def a_task_moves_messages_to_a_destination_and_reports_how_many(aws):
     dead.send_all([str(n) for n in range(25)])
     _start(aws, dead, DestinationArn=destination.arn, MaxNumberOfMessagesPerSecond=500)
     task = _ended_task(aws, dead)
-    assert abs(task.pop("StartedTimestamp") / 1000 - time.time()) < 3600
+    assert abs(task.pop("StartedTimestamp") / 1000 - int(destination.attributes()["CreatedTimestamp"])) < 3600
     assert task == {"Status": "COMPLETED", "SourceArn": dead.arn, "DestinationArn": destination.arn,
                     "MaxNumberOfMessagesPerSecond": 500, "ApproximateNumberOfMessagesMoved": 25,
                     "ApproximateNumberOfMessagesToMove": 25}
-    assert (dead.counts(), destination.counts()) == ((0, 0, 0), (25, 0, 0))
+    assert (dead.counts(), destination.arrived(25).counts()) == ((0, 0, 0), (25, 0, 0))
 
 
 @only("node")
@@ -252,9 +251,9 @@ def a_task_keeps_the_order_of_a_group(aws):
     source, dead = _pair(aws.fifo_queue)
     for body in "abc":
         _fail(source, body, MessageGroupId="g")
-    _start(aws, dead)
+    _start(aws, dead.arrived(3))
     assert _ended_task(aws, dead)["Status"] == "COMPLETED"
-    assert bodies(source.drain()) == list("abc")
+    assert bodies(source.arrived(3).drain()) == list("abc")
 
 
 @only("node")
@@ -279,6 +278,7 @@ def a_running_task_excludes_another_and_is_cancelled_without_loss(aws):
         _start(aws, dead, DestinationArn=source.arn)
     assert aws.sqs("CancelMessageMoveTask", TaskHandle=handle).get("ApproximateNumberOfMessagesMoved", 0) < 100
     assert _ended_task(aws, dead)["Status"] == "CANCELLED"
+    source.arrived(100 - sum(dead.counts()))
     assert sorted(map(int, bodies(source.drain() + dead.drain()))) == list(range(100))
 
 
@@ -311,7 +311,7 @@ def a_task_needs_a_dead_letter_queue_an_existing_destination_and_a_rate_up_to_50
 def only_a_running_task_can_be_cancelled(aws):
     source, dead = _pair(aws.queue)
     _fail(source)
-    ended = _start(aws, dead)
+    ended = _start(aws, dead.arrived(1))
     _ended_task(aws, dead)
     for handle in (ended, "not a handle"):
         with refused("ResourceNotFoundException", "InvalidParameterValue", "UnsupportedOperation"):

@@ -50,7 +50,7 @@ def a_notification_is_an_envelope_without_attributes(aws):
     topic = aws.topic()
     queue = topic.subscribe().queue
     topic.publish("news", MessageAttributes={"a": string("1")})
-    [record] = _records(queue)
+    [record] = _records(queue.arrived(1))
     assert (json.loads(record["body"])["Message"], record["messageAttributes"]) == ("news", {})
 
 
@@ -113,11 +113,11 @@ def copies_of_a_publish_that_succeed_at_their_second_attempt_are_no_failures(aws
     queues = [topic.raw_queue(aws.queue(RedrivePolicy=policy)) for _ in range(2)]
     topic.publish()
     for queue in queues:
-        queue.hide(queue.receive_one(), 0)
+        queue.hide(queue.arrived(1).receive_one(), 0)
         assert queue.receive() == []
     with tempfile.TemporaryDirectory() as directory:
         fails_once = 'test -e "$0/ran" || { touch "$0/ran"; exit 1; }'
-        done = _run(shared, "--until-empty", "--lambda-event", "--", "sh", "-c", fails_once, directory)
+        done = _run(shared.arrived(2), "--until-empty", "--lambda-event", "--", "sh", "-c", fails_once, directory)
     assert (done.returncode, done.stderr.count("exited with 1")) == (0, 2), done.stderr
     assert shared.counts() == (0, 0, 0)
 

@@ -3,7 +3,7 @@
 import json
 import uuid
 
-from client import bodies, cmq
+from client import await_outboxes, bodies, cmq, within_a_shard
 from errors import refused
 
 
@@ -29,13 +29,17 @@ def the_copies_of_a_publish_keep_different_ids_through_shared_dead_letter_queues
     shared = aws.queue(RedrivePolicy=_policy(last))
     queues = [topic.raw_queue(aws.queue(RedrivePolicy=_policy(shared))) for _ in range(3)]
     topic.publish()
-    ids = [_exhaust(queue)["MessageId"] for queue in queues]
+    ids = []
+    for queue in queues:
+        ids.append(_exhaust(queue.arrived(1))["MessageId"])
+        shared.arrived(len(ids))
     assert len(set(ids)) == 3 and all(str(uuid.UUID(one)) == one for one in ids)
     letters = shared.receive(VisibilityTimeout=600)
     assert [letter["MessageId"] for letter in letters] == ids
     for letter in letters:
         shared.hide(letter, 0)
     assert shared.receive() == []
+    last.arrived(3)
     # Like sqs-consumer, this names the entries of a batch after their messages.
     entries = [{"Id": letter["MessageId"], "ReceiptHandle": letter["ReceiptHandle"]} for letter in last.receive()]
     assert sorted(one["Id"] for one in last.call("DeleteMessageBatch", Entries=entries)["Successful"]) == sorted(ids)
@@ -47,7 +51,7 @@ def cmq_traces_a_publish_by_the_id_of_any_copy(aws):
     cmq("topic", "set", topic.name, "--trace", "on")
     topic.publish()
     for queue in queues:
-        assert topic.name in cmq("trace", queue.receive_one()["MessageId"])
+        assert topic.name in cmq("trace", queue.arrived(1).receive_one()["MessageId"])
 
 
 def what_is_published_while_the_queue_is_missing_is_discarded(aws):
@@ -55,6 +59,7 @@ def what_is_published_while_the_queue_is_missing_is_discarded(aws):
     subscription = topic.subscribe(RawMessageDelivery=True)
     subscription.queue.call("DeleteQueue")
     topic.publish("old")
+    await_outboxes(lambda: _dropped(subscription))
     queue = aws.queue(subscription.queue.name)
     topic.publish("new")
     assert (bodies(queue.drain(1)), _dropped(subscription)) == (["new"], 1)
@@ -66,7 +71,8 @@ def what_waited_for_room_is_discarded_with_the_queue(aws):
     cmq("queue", "set", subscription.queue.name, "--max-messages", "1")
     for body in ("stored", "waiting"):
         topic.publish(body)
-    subscription.queue.call("DeleteQueue")
+    subscription.queue.arrived(1).call("DeleteQueue")
+    await_outboxes(lambda: _dropped(subscription))
     queue = aws.queue(subscription.queue.name)
     topic.publish("new")
     assert (bodies(queue.drain(1)), _dropped(subscription)) == (["new"], 1)
@@ -80,6 +86,7 @@ def a_subscription_of_cmq_keeps_messages_for_a_missing_queue(aws):
     assert bodies(aws.queue(queue.name).drain(1)) == ["old"]
 
 
+@within_a_shard("a dead letter for a missing queue waits in the outbox, where no receive finds it")
 def a_redrive_policy_survives_the_re_creation_of_its_target(aws):
     dead = aws.queue()
     source = aws.queue(RedrivePolicy=_policy(dead))

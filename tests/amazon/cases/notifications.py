@@ -51,7 +51,7 @@ def attributes_may_be_many_and_large_and_have_line_breaks(aws):
     many = {f"n{n}": number(n) for n in range(200)}
     for attributes in (few, many):
         topic.publish(MessageAttributes=attributes)
-    cmq("queue", "copy", wrapped.name, copy.name)
+    cmq("queue", "copy", wrapped.arrived(2).name, copy.name)
     assert [{name: one["Value"] for name, one in envelope["MessageAttributes"].items()}
             for envelope in _envelopes(copy, 2)] == [
         {name: one["StringValue"] for name, one in attributes.items()} for attributes in (few, many)]

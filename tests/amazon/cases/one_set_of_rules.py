@@ -86,7 +86,7 @@ def cmq_subscribes_with_a_filter_policy_and_an_envelope(aws):
         "--filter-policy", '{"price": [{"numeric": [">", 100]}]}', "--filter-scope", "body")
     for price in (100, 101):
         aws.sns("Publish", TopicArn=arn_of("sns", topic), Message=json.dumps({"price": price}))
-    assert [json.loads(body)["Message"] for body in bodies(queue.drain())] == ['{"price": 101}']
+    assert [json.loads(body)["Message"] for body in bodies(queue.arrived(1).drain())] == ['{"price": 101}']
     cmq("subscription", "set", topic, "dear", "--filter-policy", "{}", "--content", "body")
     aws.sns("Publish", TopicArn=arn_of("sns", topic), Message="any")
-    assert bodies(queue.drain()) == ["any"]
+    assert bodies(queue.arrived(1).drain()) == ["any"]

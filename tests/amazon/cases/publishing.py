@@ -4,7 +4,7 @@ import base64
 import json
 import re
 
-from client import KiB, advance, binary, bodies, fresh_name, number, numbered, string
+from client import KiB, advance, binary, bodies, fresh_name, number, numbered, string, within_a_shard
 from errors import refused
 
 AWKWARD = "<a b=\"c\">&amp; \\n \r\n\t+%20 é😀"
@@ -72,7 +72,7 @@ def the_delay_of_a_queue_applies_to_published_messages(aws):
     topic = aws.topic()
     delayed, prompt = topic.raw_queue(aws.queue(DelaySeconds=100)), topic.raw_queue()
     topic.publish("a")
-    assert (bodies(prompt.drain(1)), delayed.receive()) == (["a"], [])
+    assert (bodies(prompt.drain(1)), delayed.arrived(1).receive()) == (["a"], [])
     advance(101)
     assert bodies(delayed.drain(1)) == ["a"]
 
@@ -87,6 +87,7 @@ def a_published_message_has_1_byte_to_256_KiB(aws):
     assert [envelope["Message"] for envelope in _envelopes(queue, 1)] == [largest]
 
 
+@within_a_shard("the size of a message in an envelope is not checked against a queue in another shard")
 def an_envelope_does_not_count_against_the_size_limit_of_a_queue(aws):
     topic = aws.topic()
     queue = topic.subscribe(aws.queue(MaximumMessageSize=KiB)).queue

@@ -31,7 +31,7 @@ def a_dead_letter_queue_may_have_one_itself_but_no_cycle(aws):
         last.set(RedrivePolicy=policy(first))
     first.send("poison")
     for queue in (first, middle):
-        queue.receive_one()
+        queue.arrived(1).receive_one()
         advance(31)
         assert queue.receive() == []
-    assert bodies(last.drain()) == ["poison"]
+    assert bodies(last.arrived(1).drain()) == ["poison"]

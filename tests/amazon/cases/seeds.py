@@ -3,7 +3,7 @@
 import json
 import tempfile
 
-from client import KiB, MiB, Subscription, Topic, arn_of, bodies, cmq, fresh_name, string
+from client import KiB, MiB, Subscription, Topic, arn_of, bodies, cmq, current, fresh_name, string
 from errors import refused
 
 
@@ -15,6 +15,7 @@ def _apply(description):
 
 
 def _description(topic, queue, settings=None, **subscription):
+    current.seeded_links.append((("topic", topic), ("queue", queue)))
     return {"queues": {queue: settings or {}},
             "topics": {topic: {"subscriptions": {"seeded": {"to": f"queue:{queue}", **subscription}}}}}
 
@@ -30,7 +31,7 @@ def without_a_size_in_the_file_the_sizes_of_amazon_hold(aws):
     topic, queue = _seeded(aws)
     assert queue.attributes()["MaximumMessageSize"] == str(MiB)
     topic.publish("p" * 100 * KiB)
-    queue.send("s" * MiB)
+    queue.arrived(1).send("s" * MiB)
     assert [len(body) for body in bodies(queue.drain(2))] == [100 * KiB, MiB]
     assert aws.queue(queue.name, MaximumMessageSize=MiB).url == queue.url
     shown = json.loads(cmq("queue", "show", queue.name, "-o", "json"))

@@ -244,6 +244,7 @@ def what_a_queue_cannot_take_goes_to_the_queue_of_the_redrive_policy(aws):
     assert subscription.attributes()["RedrivePolicy"] == json.dumps(_redrive_to(dead))
     topic.publish("fits")
     topic.publish("x" * 2 * KiB)
+    dead.arrived(1)
     topic.publish("many", MessageAttributes={f"a{n}": string("v") for n in range(11)})
     assert bodies(queue.drain(1)) == ["fits"]
     queue.call("DeleteQueue")
@@ -251,6 +252,7 @@ def what_a_queue_cannot_take_goes_to_the_queue_of_the_redrive_policy(aws):
     assert bodies(dead.drain(3)) == ["x" * 2 * KiB, "many", "no queue"]
 
     topic.publish("again")
+    dead.arrived(1)
     queue = aws.queue(queue.name)
     cmq("queue", "redrive", dead.name)
     assert bodies(queue.drain(1)) == ["again"]
