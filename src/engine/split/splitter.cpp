@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/members/posts.h"
+
 namespace cmq::engine {
 namespace {
 
@@ -13,8 +15,10 @@ constexpr std::chrono::seconds attempt_pause{1}, attempt_pause_max{64};
 constexpr std::chrono::milliseconds order_pause{50}, order_pause_max{1'000};
 
 /// Returns the shard that is to split off next; 0: none. The layout may still call a shard planned
-/// that has forked long ago.
+/// that has forked long ago. A plan from before a repair is void: the layout abandons it in the
+/// change that records the repair.
 ShardId planned_child(const SplitSituation& at) {
+    if (!knows_epoch(*at.layout, at.own.shard, at.own.epoch)) return {};
     for (const auto& [id, entry] : at.layout->shards) {
         if (entry.stage != broker::ShardStage::planned || entry.parent != at.own.shard) continue;
         const bool is_done =

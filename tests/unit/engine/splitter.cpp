@@ -101,6 +101,14 @@ TEST_SUITE("unit/engine") {
         CHECK(parent.next<Splitter::Admit>().nodes.empty());
     }
 
+    SCENARIO("a repaired parent does not go on with a split that was planned before") {
+        Parent parent;
+        parent.at.own.epoch = ShardEpoch{1};
+        CHECK(parent.next<Splitter::Admit>().nodes.empty());
+        parent.layout.shards[broker::first_shard].epoch = ShardEpoch{1};
+        CHECK(parent.next<broker::BeginSplit>().child == parent.child);
+    }
+
     SCENARIO("the parent trims when the child is settled, and does not split it off again") {
         Parent parent;
         parent.reach(SplitStage::finished);
