@@ -110,8 +110,13 @@ SplitSituation Splits::situation() const {
     at.applied = group_.applied.index;
     at.is_paused = shard.is_recovering() || shard.pause().has_value();
     const auto status = raft::status(consensus_.raft(), at.now);
+    // Entries that have left memory are sent at the copy rate, however few they are. Frozen names
+    // must not wait for them.
+    const bool is_frozen = at.split && at.split->stage == broker::SplitStage::frozen;
+    const auto paced_up_to = is_frozen ? raft::Index{} : consensus_.raft().log.floor();
     for (const auto& node : status.incoming)
-        at.incoming.push_back({node.id, node.match, node.heard, node.complete});
+        at.incoming.push_back(
+            {node.id, node.match, node.heard, node.complete && node.match >= paced_up_to});
     at.are_replicas_in_sync = std::ranges::all_of(status.peers, [](const raft::PeerStatus& peer) {
         return !peer.voter || (peer.in_sync && peer.heard);
     });
