@@ -18,9 +18,9 @@ using namespace cmq::simulation;
 using namespace std::chrono_literals;
 using broker::Duty;
 
-constexpr std::uint64_t small_disk_bytes = std::uint64_t{8} << 20U;
+constexpr std::uint64_t small_disk_bytes = std::uint64_t{32} << 20U;
 constexpr std::size_t growing_queues = 16, grown_nodes = 13;
-constexpr std::size_t growth_body_bytes = 16'384;
+constexpr std::size_t growth_body_bytes = 65'536, growth_batch = 8;
 
 std::string growing_queue(std::size_t number) { return "q" + std::to_string(number); }
 
@@ -56,22 +56,56 @@ bool copies_from_stranger(const Fleet& fleet) {
 /// leave no spare. Returns how many messages each queue got.
 std::uint64_t fill_twice_a_disk(Fleet& fleet) {
     const std::string body(growth_body_bytes, 'x');
-    const auto until = fleet.now() + 20min;
-    std::uint64_t rounds = 0;
-    while (rounds * growing_queues * growth_body_bytes < 2 * small_disk_bytes) {
+    const std::vector<std::string_view> bodies(growth_batch, body);
+    const auto until = fleet.now() + 6min;
+    std::uint64_t sends = 0;
+    while (sends * growth_batch * growth_body_bytes < 2 * small_disk_bytes) {
         REQUIRE_MESSAGE((fleet.now() < until && !fleet.problem()),
                         (fleet.problem().value_or("the cluster stays full") + fleet.standing()));
         if (spares_in(fleet) <= 3 && fleet.count() < grown_nodes)
             fleet.join(std::string(1, static_cast<char>('a' + fleet.count() % 3)));
-        fleet.live(500ms);
+        fleet.live(1500ms);
         if (fullest_disk(fleet) > small_disk_bytes / 100 * 85) continue;
-        for (std::size_t number = 0; number < growing_queues; ++number) {
-            const auto queue = growing_queue(number);
-            REQUIRE(fleet.call(request_of(broker::Send{queue, 0, {}, {body}})).has_value());
-        }
-        ++rounds;
+        const auto queue = growing_queue(sends++ % growing_queues);
+        REQUIRE(fleet.call(request_of(broker::Send{queue, 0, {}, bodies})).has_value());
     }
-    return rounds;
+    return sends * growth_batch / growing_queues;
+}
+
+constexpr unsigned counted_sends = 21;
+
+/// Sends messages through all nodes in turn. Returns how many of them each node was sent to store.
+std::map<std::size_t, unsigned> bodies_sent_among(std::size_t nodes) {
+    const std::string body = "a body that is counted";
+    std::map<std::size_t, unsigned> counts;
+    Fleet fleet(1, {.nodes = nodes, .customers = false});
+    REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
+    for (std::size_t number = 1; number <= nodes; ++number) {
+        auto& send = fleet.settings(number).send;
+        send = [&, pass_on = send](raft::Group group, const raft::Message& message,
+                                   const engine::JournalNote& note) {
+            if (const auto* append = std::get_if<raft::Append>(&message.body))
+                for (const auto& entry : append->entries)
+                    if (entry.payload && entry.payload->find(body) != std::string::npos)
+                        ++counts[fleet.number_of(message.to)];
+            pass_on(group, message, note);
+        };
+        fleet.kill(number);
+        fleet.start(number);
+    }
+    REQUIRE(fleet.live_until(1min, [&] { return fleet.is_settled(); }));
+    REQUIRE(fleet.call(request_of(broker::CreateQueue{"counted", {}})));
+    for (std::size_t turn = 0; turn < counted_sends; ++turn) {
+        std::optional<bool> is_stored;
+        fleet.ask(1 + turn % nodes, request_of(broker::Send{"counted", 0, {}, {body}}),
+                  [&](const broker::Answer& answer) { is_stored = answer.outcome.has_value(); });
+        REQUIRE(fleet.live_until(1min, [&] { return is_stored.has_value(); }));
+        CHECK(is_stored == true);
+    }
+    CHECK(fleet.finish().value_or("") == "");
+    for (std::size_t number = 1; number <= nodes; ++number)
+        CHECK(fleet.local(number).is_log_empty == (number > 3));
+    return counts;
 }
 
 /// What the first shard's leader knows of three replicas and four spares.
@@ -106,6 +140,15 @@ struct GrowthScene {
 }  // namespace
 
 TEST_SUITE("simulation") {
+    SCENARIO("the leader sends each message to two nodes, of seven as of three") {
+        for (const std::size_t nodes : {3U, 7U}) {
+            CAPTURE(nodes);
+            const auto counts = bodies_sent_among(nodes);
+            CHECK(counts.size() == 2);
+            for (const auto& receiver : counts) CHECK(receiver.second == counted_sends);
+        }
+    }
+
     SCENARIO("with no command but joins, thirteen nodes come to hold twice what fits on one") {
         for_seeds(1, [](std::uint64_t seed) {
             CAPTURE(seed);
@@ -121,7 +164,7 @@ TEST_SUITE("simulation") {
                 has_strayed = has_strayed || copies_from_stranger(fleet);
                 peak = std::max(peak, fullest_disk(fleet));
             });
-            const auto rounds = fill_twice_a_disk(fleet);
+            const auto each = fill_twice_a_disk(fleet);
             const auto has_four_shards = [&] {
                 return fleet.layout().shards.size() == 3 && fleet.is_settled();
             };
@@ -137,7 +180,7 @@ TEST_SUITE("simulation") {
                 const broker::Query look{broker::default_namespace, broker::GetQueue{queue}};
                 const auto seen = fleet.call(engine::Look{look, nullptr});
                 REQUIRE(seen.has_value());
-                CHECK(std::get<broker::QueueView>(*seen).ready == rounds);
+                CHECK(std::get<broker::QueueView>(*seen).ready == each);
             }
         });
     }

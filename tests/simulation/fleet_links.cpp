@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/repair/sole_voter.h"
 #include "tests/simulation/fleet.h"
 #include "tests/simulation/shop.h"
 
@@ -94,6 +95,20 @@ public:
         await([&] { return fleet.leader_of(shard) != 0; });
         fleet.start(leader);
         await([this] { return fleet.is_settled(); });
+    }
+
+    std::size_t follower_of(ShardId shard) const {
+        const auto replicas = fleet.replicas_of(shard);
+        return replicas.at(replicas.at(0) == fleet.leader_of(shard) ? 1 : 0);
+    }
+    /// Loses the other replicas of `shard`, and does what `cmq repair --alone` does.
+    void repair(ShardId shard, std::size_t survivor) {
+        for (const auto node : fleet.replicas_of(shard)) fleet.lose(node);
+        REQUIRE(engine::make_sole_voter(fleet.disk(survivor), "data", fleet.id(survivor),
+                                        fleet.settings(survivor).log.incarnation, fleet.wall(),
+                                        engine::NewEpoch{ShardEpoch{1}}));
+        fleet.start(survivor);
+        await([&] { return fleet.replicas_of(shard).size() == 1 && fleet.is_settled(); });
     }
 
     Fleet fleet;
@@ -221,6 +236,47 @@ TEST_SUITE("simulation") {
 
     SCENARIO("a planted bug is found: a target forgets how far it has taken an outbox") {
         CHECK_FALSE(survives_failovers(broker::Planted::outbox_forgets_position));
+    }
+
+    SCENARIO("a repaired source repeats nothing, and its new messages are not taken for old ones") {
+        Linked linked;
+        auto& fleet = linked.fleet;
+        const auto survivor = linked.follower_of(first_shard);
+        Texts published;
+        SUBCASE("the survivor has a message in the outbox that was delivered since") {
+            for (const auto node : fleet.replicas_of(target_shard)) fleet.cut_off(node);
+            linked.publish(published.emplace_back("known"));
+            fleet.live(500ms);
+        }
+        SUBCASE("the survivor knows no outbox") {}
+        fleet.kill(survivor);
+        fleet.mend_links();
+        for (const auto* body : {"missed", "missed, too"})
+            linked.publish(published.emplace_back(body));
+        linked.await_delivery();
+        linked.repair(first_shard, survivor);
+        linked.publish(published.emplace_back("new"));
+        linked.await_delivery();
+        CHECK(linked.bodies_in("inbox") == published);
+        CHECK(fleet.finish() == std::nullopt);
+    }
+
+    SCENARIO("a repaired target gets what waits in the outbox, although it has missed messages") {
+        Linked linked;
+        auto& fleet = linked.fleet;
+        const auto survivor = linked.follower_of(target_shard);
+        linked.publish("kept");
+        linked.await_delivery();
+        fleet.live(500ms);
+        fleet.kill(survivor);
+        linked.publish("lost with the majority");
+        linked.await_delivery();
+        for (const auto node : fleet.replicas_of(target_shard)) fleet.kill(node);
+        for (const auto* body : {"waits", "waits, too"}) linked.publish(body);
+        linked.repair(target_shard, survivor);
+        linked.await_delivery();
+        CHECK(linked.bodies_in("inbox") == Texts{"kept", "waits", "waits, too"});
+        CHECK(fleet.finish() == std::nullopt);
     }
 
     SCENARIO("a link between shards keeps, drops and counts what a local one would") {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <memory>
 
 #include "tests/simulation/fleet.h"
@@ -93,13 +94,42 @@ engine::Request sending(std::string_view queue) {
 }
 
 /// Three replicas with the queues "leaves" and "stays", three spares, and no customers.
-std::unique_ptr<Fleet> quiet_fleet(engine::Planted planted = {}) {
+std::unique_ptr<Fleet> quiet_fleet(engine::Planted planted = {}, bool forgets = false) {
     auto fleet = std::make_unique<Fleet>(
-        1, Fleet::Options{.nodes = 6, .planted = {.engine = planted}, .customers = false});
+        1, Fleet::Options{
+               .nodes = 6, .planted = {.engine = planted}, .forgets = forgets, .customers = false});
     REQUIRE_MESSAGE(fleet->grow(), fleet->problem().value_or(""));
     for (const auto* queue : {"leaves", "stays"})
         REQUIRE(fleet->call(request_of(broker::CreateQueue{queue, {}})));
     return fleet;
+}
+
+constexpr std::size_t bulky_body_bytes = 32'768;
+
+/// Sends about `bytes` in all, to each of `queues` in turn.
+void send_bulk(Fleet& fleet, std::initializer_list<const char*> queues, std::size_t bytes) {
+    const std::string body(bulky_body_bytes, 'x');
+    const std::vector<std::string_view> bodies(3, body);
+    for (std::size_t sent = 0; sent < bytes; sent += body.size() * bodies.size() * queues.size())
+        for (const auto* queue : queues)
+            REQUIRE(fleet.call(request_of(broker::Send{queue, 0, {}, bodies})));
+}
+
+std::uint64_t ready_in(Fleet& fleet, const char* queue) {
+    const broker::Query look{broker::Namespace{1}, broker::GetQueue{queue}};
+    const auto seen = fleet.call(engine::Look{look, nullptr});
+    REQUIRE(seen);
+    return std::get<broker::QueueView>(*seen).ready;
+}
+
+/// The log's open segment and its pool, whose sizes depend on the traffic alone.
+bool is_for_new_entries(const std::filesystem::path& path) {
+    return path.extension() == ".seg-wal" || path.parent_path().filename() == "pool";
+}
+
+void await_split(Fleet& fleet) {
+    REQUIRE_MESSAGE(fleet.live_until(2min, [&] { return has_split(fleet); }),
+                    fleet.problem().value_or(fleet.standing()));
 }
 
 /// The leader does not hear that one founder has the split, and the other two restart meanwhile.
@@ -136,6 +166,9 @@ Problem split_at_second_attempt(engine::Planted planted) {
     if (!has_reached(fleet, Stage::child_trimmed)) return "the parent has trimmed before the child";
     return fleet.finish();
 }
+
+/// Two hops and a commit take up to half of this.
+constexpr auto usual_send_max = 25ms;
 
 /// Sends to one queue again and again.
 struct Prober {
@@ -181,6 +214,28 @@ TEST_SUITE("simulation") {
         });
     }
 
+    SCENARIO("a fleet that splits twice under every trouble keeps its promises to its customers") {
+        for_seeds(1, [](std::uint64_t seed) {
+            CAPTURE(seed);
+            Fleet fleet(seed, {.nodes = 9, .forgets = seed % 2 == 0});
+            REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
+            // Both cut a link: from a topic, and to a dead-letter queue.
+            for (const auto& wish : {departure_of({"news", "orders", "reminders"}),
+                                     departure_of({"disputes", "ledger", "rounds"})}) {
+                REQUIRE(fleet.plan(wish));
+                fleet.trouble(true);
+                fleet.live(10s);
+                fleet.trouble(false);
+                heal(fleet);
+                REQUIRE_MESSAGE(fleet.live_until(2min, [&] { return fleet.is_settled(); }),
+                                fleet.problem().value_or(fleet.standing()));
+            }
+            CHECK(fleet.finish().value_or("") == "");
+            CHECK(fleet.replicas_of(ShardId{3}).size() == 3);
+            CHECK(fleet.customers().counts().deleted > 0);
+        });
+    }
+
     SCENARIO("a split pauses the departing queues briefly, and the others not at all") {
         Prober leaving{"leaves"}, staying{"stays"};
         const auto made = quiet_fleet();
@@ -199,7 +254,7 @@ TEST_SUITE("simulation") {
         REQUIRE(fleet.live_until(10s, [&] { return leaving.under_way + staying.under_way == 0; }));
         CHECK(leaving.refused + staying.refused == 0);
         CHECK(leaving.longest < 2s);
-        CHECK(staying.longest < 500ms);
+        CHECK(staying.longest < usual_send_max);
         const auto deleted =
             fleet.call(request_of(broker::DeleteMessages{"leaves", {handle.value}}));
         REQUIRE(deleted);
@@ -208,6 +263,74 @@ TEST_SUITE("simulation") {
         const auto queue = state.find(broker::Namespace{1}, "leaves");
         CHECK(state.ready(queue.value_or(broker::QueueId{})) == leaving.sent);
         CHECK_FALSE(state.find(broker::Namespace{1}, "stays"));
+        CHECK(fleet.finish().value_or("") == "");
+    }
+
+    SCENARIO("a queue that stays is served as usual for as long as others are frozen") {
+        Prober leaving{"leaves"}, staying{"stays"};
+        const auto made = quiet_fleet();
+        auto& fleet = *made;
+        REQUIRE(fleet.plan(departure_of({"leaves"})));
+        REQUIRE(fleet.live_until(1min, [&] { return has_reached(fleet, Stage::frozen); }));
+        fleet.cut_off(founders[2]);
+        for (std::size_t round = 0; round < 50; ++round) {
+            leaving.send(fleet, 1 + round % 5);
+            staying.send(fleet, 1 + round % 5);
+            fleet.live(50ms);
+        }
+        REQUIRE(fleet.live_until(10s, [&] { return leaving.under_way + staying.under_way == 0; }));
+        CHECK(leaving.refused + staying.refused == 0);
+        CHECK(leaving.longest > 1900ms);
+        CHECK(leaving.longest < 2500ms);
+        CHECK(staying.longest < usual_send_max);
+        CHECK(fleet.finish().value_or("") == "");
+        CHECK(ready_in(fleet, "leaves") == leaving.sent);
+    }
+
+    SCENARIO("the founders copy a shard no faster than the set rate, and not much slower") {
+        constexpr std::int64_t rate = 589'824;
+        constexpr auto expected = 8s;
+        for (const bool forgets : {false, true}) {  // the log, or else the state and the bodies
+            CAPTURE(forgets);
+            const auto made = quiet_fleet({}, forgets);
+            auto& fleet = *made;
+            REQUIRE(fleet.set({.copy_rate = rate}));
+            send_bulk(fleet, {"leaves", "stays"}, rate * expected.count());
+            fleet.live(3s);
+            const auto began = fleet.now();
+            REQUIRE(fleet.plan(departure_of({"leaves"})));
+            REQUIRE(fleet.live_until(1min, [&] { return has_reached(fleet, Stage::frozen); }));
+            const auto took = (fleet.now() - began) / 1ms;
+            CHECK(took > expected / 1ms * 5 / 8);  // The first piece goes at once.
+            CHECK(took < expected / 1ms * 3 / 2);
+            CHECK((fleet.machine(founders[0]).installed() > 0) == forgets);
+            REQUIRE(fleet.live_until(500ms, [&] { return has_reached(fleet, Stage::finished); }));
+            await_split(fleet);
+            CHECK(fleet.finish().value_or("") == "");
+        }
+    }
+
+    SCENARIO("after a split each disk holds at most 1.3 times its live data") {
+        constexpr std::size_t live_bytes = std::size_t{6} << 20U;
+        const auto made = quiet_fleet({}, true);
+        auto& fleet = *made;
+        send_bulk(fleet, {"leaves", "stays"}, 2 * live_bytes);
+        REQUIRE(fleet.plan(departure_of({"leaves"})));
+        await_split(fleet);
+        fleet.live(1min);  // Nothing is sent meanwhile.
+        for (std::size_t node = 1; node <= fleet.count(); ++node) {
+            CAPTURE(node);
+            std::uint64_t used = 0, for_new_entries = 0;
+            for (const auto& path : fleet.disk(node).paths())
+                (is_for_new_entries(path) ? for_new_entries : used) +=
+                    fleet.disk(node).size_of(path);
+            // A few files, each of which may have grown to hold an answer with bodies.
+            CHECK(for_new_entries < 5 * engine::bodies_bytes_max);
+            CHECK(used > live_bytes);
+            CHECK(used <= live_bytes * 13 / 10);
+        }
+        for (const auto* queue : {"leaves", "stays"})
+            CHECK(ready_in(fleet, queue) == live_bytes / bulky_body_bytes);
         CHECK(fleet.finish().value_or("") == "");
     }
 
