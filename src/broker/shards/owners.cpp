@@ -122,7 +122,7 @@ private:
     bool divide_heaviest() {
         const auto heaviest = std::ranges::max_element(bundles_, {}, &Bundle::weight);
         if (heaviest == bundles_.end() || heaviest->places.size() == 1) return false;
-        const auto whole = *heaviest;
+        const auto whole = std::move(*heaviest);
         bundles_.erase(heaviest);
         auto sets = linked_sets(whole);
         if (sets.size() == 1) {
