@@ -233,13 +233,21 @@ fmt:
 	@clang-format -i $(formatted)
 # Files that this commit has are exempt from clang-tidy, flake8 and ESLint.
 lint_baseline := e75e2e40
-lint-new: $(libraries).cflags
+# This clang-tidy skips system headers, where Debian's spends most of its time. The package clang-22 has its headers.
+.PHONY: lint-deps lint-format lint-shell
+lint-deps: $(if $(call program,micromamba),build/clang-22/installed)
+build/clang-22/installed:
+	+@micromamba create -y -q -p $(abspath $(@D)) --override-channels -c conda-forge clang-tools=22.1.0 clang-22=22.1.0
+	@touch $@
+lint-new: lint-deps $(libraries).cflags
 	+@$(PYTHON) tests/tidy/lint.py $(lint_baseline) -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
 # Also compiles what no test needs, so that it keeps up with the code.
-lint: $(BUILD)/tidy $(call objects,tests/fuzz tests/bench)
+lint: lint-format lint-shell $(BUILD)/tidy $(call objects,tests/fuzz tests/bench)
+	$(BUILD)/tidy
+lint-format:
 	@clang-format --dry-run -Werror $(formatted)
+lint-shell:
 	@shellcheck -x -P SCRIPTDIR -S warning .ci/run completions/cmq.bash $(shell find tests third_party -name '*.sh' -o -name cmq-start)
-	$<
 $(BUILD)/tidy: $(BUILD)/tests/main.o $(call tests_in,tidy)
 	$(say) link $@
 	$(quiet)$(link) $^ -o $@

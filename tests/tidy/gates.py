@@ -151,6 +151,11 @@ class Lint(InDirectory):
         self.write("new.cpp", INTEGER_DIVISION)
         self.assertEqual(self.lint(LINT_SECONDS="0").returncode, 1)
 
+    def test_the_analyzer_can_be_limited_to_some_files(self):
+        self.write("new.cpp", NULL_DEREFERENCE)
+        self.assertEqual(self.lint(LINT_ANALYZE="other.cpp").returncode, 0)
+        self.assertIn("NullDereference", self.lint(LINT_ANALYZE="other.cpp n*.cpp").stdout)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -5,9 +5,11 @@
 A file that was only moved is not new. clang-tidy reports only lines of new files, and its passes are cached in
 $XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Most of its time goes into headers, so neighbours
 are checked together. Then clang-analyzer-* checks one file after another, those changed last first, and starts on no
-more once the run has taken LINT_SECONDS (default: 600).
+more once the run has taken LINT_SECONDS (default: 600). LINT_ANALYZE limits it to the files that match one of some
+patterns, such as "src/raft/* cmd/*".
 """
 
+import fnmatch
 import functools
 import hashlib
 import os
@@ -21,10 +23,17 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 CORES = len(os.sched_getaffinity(0))
-CLANG, CLANG_TIDY = (f"{name}-16" if shutil.which(f"{name}-16") else name for name in ("clang++", "clang-tidy"))
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 NODE_MODULES = ROOT / "build/npm/node_modules"
+
+
+def llvm_program(name):
+    """Prefers the version that `make lint-new` installs: unlike Debian's, it spends no time on system headers."""
+    return shutil.which(ROOT / f"build/clang-22/bin/{name}-22") or shutil.which(f"{name}-16") or name
+
+
+CLANG, CLANG_TIDY = str(llvm_program("clang++")), str(llvm_program("clang-tidy"))
 
 
 def output_of(*command):
@@ -56,6 +65,11 @@ def latest_first(files):
     changed = git("log", "--format=", "--name-only", "--no-renames")
     age = {file: at for at, file in reversed(list(enumerate(changed)))}
     return sorted(files, key=lambda file: age.get(file, -1))
+
+
+def to_analyze(files):
+    patterns = os.environ.get("LINT_ANALYZE", "*").split()
+    return [file for file in files if any(fnmatch.fnmatch(file, pattern) for pattern in patterns)]
 
 
 @functools.cache
@@ -156,7 +170,7 @@ class ClangTidy:
             headers = [file for file in self.files if file not in covered and file not in sources]
             units.update({file: [file] for file in headers})
             results = list(pool.map(self.check_together, units, units.values()))
-            results += pool.map(self.analyze, latest_first(sources + headers))
+            results += pool.map(self.analyze, latest_first(to_analyze(sources + headers)))
         if self.dropped:
             print(f"lint: dropping clang-analyzer-* for {len(self.dropped)} files, as LINT_SECONDS have passed")
         return all(results)
