@@ -194,7 +194,7 @@ RAFT  ?= 20000
 soak: $(BUILD)/cmq_test
 	HOURS=$(HOURS) JOBS=$(shell nproc) $< --test-case='*keeps its promises through every trouble*'
 	SEEDS=$(RAFT) $< --test-suite='simulation/raft' --test-case='*every promise*,*whatever order*'
-	SEEDS=500 $< --test-case='*a split survives a crash*'
+	SEEDS=500 $< --test-case='*a split survives a crash*,*a fleet that splits twice*'
 	SEEDS=100 $< --test-case='*a fleet restores three replicas*,*a fleet that heals*'
 	TURN=3 $< --test-case='*rule of consensus*,*rule of a whole cluster*,*is missed*,*planted*,*ends whose state*'
 # Simulated clusters take ten times as long then: one hour of them.
