@@ -132,6 +132,35 @@ void await_split(Fleet& fleet) {
                     fleet.problem().value_or(fleet.standing()));
 }
 
+/// A founder misses the entry that freezes, and the leader forgets that entry. So only a snapshot
+/// could bring the founder there, and every snapshot is from after it.
+Problem split_with_late_founder() {
+    constexpr std::size_t forgotten_bytes = std::size_t{3} << 19U;
+    const auto made = quiet_fleet({}, true);
+    auto& fleet = *made;
+    const auto late = founders[2];
+    REQUIRE(fleet.plan(departure_of({"leaves"})));
+    const auto leader = fleet.leader_of(first_shard);
+    const auto is_frozen = [&] { return is_at(fleet, first_shard, {SplitStage::frozen}); };
+    REQUIRE(fleet.live_until(1min, is_frozen));
+    fleet.kill(late);
+    const auto barrier = fleet.view(leader).split().value_or(broker::SplitRecord{}).index.value;
+    send_bulk(fleet, {"stays"}, forgotten_bytes);
+    REQUIRE(fleet.call(request_of(broker::ClearQueue{"stays"})));
+    REQUIRE(fleet.call(sending("stays")));
+    fleet.live(1200ms);  // a checkpoint
+    REQUIRE(is_frozen());
+    fleet.start(late);
+    const auto has_snapshot = [&] { return fleet.machine(late).installed() > 0; };
+    REQUIRE(fleet.live_until(1min, has_snapshot));
+    REQUIRE(fleet.machine(late).figures().applied > barrier);
+    if (!is_at(fleet, first_shard, {SplitStage::cancelled}))
+        return "a founder has a snapshot from after the split";
+    await_split(fleet);
+    CHECK(ready_in(fleet, "stays") == 1);
+    return fleet.finish();
+}
+
 /// The leader does not hear that one founder has the split, and the other two restart meanwhile.
 Problem cancel_a_split(Fleet& fleet) {
     REQUIRE(fleet.plan(departure_of({"leaves"})));
@@ -367,6 +396,10 @@ TEST_SUITE("simulation") {
 
     SCENARIO("a split that a founder does not confirm is cancelled, and tried again") {
         CHECK(split_at_second_attempt({}).value_or("") == "");
+    }
+
+    SCENARIO("a founder that needs a snapshot gets none until the split is cancelled") {
+        CHECK(split_with_late_founder().value_or("") == "");
     }
 
     SCENARIO("each planted bug of a split is found") {
