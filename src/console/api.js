@@ -1,0 +1,113 @@
+// Calls the CMQ API of the broker that served this page.
+
+import { ApiError } from "./errors.js";
+import { sleep, untilVisible } from "./polling.js";
+import { signedForm } from "./signing.js";
+
+/** @import { Credentials, Params } from "./signing.js" */
+
+const url = new URL("/v2/index.php", location.href);
+const timeoutMs = 20_000;
+const throttledAttemptsMax = 4;
+const clockToleranceMs = 3_000; // The Date header has whole seconds, and takes time to arrive.
+
+/**
+ * Parses an answer. An integer that a double cannot hold becomes a string. The pattern matches
+ * only after a member's name, because quotes inside a string are escaped.
+ * @param {string} text
+ */
+function parseAnswer(text) {
+  const quoted = text.replace(/([{,]"\w+":)(\d{16,})/g, (whole, name, digits) =>
+    Number.isSafeInteger(Number(digits)) ? whole : `${name}"${digits}"`,
+  );
+  return JSON.parse(quoted);
+}
+
+export class Api {
+  #credentials;
+  #aheadMs = 0;
+
+  /** @param {Credentials} credentials */
+  constructor(credentials) {
+    this.#credentials = credentials;
+  }
+
+  /** Returns the broker's time in milliseconds. */
+  now() {
+    return Date.now() + this.#aheadMs;
+  }
+
+  /**
+   * Makes a change. It is not repeated after a lost answer, because it may have been carried out.
+   * @param {string} action
+   * @param {Params} params
+   */
+  async change(action, params) {
+    try {
+      return await this.#call(action, params);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.isUnanswered)) throw error;
+      throw new ApiError(0, "The broker did not answer, so this may or may not have been done");
+    }
+  }
+
+  /**
+   * Asks a question, but not while the page is hidden. Waits and repeats it if it is throttled.
+   * @param {string} action
+   * @param {Params} params
+   * @param {AbortSignal} signal
+   */
+  async read(action, params, signal) {
+    for (let attempt = 1; ; attempt++) {
+      await untilVisible(signal);
+      try {
+        return await this.#call(action, params, signal);
+      } catch (error) {
+        const isThrottled = error instanceof ApiError && error.isThrottled;
+        if (!isThrottled || attempt === throttledAttemptsMax) throw error;
+      }
+      await sleep(1000, signal);
+    }
+  }
+
+  /** @param {string} action @param {Params} params @param {AbortSignal} [signal] */
+  async #call(action, params, signal) {
+    const aheadMs = this.#aheadMs;
+    let answer = await this.#post({ ...params, Action: action }, signal);
+    if (answer.code === 4100 && Math.abs(this.#aheadMs - aheadMs) > clockToleranceMs)
+      answer = await this.#post({ ...params, Action: action }, signal); // Our clock was wrong.
+    if (answer.code !== 0) throw new ApiError(answer.code, answer.message);
+    return answer;
+  }
+
+  /** @param {Params} params @param {AbortSignal} [signal] */
+  async #post(params, signal) {
+    const body = await signedForm(this.#credentials, url, params, this.now());
+    const timeout = AbortSignal.timeout(timeoutMs);
+    const sentAt = Date.now();
+    let response, text;
+    try {
+      response = await fetch(url, {
+        method: "POST",
+        body,
+        signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+      });
+      this.#setClock(Date.parse(response.headers.get("Date") ?? ""), sentAt);
+      text = await response.text();
+    } catch {
+      signal?.throwIfAborted();
+      throw new ApiError(0, "The broker does not answer"); // Browsers do not reveal the cause.
+    }
+    signal?.throwIfAborted();
+    if (response.status === 413) throw new ApiError(4400, "The request is too large");
+    if (!response.ok) throw new ApiError(0, `The server answers with status ${response.status}`);
+    return parseAnswer(text);
+  }
+
+  /** @param {number} date Of an answer; NaN if it has none. @param {number} sentAt */
+  #setClock(date, sentAt) {
+    if (Number.isNaN(date)) return;
+    const agrees = date > sentAt - clockToleranceMs && date < Date.now() + clockToleranceMs;
+    this.#aheadMs = agrees ? 0 : date + 500 - Date.now();
+  }
+}

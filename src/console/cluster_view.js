@@ -1,0 +1,270 @@
+// The cluster: nodes by shard and zone, the shards, and splits and replacements under way.
+
+import {
+  attentionCard,
+  certificateWarningMs,
+  clusterFindings,
+  nodeName,
+  shardOf,
+} from "./attention.js";
+import { h } from "./dom.js";
+import { bytes, count, counted, relative, time } from "./format.js";
+import { compareNames } from "./names.js";
+import { table } from "./table.js";
+import {
+  badge,
+  bar,
+  card,
+  commandLine,
+  empty,
+  facts,
+  fullness,
+  heading,
+  loading,
+  none,
+  number,
+  stats,
+} from "./widgets.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Column } from "./table.js" */
+/** @import { Cluster, ClusterNode, Context, Shard, View } from "./types.js" */
+
+/** @typedef {{title: string, stage: string, percent?: number}} Work */
+
+/**
+ * The stages that follow the copy (man/scaling.md).
+ * @type {Record<string, string>}
+ */
+const splitStages = {
+  frozen: "Handing over the departing queues; their requests wait",
+  finished: "Both shards serve; each is deleting what it does not own",
+};
+
+/** @param {ClusterNode} node @returns {{stage: string, percent?: number}} */
+function progressOf({ progress, state, in_sync: isInSync, lag }) {
+  const percent = /^state (\d+)%$/.exec(progress)?.[1];
+  if (state === "down") return { stage: "waiting for the node, which is down" };
+  if (percent) return { stage: `copying the state, ${percent}%`, percent: Number(percent) };
+  if (progress === "bodies") return { stage: "copying message bodies" };
+  return isInSync
+    ? { stage: "in sync", percent: 100 }
+    : { stage: `catching up, ${count(lag)} behind` };
+}
+
+/** @param {Cluster} cluster @returns {Work[]} */
+function workInProgress({ nodes, shards = [] }) {
+  const ofNode = (/** @type {ClusterNode} */ node) => {
+    const [name, shard] = [nodeName(node), shards.find(({ id }) => id === shardOf(node))];
+    const { stage, percent } = progressOf(node);
+    if (node.duty === "leaving")
+      return { title: `${name} leaves shard ${node.shard}`, stage: "being replaced" };
+    if (node.duty === "incoming") {
+      const title = shard?.parent
+        ? `Split of shard ${shard.parent} into shard ${shard.id}`
+        : `New shard ${node.shard}`;
+      return { title, stage: `${name}: ${stage}`, percent };
+    }
+    const isReplica = (node.duty ?? "replica") === "replica";
+    const isCopying =
+      isReplica && !node.in_sync && (node.role === "learner" || node.state === "catching up");
+    const title = node.role === "learner" ? `${name} becomes a replica` : `${name} catches up`;
+    return isCopying
+      ? { title: shard ? `${title} in shard ${shard.id}` : title, stage, percent }
+      : [];
+  };
+  const splitting = shards.filter((shard) => shard.split in splitStages);
+  return [
+    ...splitting.map((shard) => ({
+      title: `Split of shard ${shard.id}`,
+      stage: splitStages[shard.split],
+    })),
+    ...nodes.flatMap(ofNode),
+  ];
+}
+
+/** @param {Work[]} work */
+function workCard(work) {
+  const item = (/** @type {Work} */ { title, stage, percent }) =>
+    h(
+      "li",
+      h("strong", title),
+      h("span.muted", stage),
+      percent !== undefined && bar(percent, "info"),
+    );
+  return work.length > 0 && card("In progress", {}, h("ul.work", work.map(item)));
+}
+
+/** @param {ClusterNode} node */
+function health({ state, in_sync: isInSync, duty = "replica" }) {
+  if (state === "down") return badge("down", "bad");
+  if (duty !== "replica") return badge("up", "good");
+  return isInSync
+    ? badge("in sync", "good")
+    : badge(state === "up" ? "not in sync" : state, "warning");
+}
+
+/** @param {ClusterNode} node @param {number} now */
+function nodeTile(node, now) {
+  const { role, duty = "replica", disk_free_bytes: free, certificate_expires: expires } = node;
+  const isEnding = expires !== undefined && expires * 1000 - now < certificateWarningMs;
+  return h(
+    "li.node",
+    { key: node.id, class: node.state === "down" ? "down" : undefined },
+    h(
+      "p",
+      h("strong", nodeName(node)),
+      badge(duty === "replica" ? role : duty, role === "leader" ? "info" : "plain"),
+      health(node),
+    ),
+    h("p.muted.mono", node.endpoint),
+    facts([
+      ["Lag", role !== "spare" && count(node.lag)],
+      [
+        "Disk free",
+        free !== undefined &&
+          h("span", { class: node.disk_low ? "problem" : undefined }, bytes(Number(free))),
+      ],
+      [
+        "Certificate expires",
+        expires !== undefined &&
+          h(
+            "span",
+            { class: isEnding ? "problem" : undefined, title: time(expires * 1000) },
+            relative(expires * 1000, now),
+          ),
+      ],
+    ]),
+  );
+}
+
+/**
+ * One row for each shard and one for the spares; one column for each zone.
+ * @param {Cluster} cluster
+ * @param {number} now
+ */
+function nodeGrid({ nodes, shards }, now) {
+  const zones = [...new Set(nodes.map((node) => node.zone))].sort(compareNames);
+  const ids = [...new Set(nodes.map(shardOf))].sort((a, b) => (a || Infinity) - (b || Infinity));
+  const cell = (/** @type {number} */ id, /** @type {string} */ zone) => {
+    const here = nodes.filter((node) => shardOf(node) === id && node.zone === zone);
+    return h(
+      "div.zone",
+      { class: here.length > 0 ? undefined : "wide" },
+      (zone || zones.length > 1) && h("h4", zone ? `Zone ${zone}` : "No zone"),
+      h(
+        "ul",
+        here.map((node) => nodeTile(node, now)),
+      ),
+    );
+  };
+  return ids.map((id) =>
+    h(
+      "div.shard",
+      { key: id },
+      h("h3", { class: shards ? undefined : "unseen" }, id === 0 ? "Spares" : `Shard ${id}`),
+      h(
+        "div.zones",
+        zones.map((zone) => cell(id, zone)),
+      ),
+    ),
+  );
+}
+
+/** @param {Cluster} cluster @param {Shard[]} shards */
+function shardTable({ nodes, settings }, shards) {
+  const leaderOf = (/** @type {Shard} */ shard) => nodes.find((node) => node.id === shard.leader);
+  /**
+   * Only a leader reports these.
+   * @param {string} title
+   * @param {(shard: Shard) => Child} cell
+   * @returns {Column<Shard>}
+   */
+  const figure = (title, cell) => ({
+    title,
+    class: "number",
+    cell: (shard) => (leaderOf(shard) ? cell(shard) : none),
+  });
+  const percent = (/** @type {number} */ value) => [`${value}%`, bar(value, fullness(value))];
+  /** @type {Column<Shard>[]} */
+  const columns = [
+    { title: "Shard", cell: (shard) => h("strong", shard.id) },
+    {
+      title: "Stage",
+      cell: (shard) => (shard.recovering ? badge("recovering", "bad") : badge(shard.stage)),
+    },
+    {
+      title: "Leader",
+      cell(shard) {
+        const leader = leaderOf(shard);
+        return leader ? nodeName(leader) : shard.stage === "live" ? badge("none", "bad") : none;
+      },
+    },
+    figure("In sync", (shard) => `${shard.copies_in_sync} of ${settings?.replicas}`),
+    figure("Queues", (shard) => number(shard.queues)),
+    figure("Messages", (shard) => number(shard.messages)),
+    figure("Stored", (shard) => bytes(shard.stored_bytes)),
+    figure("Outbox", (shard) => number(shard.outbox_messages)),
+    figure("Disk", (shard) => percent(shard.disk_percent)),
+    figure("Busy", (shard) => percent(shard.busy_percent)),
+  ];
+  return card(
+    "Shards",
+    { note: count(shards.length) },
+    table("Shards", columns, shards, (shard) => shard.id),
+  );
+}
+
+/** @param {Cluster} cluster */
+function summary({ nodes, groups, shards, format_version: format }) {
+  const replicas = nodes.filter((node) => (node.duty ?? "replica") === "replica");
+  const leader = nodes.find((node) => node.role === "leader");
+  const zones = new Set(nodes.map((node) => node.zone).filter(Boolean));
+  return stats([
+    [
+      "Nodes up",
+      `${nodes.filter((node) => node.state !== "down").length} of ${nodes.length}`,
+      zones.size > 0 && `in ${counted(zones.size, "zone")}`,
+    ],
+    ["Replicas in sync", `${replicas.filter((node) => node.in_sync).length} of ${replicas.length}`],
+    shards
+      ? ["Shards", count(groups.length)]
+      : ["Leader", leader ? nodeName(leader) : none, `term ${groups[0]?.term}`],
+    Boolean(shards) && ["Spares", count(nodes.filter((node) => node.role === "spare").length)],
+    ["Data format", format],
+  ]);
+}
+
+/** @param {Context} context @returns {View} */
+export function clusterView({ api, rights }) {
+  /** @type {Cluster | undefined} */
+  let cluster;
+  return {
+    title: "Cluster",
+    async load(signal) {
+      if (rights.isOperator)
+        cluster = await api.read("DescribeCluster", { withHealth: true }, signal);
+    },
+    draw() {
+      const head = heading({ title: "Cluster", actions: commandLine("cmq cluster status") });
+      if (!rights.isOperator)
+        return [
+          head,
+          h("div.card", empty("This key cannot see the cluster", "That needs the role operator.")),
+        ];
+      if (!cluster) return [head, loading];
+      const advice =
+        "Three nodes survive the loss of one. To add one, create a token and pass it to cmq cluster join:";
+      return [
+        head,
+        attentionCard(clusterFindings(cluster, api.now())),
+        summary(cluster),
+        workCard(workInProgress(cluster)),
+        card("Nodes", { note: count(cluster.nodes.length) }, nodeGrid(cluster, api.now())),
+        cluster.shards && shardTable(cluster, cluster.shards),
+        cluster.nodes.length === 1 &&
+          h("div.card", empty("This broker has one node", advice, "cmq cluster token")),
+      ];
+    },
+  };
+}

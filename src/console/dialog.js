@@ -1,0 +1,236 @@
+// The dialog of an action: its fields, the equivalent command, a confirmation, and the result.
+
+import { h, render, valueOf } from "./dom.js";
+import { explain } from "./errors.js";
+import { sleep } from "./polling.js";
+import { button, commandLine } from "./widgets.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Context } from "./types.js" */
+
+/** @typedef {Record<string, string>} Values By the name of the field. A checkbox is "on" or "off". */
+
+/**
+ * @typedef {object} Field
+ * @property {string} name
+ * @property {string} label
+ * @property {"text" | "lines" | "checkbox"} [type] Spaces around a "text" are dropped.
+ * @property {Record<string, string>} [choices] Labels by value; makes the field a list.
+ * @property {string} [value] The initial one.
+ * @property {string} [hint]
+ * @property {number} [rows]
+ * @property {boolean} [required]
+ * @property {boolean} [isHalf] Whether it shares its line with another field.
+ */
+
+/**
+ * @typedef {object} Action
+ * @property {string} title
+ * @property {string} confirm The label of the button that runs it.
+ * @property {Child} [text] What will happen.
+ * @property {boolean} [isDestructive]
+ * @property {(Field | false)[]} [fields]
+ * @property {(values: Values) => string} command
+ * @property {(values: Values, signal: AbortSignal) => Promise<Child>} [preview]
+ * @property {(values: Values, task: Task) => Promise<Child>} run Returns the notice to show.
+ */
+
+/** @typedef {{signal: AbortSignal, report: (progress: string) => void}} Task */
+
+const previewDelayMs = 200;
+const noticeMs = 8000;
+
+/**
+ * Shows `content` for a while, and announces it to screen readers.
+ * @param {Child} content
+ */
+function notify(content) {
+  const notice = document.createElement("p");
+  render(notice, content);
+  document.getElementById("notices")?.replaceChildren(notice);
+  setTimeout(() => notice.remove(), noticeMs);
+}
+
+class ActionDialog {
+  #element = document.createElement("dialog");
+  #closed = new AbortController();
+  #previewing = new AbortController();
+  /**
+   * What the inputs contain.
+   * @type {Values}
+   */
+  #typed = {};
+  /** @type {Child} */
+  #status;
+  #error = "";
+  #isRunning = false;
+  #copyLabel = "Copy";
+  #context;
+  #action;
+  #fields;
+
+  /** @param {Context} context @param {Action} action */
+  constructor(context, action) {
+    this.#context = context;
+    this.#action = action;
+    this.#fields = (action.fields ?? []).filter((field) => field !== false);
+    for (const { name, value, type } of this.#fields)
+      this.#typed[name] = value ?? (type === "checkbox" ? "off" : "");
+  }
+
+  open() {
+    const element = this.#element;
+    element.setAttribute("aria-labelledby", "dialog-title");
+    element.addEventListener("close", () => {
+      this.#closed.abort();
+      element.remove();
+    });
+    addEventListener("popstate", () => element.close(), { signal: this.#closed.signal });
+    this.#draw();
+    document.body.append(element);
+    element.showModal();
+    void this.#preview();
+  }
+
+  #values() {
+    const entries = this.#fields.map(({ name, type }) => {
+      return [name, type === "lines" ? this.#typed[name] : this.#typed[name].trim()];
+    });
+    return Object.fromEntries(entries);
+  }
+
+  async #preview() {
+    if (!this.#action.preview) return;
+    this.#previewing.abort();
+    this.#previewing = new AbortController();
+    const signal = AbortSignal.any([this.#previewing.signal, this.#closed.signal]);
+    try {
+      await sleep(previewDelayMs, signal);
+      this.#status = await this.#action.preview(this.#values(), signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#status = explain(error);
+    }
+    this.#draw();
+  }
+
+  async #run() {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    this.#error = "";
+    this.#draw();
+    const report = (/** @type {string} */ progress) => {
+      this.#status = progress;
+      this.#draw();
+    };
+    try {
+      const notice = await this.#action.run(this.#values(), {
+        signal: this.#closed.signal,
+        report,
+      });
+      this.#element.close();
+      notify(notice);
+    } catch (error) {
+      this.#error = explain(error);
+      if (this.#closed.signal.aborted) notify(this.#error);
+    }
+    this.#isRunning = false;
+    this.#draw();
+    this.#context.refresh();
+  }
+
+  /** @param {string} text */
+  async #copy(text) {
+    this.#copyLabel = await navigator.clipboard.writeText(text).then(
+      () => "Copied",
+      () => "Not copied",
+    );
+    this.#draw();
+  }
+
+  /** @param {string} name @param {string} value */
+  #change(name, value) {
+    this.#typed[name] = value;
+    this.#copyLabel = "Copy";
+    if (this.#action.preview) this.#status = "…";
+    this.#draw();
+    void this.#preview();
+  }
+
+  /** @param {Field} field */
+  #input({ name, type, choices, hint, rows, required }) {
+    const value = this.#typed[name];
+    const common = { id: `field-${name}`, "aria-describedby": hint && `hint-${name}` };
+    if (type === "checkbox") {
+      const onchange = () => this.#change(name, value === "on" ? "off" : "on");
+      return h("input", { ...common, type, checked: value === "on", onchange });
+    }
+    const oninput = (/** @type {Event} */ event) => this.#change(name, valueOf(event));
+    const props = { ...common, value, required, oninput, spellcheck: "false", autocomplete: "off" };
+    if (type === "lines") return h("textarea", { ...props, rows });
+    if (!choices) return h("input", { ...props, type: "text" });
+    const options = Object.entries(choices).map(([value, text]) => h("option", { value }, text));
+    return h("select", props, options);
+  }
+
+  /** @param {Field} field */
+  #field(field) {
+    const classes = `${field.type ?? "text"}${field.isHalf ? " half" : ""}`;
+    return h(
+      "div.field",
+      { class: classes },
+      h("label", { for: `field-${field.name}` }, field.label),
+      this.#input(field),
+      field.hint && h("small", { id: `hint-${field.name}` }, field.hint),
+    );
+  }
+
+  #draw() {
+    const { title, text, confirm, isDestructive } = this.#action;
+    const command = this.#action.command(this.#values());
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      void this.#run();
+    };
+    // Without fields the focus starts on Cancel, so that a stray Enter destroys nothing.
+    const cancel = {
+      type: "button",
+      autofocus: this.#fields.length === 0,
+      onclick: () => this.#element.close(),
+    };
+    const submit = {
+      class: isDestructive ? "danger solid" : "primary",
+      "aria-disabled": this.#isRunning && "true",
+    };
+    render(
+      this.#element,
+      h(
+        "form",
+        { onsubmit },
+        h("h2", { id: "dialog-title" }, title),
+        text && h("p", text),
+        h(
+          "div.fields",
+          this.#fields.map((field) => this.#field(field)),
+        ),
+        h("p.preview", { "aria-live": "polite" }, this.#status),
+        h(
+          "div.equivalent",
+          h("span.muted", "Equivalent command"),
+          button(this.#copyLabel, () => void this.#copy(command)),
+          h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
+        ),
+        h(
+          "div.dialog-foot",
+          this.#error && h("p.problem", { role: "alert" }, this.#error),
+          h("div.actions", h("button", cancel, "Cancel"), h("button", submit, confirm)),
+        ),
+      ),
+    );
+  }
+}
+
+/** @param {Context} context @param {Action} action */
+export function openAction(context, action) {
+  new ActionDialog(context, action).open();
+}

@@ -1,0 +1,257 @@
+// Actions on messages: send, publish, delete and redrive.
+
+import { command } from "./command.js";
+import { openAction } from "./dialog.js";
+import { count, counted } from "./format.js";
+import { messageHref } from "./router.js";
+import { parseDuration, parseList, parseWhole } from "./values.js";
+import { link } from "./widgets.js";
+
+/** @import { Options } from "./command.js" */
+/** @import { Field, Values } from "./dialog.js" */
+/** @import { Context, Message, QueueDetails, TopicDetails } from "./types.js" */
+
+/** @typedef {{movedMsgNum: number, skippedMsgNum: number, fullQueueName?: string}} Moved */
+
+const redriveBatch = 1000;
+
+/** @type {Field} */
+const bodyField = { name: "body", label: "Body", type: "lines", rows: 6, required: true };
+/** @type {Field} */
+const attributesField = {
+  name: "attributes",
+  label: "Attributes",
+  type: "lines",
+  rows: 2,
+  hint: "One NAME=VALUE on each line; NAME:Number=12 gives it a type of SQS and SNS",
+};
+/** @type {Field[]} */
+const orderFields = [
+  { name: "group", label: "Group", isHalf: true, hint: "For FIFO and fair queues" },
+  {
+    name: "dedupId",
+    label: "Deduplication id",
+    isHalf: true,
+    hint: "Stored once within 5 minutes",
+  },
+];
+
+/** @param {string} text */
+const linesOf = (text) => text.split("\n").filter((line) => line.trim());
+
+/**
+ * Returns the parameters for lines of NAME=VALUE or NAME:TYPE=VALUE.
+ * @param {string} text
+ */
+export function attributeParams(text) {
+  const pairs = linesOf(text).flatMap((line) => {
+    const [, name, type = "String", value] = /^([^=:]+)(?::([^=]+))?=(.*)$/s.exec(line) ?? [];
+    if (!name) throw new Error("Attributes: write each as NAME=VALUE.");
+    return type === "String"
+      ? [[name, value]]
+      : [
+          [name, value],
+          [`AWS.Type.${name}`, type],
+        ];
+  });
+  return {
+    msgAttributeName: pairs.map(([name]) => name),
+    msgAttributeValue: pairs.map(([, value]) => value),
+  };
+}
+
+/** @param {Values} values */
+function contentParams({ body, attributes, group, dedupId, priority }) {
+  return {
+    msgBody: body,
+    literalBody: true,
+    msgGroup: group || undefined,
+    dedupId: dedupId || undefined,
+    msgPriority: priority ? parseWhole(priority, "Priority") : undefined,
+    ...attributeParams(attributes),
+  };
+}
+
+/** @param {string} verb @param {string} name @param {Values} values @param {Options} options */
+function contentCommand(verb, name, { body, attributes, group, dedupId, priority }, options) {
+  const all = {
+    ...options,
+    "--group": group || undefined,
+    "--dedup-id": dedupId || undefined,
+    "--priority": priority || undefined,
+    "--attribute": linesOf(attributes),
+  };
+  // As an operand, a single hyphen stands for standard input.
+  if (body === "-") return `echo - | ${command(verb, [name], all)}`;
+  return command(verb, [name, body || "BODY"], all);
+}
+
+/** @param {Context} context @param {QueueDetails} queue */
+export function sendMessage(context, { queueName, fifo, priorities }) {
+  openAction(context, {
+    title: `Send to ${queueName}`,
+    confirm: "Send",
+    fields: [
+      bodyField,
+      attributesField,
+      ...orderFields,
+      !fifo && { name: "delay", label: "Delay", isHalf: true, hint: "Such as 30s or 2h" },
+      Boolean(priorities) && {
+        name: "priority",
+        label: "Priority",
+        isHalf: true,
+        hint: "0 to 9; the highest goes first",
+      },
+    ],
+    command: (values) =>
+      contentCommand("send", queueName, values, { "--delay": values.delay || undefined }),
+    async run(values) {
+      const delaySeconds = values.delay ? parseDuration(values.delay, "Delay") : undefined;
+      const params = { queueName, anyRange: true, delaySeconds, ...contentParams(values) };
+      const { msgId } = await context.api.change("SendMessage", params);
+      return ["Sent message ", link(messageHref(msgId, queueName), msgId), "."];
+    },
+  });
+}
+
+/** @param {TopicDetails} topic */
+export const hasRoutingKeys = (topic) => topic.filterType === 2;
+
+/** @param {TopicDetails} topic @param {string} route A routing key, or a list of tags. */
+export const routeParams = (topic, route) =>
+  hasRoutingKeys(topic) ? { routingKey: route } : { msgTag: parseList(route) };
+
+/** @param {TopicDetails} topic @param {string} route @returns {Options} */
+export const routeOptions = (topic, route) =>
+  hasRoutingKeys(topic) ? { "--routing-key": route || "KEY" } : { "--tag": parseList(route) };
+
+/** @param {Context} context @param {TopicDetails} topic @param {string} route To begin with. */
+export function publishMessage(context, topic, route) {
+  const { topicName } = topic;
+  const routeField = hasRoutingKeys(topic)
+    ? { label: "Routing key", hint: "Words separated by dots", required: true }
+    : { label: "Tags", hint: "Up to five, separated by commas" };
+  openAction(context, {
+    title: `Publish to ${topicName}`,
+    confirm: "Publish",
+    fields: [
+      bodyField,
+      { name: "route", value: route, ...routeField },
+      attributesField,
+      ...orderFields,
+    ],
+    command: (values) =>
+      contentCommand("publish", topicName, values, routeOptions(topic, values.route)),
+    async run(values) {
+      const params = { topicName, ...routeParams(topic, values.route), ...contentParams(values) };
+      const { msgId } = await context.api.change("PublishMessage", params);
+      return ["Published message ", link(messageHref(msgId), msgId), "."];
+    },
+  });
+}
+
+/** @param {Message[]} messages */
+const idsOf = (messages) => [...new Set(messages.map((message) => message.msgId))];
+
+/** @param {string} queueName @param {Message[]} messages */
+const selection = (queueName, messages) => ({
+  queueName,
+  msgId: messages.map((message) => message.msgId),
+  sequence: messages.map((message) => message.sequence),
+});
+
+/** @param {number} gone */
+const goneRemark = (gone) => (gone > 0 ? ` ${count(gone)} had already left the queue.` : "");
+
+/**
+ * @param {Context} context
+ * @param {string} queue
+ * @param {Message[]} messages
+ * @param {() => void} done
+ */
+export function deleteMessages(context, queue, messages, done) {
+  openAction(context, {
+    title: `Delete ${counted(messages.length, "message")}?`,
+    confirm: "Delete",
+    isDestructive: true,
+    text: `This removes the selection from ${queue} for good. A rewind does not bring it back.`,
+    command: () => command("delete", [queue], { "--id": idsOf(messages) }),
+    async run() {
+      const { deletedMsgNum } = await context.api.change(
+        "DeleteMessagesById",
+        selection(queue, messages),
+      );
+      done();
+      return `Deleted ${counted(deletedMsgNum, "message")}.${goneRemark(messages.length - deletedMsgNum)}`;
+    },
+  });
+}
+
+/**
+ * Throws if the redrive stopped early.
+ * @param {Moved} moved
+ */
+function redriveNotice({ movedMsgNum, skippedMsgNum, fullQueueName }) {
+  const moved = `Moved ${counted(movedMsgNum, "message")} back.`;
+  if (fullQueueName) throw new Error(`${moved} The others stay, because ${fullQueueName} is full.`);
+  if (skippedMsgNum === 0) return moved;
+  return `${moved} ${count(skippedMsgNum)} stayed, with no source that this key can send to.`;
+}
+
+/**
+ * @param {Context} context
+ * @param {string} queue
+ * @param {Message[]} messages
+ * @param {() => void} done
+ */
+export function redriveMessages(context, queue, messages, done) {
+  openAction(context, {
+    title: `Redrive ${counted(messages.length, "message")}?`,
+    confirm: "Redrive",
+    text: "Each dead letter returns to the end of the queue that it came from, with its receive count reset.",
+    command: () => command("queue redrive", [queue], { "--id": idsOf(messages) }),
+    async run() {
+      /** @type {Moved} */
+      const moved = await context.api.change("RedriveMessagesById", selection(queue, messages));
+      done();
+      return (
+        redriveNotice(moved) + goneRemark(messages.length - moved.movedMsgNum - moved.skippedMsgNum)
+      );
+    },
+  });
+}
+
+/** @param {Context} context @param {QueueDetails} queue */
+export function redriveAll(context, { queueName, activeMsgNum: total }) {
+  openAction(context, {
+    title: `Redrive all of ${queueName}?`,
+    confirm: "Redrive",
+    text: `It has ${counted(total, "ready message")}. Each dead letter returns to the end of the queue that it came from. Messages that were sent here directly stay.`,
+    command: () => command("queue redrive", [queueName]),
+    async run(_, { signal, report }) {
+      /** @type {Moved} */
+      const sum = { movedMsgNum: 0, skippedMsgNum: 0 };
+      // The count bounds the loop, because messages that fail again come back meanwhile.
+      const { activeMsgNum } = await context.api.read("GetQueueAttributes", { queueName }, signal);
+      /** @type {number | undefined} */
+      let startSequence = 0;
+      let left = activeMsgNum;
+      while (left > 0 && startSequence !== undefined && !sum.fullQueueName && !signal.aborted) {
+        const numOfMsg = Math.min(left, redriveBatch);
+        /** @type {Moved & {nextSequence?: number}} */
+        const step = await context.api.change("MoveMessages", {
+          queueName,
+          startSequence,
+          numOfMsg,
+        });
+        sum.movedMsgNum += step.movedMsgNum;
+        sum.skippedMsgNum += step.skippedMsgNum;
+        sum.fullQueueName = step.fullQueueName;
+        startSequence = step.nextSequence;
+        left -= step.movedMsgNum + step.skippedMsgNum;
+        report(`Moved ${count(sum.movedMsgNum)} of ${count(activeMsgNum)}.`);
+      }
+      return redriveNotice(sum);
+    },
+  });
+}

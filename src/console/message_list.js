@@ -1,0 +1,289 @@
+// The messages of a queue: by state, paged, filtered, and selected for an action.
+
+import { bodyPreview, messageDetails, phaseBadge } from "./body.js";
+import { command } from "./command.js";
+import { h } from "./dom.js";
+import { count, counted, short } from "./format.js";
+import { deleteMessages, redriveMessages } from "./message_actions.js";
+import { splitSubscription } from "./names.js";
+import { sleep } from "./polling.js";
+import { heldBy } from "./rates.js";
+import { hrefWith, messageHref, numberParam, param } from "./router.js";
+import { examinedMax, pageSize, scan } from "./scan.js";
+import { pager, table } from "./table.js";
+import { badge, button, card, empty, link, moment, number, paramInput, tabs } from "./widgets.js";
+
+/** @import { Scan } from "./scan.js" */
+/** @import { Column } from "./table.js" */
+/** @import { Context, Message, QueueDetails } from "./types.js" */
+
+export const messageParams = ["state", "from", "filter"];
+const typingPauseMs = 300;
+const repeatedRequestsMax = 3; // A scan that takes more is repeated only on request.
+
+/** @type {Record<string, {label: string, total: (queue: QueueDetails) => number | undefined}>} */
+const states = {
+  undeleted: { label: "Undeleted", total: heldBy },
+  ready: { label: "Ready", total: (queue) => queue.activeMsgNum },
+  inflight: { label: "In flight", total: (queue) => queue.inactiveMsgNum },
+  delayed: { label: "Delayed", total: (queue) => queue.delayMsgNum },
+  deleted: { label: "Deleted", total: (queue) => queue.rewindMsgNum },
+  undecided: { label: "Undecided", total: (queue) => queue.undecidedMsgNum },
+};
+
+const currentState = () => (Object.hasOwn(states, param("state")) ? param("state") : "undeleted");
+const currentSearch = () => JSON.stringify(messageParams.map(param));
+
+/** @param {Set<number>} set @param {number} item */
+const toggle = (set, item) => set.delete(item) || set.add(item);
+
+export class MessageList {
+  /** @type {Scan | undefined} */
+  #scan;
+  /** The search that `#scan` answers. */
+  #search = "";
+  #isStale = false;
+  #examined = 0;
+  /** @type {Set<number>} */
+  #selected = new Set();
+  /** @type {Set<number>} */
+  #opened = new Set();
+  /**
+   * The start of the previous page by that of a page; the API pages only forward.
+   * @type {Map<number, number>}
+   */
+  #previous = new Map();
+  #context;
+
+  /** @param {Context} context */
+  constructor(context) {
+    this.#context = context;
+  }
+
+  invalidate() {
+    this.#isStale = true;
+  }
+
+  /** The list stands still while it is being worked with, or if reading it is expensive. */
+  #isPaused() {
+    const isExpensive = (this.#scan?.requests ?? 0) > repeatedRequestsMax;
+    return this.#selected.size > 0 || this.#opened.size > 0 || isExpensive;
+  }
+
+  /** @param {QueueDetails} queue @param {AbortSignal} signal */
+  async load(queue, signal) {
+    const { api, rights, redraw } = this.#context;
+    if (!rights.may("receive", queue.queueName)) return;
+    const [search, state, from, filter] = [
+      currentSearch(),
+      currentState(),
+      numberParam("from"),
+      param("filter"),
+    ];
+    const isNew = search !== this.#search;
+    if (!isNew && !this.#isStale && this.#isPaused()) return;
+    this.#examined = 0;
+    if (isNew && filter) await sleep(typingPauseMs, signal);
+    const wanted = {
+      queueName: queue.queueName,
+      state,
+      from,
+      filter,
+      total: states[state].total(queue) ?? 0,
+    };
+    const found = await scan(api, wanted, signal, (examined) => {
+      this.#examined = examined;
+      redraw();
+    });
+    const present = new Set(isNew ? [] : found.messages.map((message) => message.sequence));
+    for (const set of [this.#selected, this.#opened])
+      for (const sequence of set) if (!present.has(sequence)) set.delete(sequence);
+    if (found.next !== undefined) this.#previous.set(found.next, from);
+    [this.#scan, this.#search, this.#isStale] = [found, search, false];
+  }
+
+  /** @param {QueueDetails} queue */
+  draw(queue) {
+    if (!this.#context.rights.may("receive", queue.queueName)) {
+      const right = `receive:${splitSubscription(queue.queueName)?.topic ?? queue.queueName}`;
+      return card(
+        "Messages",
+        {},
+        empty("This key cannot read messages", `That needs the right ${right}.`),
+      );
+    }
+    const found = this.#search === currentSearch() ? this.#scan : undefined;
+    const stateTabs = Object.entries(states).flatMap(([state, { label, total }]) => {
+      const number = total(queue);
+      const href = hrefWith({ state, from: undefined });
+      if (number === undefined) return [];
+      return {
+        text: [label, " ", h("span.tally", short(number))],
+        href,
+        isCurrent: state === currentState(),
+      };
+    });
+    const filter = paramInput("filter", "Filter messages", { resets: ["from"] });
+    const progress =
+      this.#examined > 0 ? `Searched ${counted(this.#examined, "message")}…` : "Loading…";
+    return card(
+      "Messages",
+      { tools: [found && this.#tools(queue, found), filter] },
+      tabs("Message states", stateTabs),
+      !found
+        ? h("p.loading", progress)
+        : found.messages.length > 0
+          ? this.#table(queue, found)
+          : nothingFound(queue, found),
+      found && this.#pager(queue, found),
+    );
+  }
+
+  /** @param {QueueDetails} queue @param {Scan} found */
+  #tools({ queueName }, found) {
+    const context = this.#context;
+    const chosen = found.messages.filter((message) => this.#selected.has(message.sequence));
+    const done = () => this.#selected.clear();
+    if (chosen.length === 0)
+      return this.#isPaused() && [h("span.muted", "Paused"), button("Refresh", context.refresh)];
+    const mayRedrive = context.rights.mayLink && context.rights.maySome("send");
+    return [
+      h("span.muted", `${count(chosen.length)} selected`),
+      mayRedrive &&
+        chosen.some((message) => message.originalQueueName) &&
+        button("Redrive selected", () => redriveMessages(context, queueName, chosen, done)),
+      button("Delete selected", () => deleteMessages(context, queueName, chosen, done), "danger"),
+    ];
+  }
+
+  /** @param {Message[]} messages @returns {Column<Message>} */
+  #checkboxes(messages) {
+    const selected = this.#selected;
+    /** @param {string} label @param {Message[]} some */
+    const checkbox = (label, some) => {
+      const checked = some.every((message) => selected.has(message.sequence));
+      const onchange = () => {
+        for (const { sequence } of some) selected[checked ? "delete" : "add"](sequence);
+        this.#context.redraw();
+      };
+      return h("input", { type: "checkbox", "aria-label": label, checked, onchange });
+    };
+    return {
+      title: "Select",
+      class: "select",
+      header: checkbox("Select all on this page", messages),
+      cell: (message) => checkbox(`Select message ${message.msgId}`, [message]),
+    };
+  }
+
+  /** @param {Message} message */
+  #opener(message) {
+    const onclick = () => {
+      toggle(this.#opened, message.sequence);
+      this.#context.redraw();
+    };
+    const props = {
+      type: "button",
+      "aria-expanded": String(this.#opened.has(message.sequence)),
+      onclick,
+    };
+    return h(
+      "button.opener",
+      props,
+      message.msgBodyBase64 && [badge("binary"), " "],
+      bodyPreview(message),
+    );
+  }
+
+  /** @param {QueueDetails} queue @param {Scan} found */
+  #table({ queueName }, { messages }) {
+    const now = this.#context.api.now();
+    const state = currentState();
+    /** @type {(Column<Message> | false)[]} */
+    const columns = [
+      state !== "deleted" && state !== "undecided" && this.#checkboxes(messages),
+      {
+        title: "Id",
+        class: "mono id",
+        cell: ({ msgId }) => link(messageHref(msgId, queueName), msgId),
+      },
+      {
+        title: "State",
+        class: "wide",
+        cell: ({ phase }) => phaseBadge(state === "undecided" ? state : phase),
+      },
+      { title: "Sent", class: "wide", cell: ({ enqueueTime }) => moment(enqueueTime * 1000, now) },
+      { title: "Receives", class: "number wide", cell: ({ dequeueCount }) => number(dequeueCount) },
+      messages.some((message) => message.originalQueueName) && {
+        title: "Dead letter from",
+        class: "wide clipped",
+        cell: (message) => [
+          message.originalQueueName,
+          " ",
+          h("span.muted", message.deadLetterReason),
+        ],
+      },
+      { title: "Body", class: "fill", cell: (message) => this.#opener(message) },
+    ];
+    const details = (/** @type {Message} */ message) =>
+      this.#opened.has(message.sequence) && messageDetails(message);
+    return table("Messages", columns, messages, (message) => message.sequence, details);
+  }
+
+  /** @param {QueueDetails} queue @param {Scan} found */
+  #pager(queue, { messages, examined, next }) {
+    const from = numberParam("from");
+    const filter = param("filter");
+    if (from === 0 && next === undefined && !filter) return false;
+    const shown = filter
+      ? `Found ${count(messages.length)} in ${counted(examined, "message")}`
+      : `${counted(messages.length, "message")}, oldest first`;
+    const newest =
+      currentState() === "undecided"
+        ? 0
+        : (queue.sentMsgNum ?? 0) - (filter ? examinedMax : pageSize);
+    const previous = this.#previous.get(from);
+    return pager("Messages", shown, {
+      Oldest: from > 0 && hrefWith({ from: undefined }),
+      Previous: previous !== undefined && hrefWith({ from: previous || undefined }),
+      Next: next !== undefined && hrefWith({ from: next }),
+      Newest: next !== undefined && newest > from && hrefWith({ from: newest }),
+    });
+  }
+}
+
+/** @param {QueueDetails} queue @param {Scan} found */
+function nothingFound({ queueName, rewindSeconds }, { examined, next }) {
+  const state = currentState();
+  const topic = splitSubscription(queueName)?.topic;
+  if (param("filter") && examined > 0) {
+    const more =
+      next === undefined
+        ? ""
+        : ` One search covers up to ${count(examinedMax)}; Next continues it.`;
+    return empty(
+      "No message matches",
+      `Searched the ids, bodies and attributes of ${counted(examined, "message")}.${more}`,
+    );
+  }
+  if (next !== undefined)
+    return empty("None so far", "This part of the queue has no such messages; Next looks further.");
+  if (numberParam("from") > 0) return empty("No more messages", "Go back to the oldest.");
+  if (state === "deleted" && rewindSeconds === 0 && !topic)
+    return empty(
+      "Rewind is off",
+      "Turn it on to keep deleted messages for a while:",
+      command("queue set", [queueName], { "--rewind": "1h" }),
+    );
+  if (state !== "undeleted")
+    return empty(
+      `No messages are ${states[state].label.toLowerCase()}`,
+      "The other tabs show the other states.",
+    );
+  if (topic) return empty("The backlog is empty", "Messages wait here until they are delivered.");
+  return empty(
+    "This queue is empty",
+    "Send a message, and it appears here:",
+    command("send", [queueName, "hello"]),
+  );
+}

@@ -1,0 +1,27 @@
+// Rules for the names of queues, topics and subscriptions.
+
+/**
+ * Splits TOPIC.NAME. Returns undefined for a queue or topic, whose name may end in ".fifo".
+ * @param {string} name
+ */
+export function splitSubscription(name) {
+  const dot = name.lastIndexOf(".");
+  if (dot < 0 || name.slice(dot).toLowerCase() === ".fifo") return undefined;
+  return { topic: name.slice(0, dot), name: name.slice(dot + 1) };
+}
+
+/**
+ * Returns the topic of the subscription TOPIC.NAME.
+ * @param {string} name
+ */
+export const topicOf = (name) => splitSubscription(name)?.topic ?? name;
+
+/**
+ * Returns whether `text` contains `part`, ignoring case.
+ * @param {string} text
+ * @param {string} part
+ */
+export const contains = (text, part) => text.toLowerCase().includes(part.toLowerCase());
+
+/** Orders "job-2" before "job-10". */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;

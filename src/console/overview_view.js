@@ -1,0 +1,230 @@
+// The overview: what needs attention, then all queues, topics and subscriptions.
+
+import { attentionCard, clusterFindings, messageFindings } from "./attention.js";
+import { sparkline, trafficCharts } from "./charts.js";
+import { h } from "./dom.js";
+import { ApiError } from "./errors.js";
+import { count, rate, span } from "./format.js";
+import { listedMax, loadInventory } from "./inventory.js";
+import { contains, topicOf } from "./names.js";
+import { createQueue } from "./queue_actions.js";
+import { heldBy } from "./rates.js";
+import { param, queueHref, topicHref } from "./router.js";
+import { subscriptionColumns } from "./subscriptions.js";
+import { pagedTable } from "./table.js";
+import { createTopic } from "./topic_actions.js";
+import {
+  badge,
+  button,
+  card,
+  empty,
+  heading,
+  link,
+  loading,
+  none,
+  number,
+  paramInput,
+} from "./widgets.js";
+
+/** @import { Inventory } from "./inventory.js" */
+/** @import { Column } from "./table.js" */
+/** @import { Cluster, Context, Queue, Topic, View } from "./types.js" */
+
+/**
+ * @template Row
+ * @param {string} title
+ * @param {(row: Row) => number} of
+ * @param {string} [also]
+ * @returns {Column<Row>}
+ */
+const counter = (title, of, also = "") => ({
+  title,
+  class: `number ${also}`,
+  sortBy: of,
+  cell: (row) => number(of(row)),
+});
+
+/** @param {Context} context @returns {Column<Queue>[]} */
+function queueColumns({ api, rates }) {
+  const points = (/** @type {Queue} */ queue) => rates.points("queue", queue.queueName);
+  const age = (/** @type {Queue} */ queue) =>
+    heldBy(queue) > 0 ? api.now() / 1000 - queue.minMsgTime : -Infinity;
+  /** @param {string} title @param {"in" | "out"} of @returns {Column<Queue>} */
+  const speed = (title, of) => ({
+    title,
+    class: "number wide",
+    sortBy: (queue) => points(queue).at(-1)?.[of] ?? 0,
+    cell: (queue) =>
+      h(
+        "span",
+        { class: points(queue).at(-1)?.[of] ? undefined : "faint" },
+        rate(points(queue).at(-1)?.[of]),
+      ),
+  });
+  return [
+    {
+      title: "Queue",
+      class: "name",
+      sortBy: (queue) => queue.queueName,
+      cell: ({ queueName, takesDeadLetters }) => [
+        link(queueHref(queueName), queueName),
+        takesDeadLetters && [" ", h("span.wide", badge("dead letters"))],
+      ],
+    },
+    counter("Ready", (queue) => queue.activeMsgNum),
+    counter("In flight", (queue) => queue.inactiveMsgNum),
+    counter("Delayed", (queue) => queue.delayMsgNum, "wide"),
+    {
+      title: "Oldest",
+      class: "number",
+      sortBy: (queue) => Math.max(age(queue), -1),
+      cell: (queue) => (heldBy(queue) > 0 ? span(age(queue)) : none),
+    },
+    speed("In", "in"),
+    speed("Out", "out"),
+    {
+      title: "Throughput",
+      class: "spark wide",
+      cell: (queue) => sparkline(points(queue), ["in", "out"]),
+    },
+  ];
+}
+
+/** @param {Context} context @param {Inventory} inventory @returns {Column<Topic>[]} */
+function topicColumns({ rates }, { subscriptions }) {
+  /** @type {Map<string, number>} */
+  const backlogs = new Map();
+  for (const { subscriptionName, msgCount } of subscriptions) {
+    const topic = topicOf(subscriptionName);
+    backlogs.set(topic, (backlogs.get(topic) ?? 0) + msgCount);
+  }
+  const points = (/** @type {Topic} */ topic) => rates.points("topic", topic.topicName);
+  return [
+    {
+      title: "Topic",
+      class: "name",
+      sortBy: (topic) => topic.topicName,
+      cell: ({ topicName }) => link(topicHref(topicName), topicName),
+    },
+    counter("Subscriptions", (topic) => topic.subscriptionCount ?? 0),
+    counter("Backlog", (topic) => backlogs.get(topic.topicName) ?? 0),
+    counter("Published", (topic) => topic.sentMsgNum ?? 0, "wide"),
+    {
+      title: "In",
+      class: "number wide",
+      sortBy: (topic) => points(topic).at(-1)?.in ?? 0,
+      cell: (topic) => rate(points(topic).at(-1)?.in),
+    },
+    { title: "Throughput", class: "spark wide", cell: (topic) => sparkline(points(topic), ["in"]) },
+  ];
+}
+
+/**
+ * @template Row
+ * @param {string} title
+ * @param {(Column<Row> | false)[]} columns
+ * @param {Row[]} rows
+ * @param {(row: Row) => string} nameOf
+ */
+function listCard(title, columns, rows, nameOf) {
+  const found = rows.filter((row) => contains(nameOf(row), param("search").trim()));
+  const note =
+    found.length < rows.length
+      ? `${count(found.length)} of ${count(rows.length)}`
+      : count(rows.length);
+  return found.length > 0 && card(title, { note }, pagedTable(title, columns, found, nameOf));
+}
+
+/** @param {Context} context @param {Inventory} inventory */
+function lists(context, inventory) {
+  const { queues, topics, subscriptions } = inventory;
+  const cards = [
+    listCard("Queues", queueColumns(context), queues, (queue) => queue.queueName),
+    listCard("Topics", topicColumns(context, inventory), topics, (topic) => topic.topicName),
+    listCard(
+      "Subscriptions",
+      subscriptionColumns(context),
+      subscriptions,
+      (each) => each.subscriptionName,
+    ),
+  ];
+  if (cards.some(Boolean)) return cards;
+  if (param("search"))
+    return h(
+      "div.card",
+      empty("Nothing has such a name", "The search looks at queues, topics and subscriptions."),
+    );
+  if (!context.rights.maySome("manage"))
+    return h(
+      "div.card",
+      empty("No queues or topics to show", "This key sees only the names that it has a grant for."),
+    );
+  return h(
+    "div.card",
+    empty(
+      "No queues or topics yet",
+      "Create one here, or in a terminal:",
+      "cmq queue create orders\ncmq send orders hello",
+    ),
+  );
+}
+
+/** @param {Context} context @returns {View} */
+export function overviewView(context) {
+  const { api, rights, rates } = context;
+  /** @type {Inventory | undefined} */
+  let inventory;
+  /** @type {Cluster | undefined} */
+  let cluster;
+  let isTooLarge = false; // If so, the broker does the search.
+  const resets = ["queues-page", "topics-page", "subscriptions-page"];
+  return {
+    title: "Overview",
+    async load(signal) {
+      // This comes first, as it explains why the lists fail when a shard is down.
+      if (rights.isOperator) {
+        cluster = await api.read("DescribeCluster", { withHealth: true }, signal).catch((error) => {
+          if (error instanceof ApiError && error.number === 11000) return undefined; // It has no cluster.
+          throw error;
+        });
+      }
+      inventory = await loadInventory(
+        context,
+        signal,
+        (isTooLarge && param("search").trim()) || undefined,
+      );
+      isTooLarge ||= inventory.isPartial;
+    },
+    draw() {
+      const findings = [
+        ...(cluster ? clusterFindings(cluster, api.now()) : []),
+        ...(inventory ? messageFindings(inventory, api.now()) : []),
+      ];
+      const isSearching = param("search") !== "";
+      const actions = [
+        paramInput("search", "Search", { resets, placeholder: "Search names" }),
+        rights.maySome("manage") && [
+          button("Create topic", () => createTopic(context)),
+          button("Create queue", () => createQueue(context), "primary"),
+        ],
+      ];
+      const isCalm =
+        inventory && findings.length === 0 && inventory.queues.length + inventory.topics.length > 0;
+      return [
+        heading({
+          title: "Overview",
+          badges: isCalm && badge("Nothing needs attention", "good"),
+          actions,
+        }),
+        !isSearching && attentionCard(findings),
+        inventory?.isPartial &&
+          h(
+            "p.note",
+            `Only the first ${count(listedMax)} of each kind are listed. Search to find others.`,
+          ),
+        !isSearching && Boolean(inventory?.queues.length) && trafficCharts(rates.total),
+        inventory ? lists(context, inventory) : loading,
+      ];
+    },
+  };
+}

@@ -1,0 +1,119 @@
+// The page of a queue: counts, charts, messages and settings.
+
+import { trafficCharts } from "./charts.js";
+import { h } from "./dom.js";
+import { count, counted, span } from "./format.js";
+import { redriveAll, sendMessage } from "./message_actions.js";
+import { MessageList, messageParams } from "./message_list.js";
+import { deleteQueue, editQueue, purgeQueue, rewindQueue } from "./queue_actions.js";
+import { heldBy } from "./rates.js";
+import { href, queueHref } from "./router.js";
+import { deadLetterQueue, describe, queueSettings } from "./settings.js";
+import { badge, button, card, facts, heading, link, loading, none, stats } from "./widgets.js";
+
+/** @import { Context, QueueDetails, View } from "./types.js" */
+
+const sourcesShownMax = 20;
+
+/** @param {Context} context @param {QueueDetails} queue */
+function actions(context, queue) {
+  const { rights } = context;
+  const mayManage = rights.may("manage", queue.queueName);
+  const mayRedrive =
+    rights.may("receive", queue.queueName) && rights.maySome("send") && rights.mayLink;
+  return [
+    mayManage && button("Delete queue", () => deleteQueue(context, queue), "danger"),
+    mayManage && button("Purge", () => purgeQueue(context, queue), "danger"),
+    mayManage && queue.rewindSeconds > 0 && button("Rewind", () => rewindQueue(context, queue)),
+    mayRedrive && queue.deadLetterSource && button("Redrive all", () => redriveAll(context, queue)),
+    mayManage && button("Edit", () => editQueue(context, queue)),
+    rights.may("send", queue.queueName) &&
+      button("Send message", () => sendMessage(context, queue), "primary"),
+  ];
+}
+
+/** @param {QueueDetails} queue @param {number} now */
+function counts(queue, now) {
+  return stats([
+    ["Ready", count(queue.activeMsgNum)],
+    ["In flight", count(queue.inactiveMsgNum)],
+    [
+      "Delayed",
+      count(queue.delayMsgNum),
+      Boolean(queue.retryMsgNum) && `${count(queue.retryMsgNum ?? 0)} for a retry`,
+    ],
+    queue.rewindSeconds > 0
+      ? ["Rewindable", count(queue.rewindMsgNum)]
+      : ["Rewindable", none, "rewind is off"],
+    ["Oldest message", heldBy(queue) > 0 ? span(now / 1000 - queue.minMsgTime) : none],
+    ["Sent in all", count(queue.sentMsgNum ?? 0)],
+  ]);
+}
+
+/** @param {QueueDetails} queue */
+function settings(queue) {
+  const target = deadLetterQueue.read(queue);
+  const sources = queue.deadLetterSource ?? [];
+  const sourceLinks = sources
+    .slice(0, sourcesShownMax)
+    .map(({ queueName }, at) => [at > 0 && ", ", link(queueHref(queueName), queueName)]);
+  const more =
+    sources.length > sourcesShownMax &&
+    ` and ${counted(sources.length - sourcesShownMax, "other")}`;
+  return card(
+    "Settings",
+    {},
+    facts([
+      ...describe(
+        queueSettings.filter((setting) => setting !== deadLetterQueue),
+        queue,
+      ),
+      [deadLetterQueue.label, target && link(queueHref(target), target)],
+      ["Takes dead letters from", sources.length > 0 && [sourceLinks, more]],
+    ]),
+  );
+}
+
+/** @param {Context} context @param {string} queueName @returns {View} */
+export function queueView(context, queueName) {
+  const { api, rates } = context;
+  const messages = new MessageList(context);
+  /** @type {QueueDetails | undefined} */
+  let queue;
+  return {
+    title: queueName,
+    loadsOn: messageParams,
+    invalidate: () => messages.invalidate(),
+    async load(signal) {
+      queue = /** @type {QueueDetails} */ (
+        await api.read("GetQueueAttributes", { queueName, anyRange: true }, signal)
+      );
+      rates.addQueue(queue);
+      await messages.load(queue, signal);
+    },
+    draw() {
+      if (!queue) return [heading({ kind: "Queue", title: queueName }), loading];
+      const traits = [
+        queue.fifo && "FIFO",
+        queue.priorities && "priorities",
+        queue.fair && "fair",
+        queue.deadLetterSource && "dead letters",
+      ];
+      return [
+        heading({
+          kind: ["Queue · ", link(href("/flow", { name: queue.queueName }), "show in the flow")],
+          title: queue.queueName,
+          badges: h(
+            "span",
+            traits.map((trait) => trait && [badge(trait), " "]),
+          ),
+          actions: actions(context, queue),
+        }),
+        counts(queue, api.now()),
+        trafficCharts(rates.points("queue", queue.queueName)),
+        messages.draw(queue),
+        settings(queue),
+      ];
+    },
+  };
+}

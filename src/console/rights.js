@@ -1,0 +1,41 @@
+// What the console's key may do (man/permissions.md). This only hides buttons; the broker decides.
+
+import { splitSubscription } from "./names.js";
+
+/** @import { Key } from "./types.js" */
+/** @typedef {"inspect" | "send" | "receive" | "manage"} Verb */
+
+export class Rights {
+  /** @param {Key} key */
+  constructor(key) {
+    this.key = key;
+    this.isOperator = key.role === "operator";
+    this.isAdmin = this.isOperator || key.role === "admin";
+    /** Whether the key may make subscriptions, dead-letter links and redrives. */
+    this.mayLink = !key.parentKeyId || key.console;
+  }
+
+  /** @param {Verb} verb @param {string} name Of a queue, topic or subscription. */
+  may(verb, name) {
+    const wanted = (splitSubscription(name)?.topic ?? name).toLowerCase();
+    const covers = (/** @type {string} */ pattern) =>
+      pattern.endsWith("*") ? wanted.startsWith(pattern.slice(0, -1)) : wanted === pattern;
+    return this.isAdmin || this.#patterns(verb).some(covers);
+  }
+
+  /**
+   * Returns whether the key has `verb` for any name.
+   * @param {Verb} verb
+   */
+  maySome(verb) {
+    return this.isAdmin || this.#patterns(verb).length > 0;
+  }
+
+  /** @param {Verb} verb */
+  #patterns(verb) {
+    return this.key.allow
+      .map((grant) => grant.toLowerCase().split(":"))
+      .filter(([granted]) => granted === verb || verb === "inspect")
+      .map(([, pattern]) => pattern);
+  }
+}

@@ -1,0 +1,210 @@
+// The attributes of queues and topics: how each is shown, edited, and given to the cmq command.
+
+import { formatDuration, formatSize, parseDuration, parseSize, parseWhole } from "./values.js";
+
+/** @import { Options } from "./command.js" */
+/** @import { Field, Values } from "./dialog.js" */
+/** @import { Params } from "./signing.js" */
+
+/** @typedef {Record<string, any>} Attributes As the API returns them. */
+
+/**
+ * @typedef {object} Setting
+ * @property {string} option Of the command; also the name of the field.
+ * @property {string} label
+ * @property {string} [hint]
+ * @property {boolean} [isSwitch]
+ * @property {(attributes: Attributes) => string} read Returns "" for none.
+ * @property {(text: string) => Params} parse
+ */
+
+const forever = 2 ** 31 - 1;
+
+/**
+ * @typedef {object} Unit
+ * @property {(value: number) => string} format
+ * @property {(text: string, label: string) => number} parse
+ */
+/** @type {Unit} */
+const duration = { format: formatDuration, parse: parseDuration };
+/** @type {Unit} */
+const size = { format: formatSize, parse: parseSize };
+/** @type {Unit} */
+const whole = { format: String, parse: parseWhole };
+
+/**
+ * Returns a unit in which `word` stands for `special`.
+ * @param {Unit} unit
+ * @param {string} word
+ * @param {number} special
+ * @returns {Unit}
+ */
+const or = (unit, word, special) => ({
+  format: (value) => (value === special ? word : unit.format(value)),
+  parse: (text, label) => (text === word ? special : unit.parse(text, label)),
+});
+
+/**
+ * @param {string} name In the API.
+ * @param {string} option
+ * @param {string} label
+ * @param {Unit} unit
+ * @param {string} hint
+ * @returns {Setting}
+ */
+function numeric(name, option, label, unit, hint) {
+  const read = (/** @type {Attributes} */ attributes) => unit.format(attributes[name]);
+  return { option, label, hint, read, parse: (text) => ({ [name]: unit.parse(text, label) }) };
+}
+
+/**
+ * @param {string} name In the API.
+ * @param {string} option
+ * @param {string} label
+ * @returns {Setting}
+ */
+function onOff(name, option, label) {
+  const read = (/** @type {Attributes} */ attributes) => (attributes[name] ? "on" : "off");
+  return { option, label, isSwitch: true, read, parse: (text) => ({ [name]: text === "on" }) };
+}
+
+/** @type {Setting} */
+const retryDelay = {
+  option: "--retry-delay",
+  label: "Retry delay",
+  hint: "Such as 1s..10m; empty for none",
+  read({ retryDelaySeconds: least, maxRetryDelaySeconds: most }) {
+    return least ? `${formatDuration(least)}..${formatDuration(Math.max(least, most))}` : "";
+  },
+  parse(text) {
+    const [, least, most = least] = /^(.*?)(?:\.\.(.*))?$/s.exec(text || "0") ?? [];
+    return {
+      retryDelaySeconds: parseDuration(least, this.label),
+      maxRetryDelaySeconds: parseDuration(most, this.label),
+    };
+  },
+};
+
+/** @type {Setting} */
+export const deadLetterQueue = {
+  option: "--dead-letter",
+  label: "Dead-letter queue",
+  hint: "Empty for none",
+  read: (attributes) => attributes.deadLetterPolicy?.deadLetterQueueName ?? "",
+  parse: (text) => ({ deadLetterQueueName: text || undefined }),
+};
+
+/** A message becomes a dead letter at either of these. */
+export const deadLetterLimits = [
+  numeric(
+    "maxReceiveCount",
+    "--max-receives",
+    "Maximum receives",
+    or(whole, "", 0),
+    "Then it is a dead letter; 1 to 1000",
+  ),
+  numeric(
+    "maxTimeToLive",
+    "--max-age",
+    "Maximum age",
+    or(duration, "", 0),
+    "Then it is a dead letter; 5m to 12h",
+  ),
+];
+
+const maxSize = numeric(
+  "maxMsgSize",
+  "--max-message-size",
+  "Maximum message size",
+  size,
+  "1KiB to 1MiB",
+);
+const tracing = onOff("trace", "--trace", "Trace messages");
+const dedupByContent = onOff(
+  "dedupByContent",
+  "--dedup-by-content",
+  "Deduplicate by body (SQS, SNS)",
+);
+const sqsSizes = onOff("sqsSizes", "--sqs-sizes", "Accept 1 MiB (SQS, SNS)");
+
+export const topicSettings = [maxSize, tracing, dedupByContent, sqsSizes];
+
+export const queueSettings = [
+  numeric("visibilityTimeout", "--visibility-timeout", "Visibility timeout", duration, "1s to 12h"),
+  numeric("pollingWaitSeconds", "--polling-wait", "Polling wait", duration, "0s to 30s"),
+  numeric(
+    "msgRetentionSeconds",
+    "--retention",
+    "Retention",
+    or(duration, "forever", forever),
+    "1m to 3650d, or forever",
+  ),
+  numeric(
+    "rewindSeconds",
+    "--rewind",
+    "Rewind period",
+    duration,
+    "0s to 15d, at most the retention",
+  ),
+  numeric("delaySeconds", "--delay", "Delay", duration, "0s to 365d, below the retention"),
+  retryDelay,
+  maxSize,
+  numeric("maxMsgHeapNum", "--max-messages", "Maximum messages", whole, "1 to 1000000000"),
+  ...deadLetterLimits,
+  deadLetterQueue,
+  tracing,
+  dedupByContent,
+  onOff("dedupByGroup", "--dedup-by-group", "Deduplicate within groups"),
+  sqsSizes,
+  onOff("sqsRedrive", "--sqs-redrive", "Dead-letter at the next receive (SQS)"),
+];
+
+/**
+ * Returns the labels and values to show, without the switches that are off.
+ * @param {Setting[]} settings
+ * @param {Attributes} attributes
+ * @returns {[string, string][]}
+ */
+export function describe(settings, attributes) {
+  return settings
+    .filter(
+      (setting) => setting === tracing || !setting.isSwitch || setting.read(attributes) === "on",
+    )
+    .map((setting) => [setting.label, setting.read(attributes)]);
+}
+
+/** @param {Setting[]} settings @param {Attributes} attributes @returns {Field[]} */
+export function fieldsOf(settings, attributes) {
+  return settings.map((setting) => ({
+    name: setting.option,
+    label: setting.label,
+    hint: setting.hint,
+    type: setting.isSwitch ? "checkbox" : "text",
+    value: setting.read(attributes),
+    isHalf: setting !== deadLetterQueue,
+  }));
+}
+
+/**
+ * Returns the settings to send.
+ * @param {Setting[]} settings
+ * @param {Attributes} attributes
+ * @param {Values} values
+ */
+export function changedIn(settings, attributes, values) {
+  const changed = settings.filter((each) => values[each.option] !== each.read(attributes));
+  // A new size alone would turn this switch off.
+  const keepsSqsSizes = changed.includes(maxSize) && values[sqsSizes.option] === "on";
+  return keepsSqsSizes ? [...new Set([...changed, sqsSizes])] : changed;
+}
+
+/** @param {Setting[]} settings @param {Values} values @returns {Params} */
+export const paramsOf = (settings, values) =>
+  Object.assign({}, ...settings.map((setting) => setting.parse(values[setting.option])));
+
+/** @param {Setting[]} settings @param {Values} values @returns {Options} */
+export function optionsOf(settings, values) {
+  const valueOf = (/** @type {Setting} */ setting) =>
+    values[setting.option] || (setting === retryDelay ? "0" : "");
+  return Object.fromEntries(settings.map((setting) => [setting.option, valueOf(setting)]));
+}

@@ -1,0 +1,88 @@
+// The page of a subscription: its deliveries, its last error, and the messages of its backlog.
+
+import { trafficCharts } from "./charts.js";
+import { h } from "./dom.js";
+import { count, relative, span } from "./format.js";
+import { MessageList, messageParams } from "./message_list.js";
+import { purgeQueue } from "./queue_actions.js";
+import { heldBy } from "./rates.js";
+import { queueHref, topicHref } from "./router.js";
+import { filter, lastError, target } from "./subscriptions.js";
+import { unsubscribe } from "./topic_actions.js";
+import { button, card, facts, heading, link, loading, none, stats } from "./widgets.js";
+
+/** @import { Context, QueueDetails, Subscription, View } from "./types.js" */
+
+/** @param {Subscription} subscription @param {number} now */
+function delivery(subscription, now) {
+  const { deadLetterQueueName: dead, failingSince, nextAttemptTime, filterPolicy } = subscription;
+  return card(
+    "Delivery",
+    {},
+    facts([
+      ["Delivers to", target(subscription)],
+      ["Filter", filter(subscription)],
+      ["Filter policy", filterPolicy && h("code", filterPolicy)],
+      ["Dead-letter queue", dead && link(queueHref(dead), dead)],
+      ["Last error", lastError(subscription)],
+      ["Failing for", failingSince ? span(now / 1000 - failingSince) : ""],
+      ["Next attempt", nextAttemptTime ? relative(nextAttemptTime * 1000, now) : ""],
+    ]),
+  );
+}
+
+/** @param {Context} context @param {Subscription} subscription @param {QueueDetails} backlog */
+function actions(context, subscription, backlog) {
+  return (
+    context.rights.may("manage", backlog.queueName) && [
+      button("Delete subscription", () => unsubscribe(context, subscription), "danger"),
+      button("Purge", () => purgeQueue(context, backlog), "danger"),
+    ]
+  );
+}
+
+/** @param {Context} context @param {{topic: string, name: string}} names @returns {View} */
+export function subscriptionView(context, { topic, name }) {
+  const { api, rates } = context;
+  const title = `${topic}.${name}`;
+  const kind = ["Subscription of ", link(topicHref(topic), topic)];
+  const messages = new MessageList(context);
+  /** @type {{subscription: Subscription, backlog: QueueDetails} | undefined} */
+  let loaded;
+  return {
+    title,
+    loadsOn: messageParams,
+    invalidate: () => messages.invalidate(),
+    async load(signal) {
+      const names = { topicName: topic, subscriptionName: name };
+      const attributes = await api.read("GetSubscriptionAttributes", names, signal);
+      const backlog = await api.read("GetQueueAttributes", { queueName: title }, signal);
+      loaded = {
+        subscription: { ...attributes, subscriptionName: title },
+        backlog: { ...backlog, queueName: title },
+      };
+      rates.addSubscription(loaded.subscription);
+      await messages.load(loaded.backlog, signal);
+    },
+    draw() {
+      if (!loaded) return [heading({ kind, title }), loading];
+      const { subscription, backlog } = loaded;
+      return [
+        heading({ kind, title, actions: actions(context, subscription, backlog) }),
+        stats([
+          ["Backlog", count(subscription.msgCount)],
+          [
+            "Oldest message",
+            heldBy(backlog) > 0 ? span(api.now() / 1000 - backlog.minMsgTime) : none,
+          ],
+          ["Delivered", count(subscription.deliveredMsgNum)],
+          ["Dead letters", count(subscription.deadLetterMsgNum)],
+          ["Dropped", count(subscription.droppedMsgNum)],
+        ]),
+        delivery(subscription, api.now()),
+        trafficCharts(rates.points("subscription", title)),
+        messages.draw(backlog),
+      ];
+    },
+  };
+}

@@ -1,0 +1,157 @@
+// Actions on topics and subscriptions: create, edit and delete.
+
+import { command } from "./command.js";
+import { openAction } from "./dialog.js";
+import { counted } from "./format.js";
+import { hasRoutingKeys } from "./message_actions.js";
+import { splitSubscription, topicOf } from "./names.js";
+import { href, topicHref } from "./router.js";
+import { changedIn, fieldsOf, optionsOf, paramsOf, topicSettings } from "./settings.js";
+import { parseList } from "./values.js";
+
+/** @import { Context, Subscription, TopicDetails } from "./types.js" */
+
+/** @param {Context} context */
+export function createTopic(context) {
+  const choices = { 1: "Tags", 2: "Routing key" };
+  openAction(context, {
+    title: "Create topic",
+    confirm: "Create",
+    fields: [
+      {
+        name: "name",
+        label: "Name",
+        required: true,
+        hint: "Up to 256 letters, digits, hyphens and underscores",
+      },
+      {
+        name: "filterType",
+        label: "Filter by",
+        choices,
+        value: "1",
+        hint: "It cannot be changed later",
+      },
+      { name: "trace", label: "Trace messages", type: "checkbox" },
+    ],
+    command: ({ name, filterType, trace }) =>
+      command("topic create", [name || "TOPIC"], {
+        "--by-routing-key": filterType === "2",
+        "--trace": trace === "on" && trace,
+      }),
+    async run({ name, filterType, trace }) {
+      const params = { topicName: name, anyName: true, filterType, trace: trace === "on" };
+      await context.api.change("CreateTopic", params);
+      location.hash = topicHref(name);
+      return `Created ${name}.`;
+    },
+  });
+}
+
+/** @param {Context} context @param {TopicDetails} topic */
+export function editTopic(context, topic) {
+  const { topicName } = topic;
+  openAction(context, {
+    title: `Edit ${topicName}`,
+    confirm: "Save",
+    fields: fieldsOf(topicSettings, topic),
+    command: (values) =>
+      command("topic set", [topicName], optionsOf(changedIn(topicSettings, topic, values), values)),
+    async run(values) {
+      const changed = changedIn(topicSettings, topic, values);
+      if (changed.length === 0) return "Nothing was changed.";
+      await context.api.change("SetTopicAttributes", { topicName, ...paramsOf(changed, values) });
+      return `Saved ${topicName}.`;
+    },
+  });
+}
+
+/** @param {Context} context @param {TopicDetails} topic */
+export function deleteTopic(context, { topicName }) {
+  openAction(context, {
+    title: `Delete ${topicName}?`,
+    confirm: "Delete",
+    isDestructive: true,
+    text: "A topic can be deleted once it has no subscriptions. Publishing to it then fails.",
+    command: () => command("topic delete", [topicName]),
+    async run() {
+      await context.api.change("DeleteTopic", { topicName });
+      location.hash = href("/");
+      return `Deleted ${topicName}.`;
+    },
+  });
+}
+
+/**
+ * Reads a target as `cmq subscribe --to` does.
+ * @param {string} to
+ */
+function targetParams(to) {
+  if (!to) return { protocol: "pull" };
+  if (/^https?:\/\//i.test(to)) return { protocol: "http", endpoint: to };
+  const [, protocol, endpoint] = /^(queue|function):(.+)$/s.exec(to) ?? [];
+  if (protocol) return { protocol, endpoint };
+  throw new Error("Deliver to: write queue:NAME, https://HOST/PATH or function:URL.");
+}
+
+/** @param {Context} context @param {TopicDetails} topic */
+export function subscribe(context, topic) {
+  const { topicName } = topic;
+  const filter = hasRoutingKeys(topic)
+    ? {
+        label: "Binding keys",
+        value: "#",
+        hint: "Separated by commas; * matches one word, # any number",
+      }
+    : { label: "Tags", hint: "Separated by commas; empty for every message" };
+  const [option, parameter] = hasRoutingKeys(topic)
+    ? ["--binding-key", "bindingKey"]
+    : ["--tag", "filterTag"];
+  openAction(context, {
+    title: `Subscribe to ${topicName}`,
+    confirm: "Subscribe",
+    fields: [
+      {
+        name: "name",
+        label: "Name",
+        required: true,
+        hint: "A letter, then letters, digits, hyphens and underscores",
+      },
+      {
+        name: "to",
+        label: "Deliver to",
+        hint: "queue:NAME, https://HOST/PATH or function:URL; empty if a consumer receives from it",
+      },
+      { name: "filter", ...filter },
+    ],
+    command: ({ name, to, filter }) =>
+      command("subscribe", [topicName, name || "NAME"], {
+        "--to": to || undefined,
+        [option]: parseList(filter),
+      }),
+    async run({ name, to, filter }) {
+      const params = { topicName, subscriptionName: name, [parameter]: parseList(filter) };
+      await context.api.change("Subscribe", { ...params, ...targetParams(to) });
+      return `Subscribed ${topicName}.${name}.`;
+    },
+  });
+}
+
+/** @param {Context} context @param {Subscription} subscription */
+export function unsubscribe(context, { subscriptionName: name, msgCount }) {
+  const topicName = topicOf(name);
+  openAction(context, {
+    title: `Delete ${name}?`,
+    confirm: "Delete",
+    isDestructive: true,
+    text: `The subscription is deleted with its backlog of ${counted(msgCount, "message")}. This cannot be undone.`,
+    command: () => command("subscription delete", [name], { "--yes": true }),
+    async run() {
+      await context.api.change("Unsubscribe", {
+        topicName,
+        subscriptionName: splitSubscription(name)?.name,
+      });
+      location.hash = topicHref(topicName);
+      return `Deleted ${name}.`;
+    },
+  });
+}

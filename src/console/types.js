@@ -1,0 +1,211 @@
+// The shapes of the API's answers (man/api.md), and of a view. This module has no code.
+
+/** @import { Api } from "./api.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { Rates } from "./rates.js" */
+/** @import { Rights } from "./rights.js" */
+
+/** @typedef {number | string} Wide An integer that is text if a double cannot hold it. */
+
+/**
+ * @typedef {object} Context What every view and action works with.
+ * @property {Api} api
+ * @property {Rights} rights
+ * @property {Rates} rates
+ * @property {() => void} redraw Draws the page from what has been loaded.
+ * @property {() => void} refresh Loads the view's data now.
+ */
+
+/**
+ * @typedef {object} View
+ * @property {string} title
+ * @property {(signal: AbortSignal) => Promise<void>} load Is called for every refresh.
+ * @property {() => Child} draw
+ * @property {string[]} [loadsOn] The parameters of the URL on which `load` depends.
+ * @property {() => void} [invalidate] Makes the next `load` repeat what it otherwise skips.
+ */
+
+/**
+ * @typedef {object} Queue
+ * @property {string} queueId
+ * @property {string} queueName
+ * @property {number} activeMsgNum
+ * @property {number} inactiveMsgNum
+ * @property {number} delayMsgNum
+ * @property {number} minMsgTime
+ * @property {number} [sentMsgNum]
+ * @property {number} [waitingReceives]
+ * @property {boolean} [takesDeadLetters]
+ * @property {string} [deadLetterQueueName]
+ */
+
+/**
+ * @typedef {object} QueueExtras
+ * @property {number} rewindMsgNum
+ * @property {number} rewindSeconds
+ * @property {number} [undecidedMsgNum]
+ * @property {number} [retryMsgNum]
+ * @property {boolean} fifo
+ * @property {boolean} trace
+ * @property {boolean} [priorities]
+ * @property {boolean} [fair]
+ * @property {{deadLetterQueueName: string}} [deadLetterPolicy]
+ * @property {{queueName: string}[]} [deadLetterSource]
+ */
+
+/** @typedef {Queue & QueueExtras} QueueDetails */
+
+/**
+ * @typedef {object} Topic
+ * @property {string} topicId
+ * @property {string} topicName
+ * @property {number} [sentMsgNum]
+ * @property {number} [subscriptionCount]
+ */
+
+/** @typedef {Topic & {filterType: number, trace: boolean}} TopicDetails */
+
+/**
+ * @typedef {object} Subscription
+ * @property {string} subscriptionId
+ * @property {string} subscriptionName In this console always TOPIC.NAME.
+ * @property {"pull" | "queue" | "http" | "function" | "cmq"} protocol
+ * @property {string} endpoint
+ * @property {number} msgCount
+ * @property {number} deliveredMsgNum
+ * @property {number} deadLetterMsgNum
+ * @property {number} droppedMsgNum
+ * @property {string} [failure]
+ * @property {number} [failingSince]
+ * @property {number} [nextAttemptTime]
+ * @property {string[]} [filterTag]
+ * @property {string[]} [bindingKey]
+ * @property {boolean} [hasFilterPolicy] In lists.
+ * @property {string} [filterPolicy]
+ * @property {string} [deadLetterQueueName]
+ * @property {string} [snsConfirmation]
+ */
+
+/**
+ * @typedef {object} Message
+ * @property {string} msgId
+ * @property {number} sequence
+ * @property {string} phase
+ * @property {string} msgBody
+ * @property {string} [msgBodyBase64]
+ * @property {number} enqueueTime
+ * @property {number} dequeueCount
+ * @property {number} [visibleTime]
+ * @property {number} [rewindableUntil]
+ * @property {string} [routingKey]
+ * @property {string[]} [msgTag]
+ * @property {string} [msgGroup]
+ * @property {number} [msgPriority]
+ * @property {Record<string, string>} [msgAttributes]
+ * @property {string} [originalQueueName]
+ * @property {number} [originalDequeueCount]
+ * @property {string} [deadLetterReason]
+ */
+
+/** @typedef {{msgInfoList: Message[], nextSequence?: number}} MessagePage */
+
+/**
+ * @typedef {object} TraceEvent
+ * @property {number} time In milliseconds.
+ * @property {string} event
+ * @property {string} queueName
+ * @property {string} clientIp
+ * @property {string} secretId
+ * @property {string} detail
+ */
+
+/**
+ * @typedef {object} ClusterNode
+ * @property {string} id
+ * @property {number} number
+ * @property {string} [name]
+ * @property {string} endpoint
+ * @property {string} zone
+ * @property {"leader" | "voter" | "learner" | "spare"} role
+ * @property {"up" | "down" | "catching up"} state
+ * @property {number} lag
+ * @property {boolean} in_sync
+ * @property {string} progress
+ * @property {string} digest
+ * @property {number} [shard]
+ * @property {string} [duty]
+ * @property {number} [disk_free_bytes]
+ * @property {boolean} [disk_low]
+ * @property {number} [certificate_expires]
+ */
+
+/**
+ * @typedef {object} Shard
+ * @property {number} id
+ * @property {string} stage
+ * @property {number} parent
+ * @property {string} leader "0" if there is none.
+ * @property {number} copies_in_sync
+ * @property {number} queues
+ * @property {number} messages
+ * @property {number} stored_bytes
+ * @property {number} outbox_messages
+ * @property {number} busy_percent
+ * @property {number} disk_percent
+ * @property {string} split
+ * @property {boolean} recovering
+ */
+
+/**
+ * @typedef {object} Cluster
+ * @property {ClusterNode[]} nodes
+ * @property {{id: number, leader: string, term: number}[]} groups
+ * @property {number} format_version
+ * @property {Shard[]} [shards]
+ * @property {{replicas: number}} [settings]
+ */
+
+/**
+ * @typedef {object} Key
+ * @property {string} keyId
+ * @property {string} namespaceName
+ * @property {string} description
+ * @property {boolean} enabled
+ * @property {string} role
+ * @property {string[]} allow
+ * @property {string} parentKeyId
+ * @property {boolean} console
+ * @property {number} [expireTimeMs]
+ * @property {number} [lastUseTimeMs]
+ */
+
+/**
+ * @typedef {object} Namespace
+ * @property {string} namespaceName
+ * @property {string} namespaceId
+ * @property {number} queueNum
+ * @property {number} topicNum
+ * @property {number} keyNum
+ * @property {number} storedBytes
+ * @property {Wide} [maxQueues]
+ * @property {Wide} [maxTopics]
+ * @property {Wide} [maxKeys]
+ * @property {Wide} [maxBytes]
+ * @property {Wide} [messagesPerSecond]
+ * @property {Wide} [controlPerSecond]
+ * @property {string[]} [shardList]
+ */
+
+/**
+ * @typedef {object} AuditRecord
+ * @property {Wide} number
+ * @property {number} timeMs
+ * @property {string} namespaceName
+ * @property {string} keyId
+ * @property {string} client
+ * @property {string} actionName
+ * @property {string} target
+ * @property {string} detail
+ */
+
+export {};
