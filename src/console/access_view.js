@@ -26,7 +26,10 @@ import {
 /** @import { Column } from "./table.js" */
 /** @import { AuditRecord, Context, Key, Namespace, View, Wide } from "./types.js" */
 
-/** @typedef {(context: Context, signal: AbortSignal) => Promise<() => Child>} Section Loads, and returns how to draw. */
+/**
+ * A section loads its data, and returns the function that draws it.
+ * @typedef {(context: Context, signal: AbortSignal) => Promise<() => Child>} Section
+ */
 
 const pageSize = 50;
 const typingPauseMs = 200;

@@ -47,6 +47,7 @@ function nodeFindings(node, now) {
   const name = nodeName(node);
   const isReplica = (node.duty ?? "replica") === "replica";
   const expires = (node.certificate_expires || Infinity) * 1000;
+  const verb = expires < now ? "expired" : "expires";
   const findings = [
     node.state === "down" &&
       (isReplica
@@ -79,7 +80,7 @@ function nodeFindings(node, now) {
       aboutCluster(
         "Certificate",
         expires < now ? "bad" : "warning",
-        `A certificate of ${name} ${expires < now ? "expired" : "expires"} ${relative(expires, now)}`,
+        `A certificate of ${name} ${verb} ${relative(expires, now)}`,
         "Run cmq doctor.",
       ),
   ];
@@ -168,7 +169,7 @@ export function messageFindings({ queues, subscriptions }, now) {
           kind: "No consumer",
           tone: "warning",
           text: `Nobody receives from ${name}`,
-          detail: `${counted(activeMsgNum, "message")} ready, the oldest ${span(ageOf(minMsgTime))} old.`,
+          detail: `${count(activeMsgNum)} ready, the oldest ${span(ageOf(minMsgTime))} old.`,
           href: queueHref(name),
         }),
     ),

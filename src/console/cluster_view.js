@@ -254,7 +254,7 @@ export function clusterView({ api, rights }) {
         ];
       if (!cluster) return [head, loading];
       const advice =
-        "Three nodes survive the loss of one. To add one, create a token and pass it to cmq cluster join:";
+        "Three nodes survive the loss of one. A new node needs a token for cmq cluster join:";
       return [
         head,
         attentionCard(clusterFindings(cluster, api.now())),

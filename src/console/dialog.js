@@ -8,7 +8,7 @@ import { button, commandLine } from "./widgets.js";
 /** @import { Child } from "./dom.js" */
 /** @import { Context } from "./types.js" */
 
-/** @typedef {Record<string, string>} Values By the name of the field. A checkbox is "on" or "off". */
+/** @typedef {Record<string, string>} Values By field name. A checkbox is "on" or "off". */
 
 /**
  * @typedef {object} Field
@@ -18,6 +18,7 @@ import { button, commandLine } from "./widgets.js";
  * @property {Record<string, string>} [choices] Labels by value; makes the field a list.
  * @property {string} [value] The initial one.
  * @property {string} [hint]
+ * @property {string} [parameter] Its name in the API, which errors replace with the label.
  * @property {number} [rows]
  * @property {boolean} [required]
  * @property {boolean} [isHalf] Whether it shares its line with another field.
@@ -131,7 +132,10 @@ class ActionDialog {
       this.#element.close();
       notify(notice);
     } catch (error) {
-      this.#error = explain(error);
+      this.#error = explain(error).replace(/\w+/g, (word) => {
+        const field = this.#fields.find(({ parameter }) => parameter === word);
+        return field ? `“${field.label}”` : word;
+      });
       if (this.#closed.signal.aborted) notify(this.#error);
     }
     this.#isRunning = false;

@@ -37,10 +37,23 @@ const sentences = {
   10680: "That time is in the future, or further back than the queue can be rewound",
   10681: "The queue does not have a message with this id",
   10691: "A routing or binding key has up to 15 dots",
+  10692: "The delay must be shorter than the queue's retention, and at most 365 days",
   10710: "This topic filters by routing key, so a binding key is required",
   10720: "A message has up to five tags",
   10730: "No subscription matches the message, so nothing was stored",
 };
+
+/**
+ * @param {number} number
+ * @param {string} text The broker's, which may end in a colon and details.
+ */
+function sentenceFor(number, text) {
+  const isOtherMeaning = number === 10680 && !text.includes("rewind");
+  if (number in sentences && !isOtherMeaning) return sentences[number] + (/: .*/s.exec(text) ?? "");
+  return text
+    .replace(/^request parameters error: /, "bad request: ")
+    .replace(/^parameter (\w+) value or length is out of range/, "the value of $1 is out of range");
+}
 
 export class ApiError extends Error {
   /**
@@ -50,9 +63,7 @@ export class ApiError extends Error {
   constructor(code, text) {
     const [, digits, rest = text] = /^\((\d+)\)(.*)$/s.exec(text) ?? [];
     const number = Number(digits ?? 0);
-    const detail = /: .*/s.exec(rest)?.[0] ?? "";
-    const isShared = number === 10680 && !rest.includes("rewind"); // The number has two meanings.
-    const sentence = number in sentences && !isShared ? sentences[number] + detail : rest;
+    const sentence = sentenceFor(number, rest);
     super(
       `${sentence.charAt(0).toUpperCase()}${sentence.slice(1)}${number ? ` (${number})` : ""}.`,
     );

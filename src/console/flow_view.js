@@ -31,7 +31,8 @@ function arrowShape({ arrow, places }) {
     const from = places[at];
     const [start, end] = [leftOf(from) + boxWidth, leftOf(to) - (to.box ? 7 : 0)];
     const bend = (start + end) / 2;
-    return `${at === 0 ? "M" : "L"}${start},${from.y} C${bend},${from.y} ${bend},${to.y} ${end},${to.y}`;
+    const curve = `C${bend},${from.y} ${bend},${to.y} ${end},${to.y}`;
+    return `${at === 0 ? "M" : "L"}${start},${from.y} ${curve}`;
   });
   const last = places[places.length - 1];
   const classes = [arrow.isDeadLetter && "dead", arrow.rate && "busy"].filter(Boolean).join(" ");
@@ -66,12 +67,10 @@ function arrowLabel({ arrow, places: [from, to] }) {
  * @param {Box} box
  */
 function description({ kind, name, label, note, outgoing }) {
-  const arrows = outgoing
-    .slice(0, boxesMax)
-    .map(
-      (arrow) =>
-        `${arrow.isDeadLetter ? "dead letters " : ""}to ${arrow.to.label}${arrow.rate === undefined ? "" : ` at ${rate(arrow.rate)}`}`,
-    );
+  const arrows = outgoing.slice(0, boxesMax).map((arrow) => {
+    const speed = arrow.rate === undefined ? "" : ` at ${rate(arrow.rate)}`;
+    return `${arrow.isDeadLetter ? "dead letters " : ""}to ${arrow.to.label}${speed}`;
+  });
   return [kind === "endpoint" ? label : name, note, ...arrows].join(", ");
 }
 
@@ -184,12 +183,13 @@ function content(boxes) {
   const rest = unlinkedCard(boxes.filter((box) => !isLinked(box)));
   if (linked.length > boxesMax) {
     const center = linked.find((box) => box.tone === "bad") ?? linked[0];
-    const note = `${count(linked.length)} are too many for one diagram. Type a name to see what is around it.`;
+    const note = `${count(linked.length)} are too many for one diagram. Type another name.`;
     return [neighborhoodCard(boxes, [center], note), rest];
   }
   const advice = "Subscriptions and dead-letter queues appear here as arrows:";
   const example =
-    "cmq subscribe TOPIC NAME --to queue:QUEUE\ncmq queue set QUEUE --dead-letter FAILED --max-receives 5";
+    "cmq subscribe TOPIC NAME --to queue:QUEUE\n" +
+    "cmq queue set QUEUE --dead-letter FAILED --max-receives 5";
   if (linked.length === 0)
     return [h("div.card", empty("Nothing is linked yet", advice, example)), rest];
   return [

@@ -16,13 +16,14 @@ const pagesMax = 10;
 export const listedMax = pageSize * pagesMax;
 
 /**
+ * @template Item
  * @param {Context} context
- * @param {string} action
- * @param {Params} params
- * @param {string} member The list in the answer.
+ * @param {{action: string, member: string, params: Params}} request `member` holds the list.
+ * @param {(item: Item) => void} record Gets each item as it arrives, so that its rate is exact.
  * @param {AbortSignal} signal
  */
-async function list({ api }, action, params, member, signal) {
+async function list({ api }, { action, member, params }, record, signal) {
+  /** @type {Item[]} */
   const items = [];
   for (let pages = 0; pages < pagesMax; pages++) {
     const page = await api.read(
@@ -30,12 +31,17 @@ async function list({ api }, action, params, member, signal) {
       { ...params, offset: items.length, limit: pageSize },
       signal,
     );
+    page[member].forEach(record);
     items.push(...page[member]);
     if (items.length >= page.totalCount || page[member].length === 0)
       return { items, isPartial: false };
   }
   return { items, isPartial: true };
 }
+
+const queueList = { action: "ListQueue", member: "queueList" };
+const topicList = { action: "ListTopic", member: "topicList" };
+const subscriptionList = { action: "ListSubscriptionByTopic", member: "subscriptionList" };
 
 /**
  * @param {Context} context
@@ -45,14 +51,12 @@ async function list({ api }, action, params, member, signal) {
  */
 export async function loadInventory(context, signal, searchWord) {
   const { rates } = context;
-  const counts = { withCounts: true, searchWord };
-  const queues = await list(context, "ListQueue", counts, "queueList", signal);
-  for (const queue of queues.items) rates.addQueue(queue);
+  const params = { withCounts: true, searchWord };
+  const queues = await list(context, { ...queueList, params }, rates.addQueue.bind(rates), signal);
   rates.addTotal(queues.items);
-  const topics = await list(context, "ListTopic", counts, "topicList", signal);
-  for (const topic of topics.items) rates.addTopic(topic);
-  const subscriptions = await listSubscriptions(context, { allTopics: true, searchWord }, signal);
-  for (const subscription of subscriptions.items) rates.addSubscription(subscription);
+  const topics = await list(context, { ...topicList, params }, rates.addTopic.bind(rates), signal);
+  const ofAll = { ...subscriptionList, params: { allTopics: true, searchWord } };
+  const subscriptions = await list(context, ofAll, rates.addSubscription.bind(rates), signal);
   return {
     queues: queues.items,
     topics: topics.items,
@@ -66,17 +70,12 @@ export async function loadInventory(context, signal, searchWord) {
  * @param {Context} context
  * @param {string} topicName
  * @param {AbortSignal} signal
- * @returns {Promise<Subscription[]>}
  */
 export async function loadSubscriptions(context, topicName, signal) {
-  const { items } = await listSubscriptions(context, { topicName }, signal);
-  for (const subscription of items) {
+  const record = (/** @type {Subscription} */ subscription) => {
     subscription.subscriptionName = `${topicName}.${subscription.subscriptionName}`;
     context.rates.addSubscription(subscription);
-  }
-  return items;
+  };
+  const request = { ...subscriptionList, params: { topicName } };
+  return (await list(context, request, record, signal)).items;
 }
-
-/** @param {Context} context @param {Params} params @param {AbortSignal} signal */
-const listSubscriptions = (context, params, signal) =>
-  list(context, "ListSubscriptionByTopic", params, "subscriptionList", signal);

@@ -14,6 +14,7 @@ import { link } from "./widgets.js";
 /** @typedef {{movedMsgNum: number, skippedMsgNum: number, fullQueueName?: string}} Moved */
 
 const redriveBatch = 1000;
+const redriveEffect = "Each dead letter returns to the end of the queue that it came from.";
 
 /** @type {Field} */
 const bodyField = { name: "body", label: "Body", type: "lines", rows: 6, required: true };
@@ -27,10 +28,17 @@ const attributesField = {
 };
 /** @type {Field[]} */
 const orderFields = [
-  { name: "group", label: "Group", isHalf: true, hint: "For FIFO and fair queues" },
+  {
+    name: "group",
+    label: "Group",
+    parameter: "msgGroup",
+    isHalf: true,
+    hint: "For FIFO and fair queues",
+  },
   {
     name: "dedupId",
     label: "Deduplication id",
+    parameter: "dedupId",
     isHalf: true,
     hint: "Stored once within 5 minutes",
   },
@@ -99,6 +107,7 @@ export function sendMessage(context, { queueName, fifo, priorities }) {
       Boolean(priorities) && {
         name: "priority",
         label: "Priority",
+        parameter: "msgPriority",
         isHalf: true,
         hint: "0 to 9; the highest goes first",
       },
@@ -129,8 +138,13 @@ export const routeOptions = (topic, route) =>
 export function publishMessage(context, topic, route) {
   const { topicName } = topic;
   const routeField = hasRoutingKeys(topic)
-    ? { label: "Routing key", hint: "Words separated by dots", required: true }
-    : { label: "Tags", hint: "Up to five, separated by commas" };
+    ? {
+        label: "Routing key",
+        parameter: "routingKey",
+        hint: "Words separated by dots",
+        required: true,
+      }
+    : { label: "Tags", parameter: "msgTag", hint: "Up to five, separated by commas" };
   openAction(context, {
     title: `Publish to ${topicName}`,
     confirm: "Publish",
@@ -182,7 +196,8 @@ export function deleteMessages(context, queue, messages, done) {
         selection(queue, messages),
       );
       done();
-      return `Deleted ${counted(deletedMsgNum, "message")}.${goneRemark(messages.length - deletedMsgNum)}`;
+      const gone = messages.length - deletedMsgNum;
+      return `Deleted ${counted(deletedMsgNum, "message")}.${goneRemark(gone)}`;
     },
   });
 }
@@ -208,7 +223,7 @@ export function redriveMessages(context, queue, messages, done) {
   openAction(context, {
     title: `Redrive ${counted(messages.length, "message")}?`,
     confirm: "Redrive",
-    text: "Each dead letter returns to the end of the queue that it came from, with its receive count reset.",
+    text: redriveEffect,
     command: () => command("queue redrive", [queue], { "--id": idsOf(messages) }),
     async run() {
       /** @type {Moved} */
@@ -226,7 +241,7 @@ export function redriveAll(context, { queueName, activeMsgNum: total }) {
   openAction(context, {
     title: `Redrive all of ${queueName}?`,
     confirm: "Redrive",
-    text: `It has ${counted(total, "ready message")}. Each dead letter returns to the end of the queue that it came from. Messages that were sent here directly stay.`,
+    text: `It has ${counted(total, "ready message")}. ${redriveEffect} Other messages stay.`,
     command: () => command("queue redrive", [queueName]),
     async run(_, { signal, report }) {
       /** @type {Moved} */

@@ -187,8 +187,7 @@ export function messageView(context, id) {
     draw() {
       const head = heading({ title, actions: idForm(id) });
       if (!isMessageId(id)) {
-        const advice =
-          "Enter the id that a send returned, or follow an id on the page of a queue. In a terminal:";
+        const advice = "Enter its id above, or follow one on the page of a queue. In a terminal:";
         return [
           head,
           h(

@@ -184,8 +184,8 @@ export function overviewView(context) {
       // This comes first, as it explains why the lists fail when a shard is down.
       if (rights.isOperator) {
         cluster = await api.read("DescribeCluster", { withHealth: true }, signal).catch((error) => {
-          if (error instanceof ApiError && error.number === 11000) return undefined; // It has no cluster.
-          throw error;
+          const hasNoCluster = error instanceof ApiError && error.number === 11000;
+          if (!hasNoCluster) throw error;
         });
       }
       inventory = await loadInventory(

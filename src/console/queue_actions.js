@@ -176,7 +176,9 @@ export function rewindQueue(context, queue) {
   openAction(context, {
     title: `Rewind ${queueName}`,
     confirm: "Rewind",
-    text: `Deleted messages that were sent since then become ready again, and consumers receive them once more. This queue can go back ${span(rewindSeconds)}.`,
+    text:
+      `Deleted messages that were sent since then become ready again, and consumers ` +
+      `receive them once more. This queue can go back ${span(rewindSeconds)}.`,
     fields: [
       {
         name: "to",

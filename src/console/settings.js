@@ -13,6 +13,7 @@ import { formatDuration, formatSize, parseDuration, parseSize, parseWhole } from
  * @property {string} option Of the command; also the name of the field.
  * @property {string} label
  * @property {string} [hint]
+ * @property {string} [parameter] Its name in the API.
  * @property {boolean} [isSwitch]
  * @property {(attributes: Attributes) => string} read Returns "" for none.
  * @property {(text: string) => Params} parse
@@ -54,7 +55,8 @@ const or = (unit, word, special) => ({
  */
 function numeric(name, option, label, unit, hint) {
   const read = (/** @type {Attributes} */ attributes) => unit.format(attributes[name]);
-  return { option, label, hint, read, parse: (text) => ({ [name]: unit.parse(text, label) }) };
+  const parse = (/** @type {string} */ text) => ({ [name]: unit.parse(text, label) });
+  return { option, label, hint, parameter: name, read, parse };
 }
 
 /**
@@ -72,6 +74,7 @@ function onOff(name, option, label) {
 const retryDelay = {
   option: "--retry-delay",
   label: "Retry delay",
+  parameter: "retryDelaySeconds",
   hint: "Such as 1s..10m; empty for none",
   read({ retryDelaySeconds: least, maxRetryDelaySeconds: most }) {
     return least ? `${formatDuration(least)}..${formatDuration(Math.max(least, most))}` : "";
@@ -89,6 +92,7 @@ const retryDelay = {
 export const deadLetterQueue = {
   option: "--dead-letter",
   label: "Dead-letter queue",
+  parameter: "deadLetterQueueName",
   hint: "Empty for none",
   read: (attributes) => attributes.deadLetterPolicy?.deadLetterQueueName ?? "",
   parse: (text) => ({ deadLetterQueueName: text || undefined }),
@@ -179,6 +183,7 @@ export function fieldsOf(settings, attributes) {
     name: setting.option,
     label: setting.label,
     hint: setting.hint,
+    parameter: setting.parameter,
     type: setting.isSwitch ? "checkbox" : "text",
     value: setting.read(attributes),
     isHalf: setting !== deadLetterQueue,

@@ -33,7 +33,8 @@ export function showNeedsHttps(root) {
     "Use HTTPS",
     h(
       "p",
-      "The console signs its requests with WebCrypto, which this browser offers only over HTTPS or at localhost.",
+      "The console signs its requests with WebCrypto, " +
+        "which this browser offers only over HTTPS or at localhost.",
     ),
     h("p", "Open the broker's HTTPS address instead. This command does that for you:"),
     commandLine("cmq console"),

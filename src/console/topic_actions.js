@@ -143,7 +143,7 @@ export function unsubscribe(context, { subscriptionName: name, msgCount }) {
     title: `Delete ${name}?`,
     confirm: "Delete",
     isDestructive: true,
-    text: `The subscription is deleted with its backlog of ${counted(msgCount, "message")}. This cannot be undone.`,
+    text: `This also deletes its backlog of ${counted(msgCount, "message")}, and cannot be undone.`,
     command: () => command("subscription delete", [name], { "--yes": true }),
     async run() {
       await context.api.change("Unsubscribe", {

@@ -33,6 +33,13 @@ import {
 
 /** @import { Context, Subscription, TopicDetails, View } from "./types.js" */
 
+/**
+ * @typedef {object} Loaded
+ * @property {TopicDetails} topic
+ * @property {Subscription[]} subscriptions
+ * @property {string[] | string} receivers
+ */
+
 const trialParams = ["try", "attributes", "body"];
 const typingPauseMs = 200;
 const receiversShownMax = 50;
@@ -181,7 +188,7 @@ function subscriptionCard(context, topic, subscriptions) {
 /** @param {Context} context @param {string} topicName @returns {View} */
 export function topicView(context, topicName) {
   const { api, rates } = context;
-  /** @type {{topic: TopicDetails, subscriptions: Subscription[], receivers: string[] | string} | undefined} */
+  /** @type {Loaded | undefined} */
   let loaded;
   return {
     title: topicName,
