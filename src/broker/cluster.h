@@ -17,6 +17,8 @@
 namespace cmq::broker {
 
 struct DescribeCluster {};
+/// The same, with the NodeHealth of each node that answers.
+struct SurveyCluster {};
 /// Makes a token that admits one new node (auth/join_token.h).
 struct CreateJoinToken {
     std::chrono::seconds lifetime{3600};  // 60 to 86400
@@ -99,6 +101,14 @@ struct ShardSummary {
     bool is_recovering = false;
 };
 
+/// What only the node itself knows (node/health_survey.h).
+struct NodeHealth {
+    std::uint64_t disk_free_bytes = 0;
+    std::uint64_t disk_reserve_bytes = 0;
+    bool is_disk_low = false;                    // sends are refused
+    std::optional<Stamp> certificate_expires{};  // the first of its certificates to do so
+};
+
 struct NodeView {
     NodeId id;
     std::string address;   // of its listener for other nodes
@@ -115,6 +125,7 @@ struct NodeView {
     std::string name{};           // as in NodeEntry
     ShardId shard = first_shard;  // 0: a spare
     Duty duty = Duty::replica;
+    std::optional<NodeHealth> health{};  // filled in by the node that the client asked
 };
 struct ClusterView {
     std::vector<NodeView> nodes;  // by id

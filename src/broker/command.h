@@ -771,10 +771,17 @@ struct Describe {
     std::uint64_t offset = 0;
     std::uint64_t limit = 20;  // at most a page
 };
+/// Ours: the subscriptions that would get a message if it were published now. Nodes forward it once
+/// `shard_format` is in force.
+struct MatchSubscriptions {
+    std::string_view topic;
+    Properties properties{};
+    std::string_view body{};  // for filter policies; may be empty
+};
 using Question =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox>;
+                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions>;
 
 struct Query {
     Namespace space;

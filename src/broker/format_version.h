@@ -35,7 +35,8 @@
 //         the copies of a published message are numbered, and ids have a salt; sizes of SQS
 //     14  tenant_format: namespaces, keys, quotas and the audit log; sealed secrets and their
 //         rotation; the sizes of stored messages
-//     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h)
+//     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h);
+//         topics count what is published
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

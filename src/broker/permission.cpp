@@ -40,6 +40,7 @@ Demand demand_for(const Describe& page) { return inspect_if_named(page.topic); }
 Demand demand_for(const GetQueue& get) { return {Verb::inspect, get.queue}; }
 Demand demand_for(const GetTopic& get) { return {Verb::inspect, get.topic}; }
 Demand demand_for(const GetSubscription& get) { return {Verb::inspect, get.topic}; }
+Demand demand_for(const MatchSubscriptions& match) { return {Verb::inspect, match.topic}; }
 Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; }
 Demand demand_for(const Peek& look) { return {Verb::receive, look.queue}; }
 Demand demand_for(const FindMessages& find) { return {Verb::receive, find.queue}; }

@@ -248,6 +248,7 @@ struct QueueView {
     std::uint64_t undecided = 0;  // messages that wait for the end of their transactions
     /// Those of `delayed` that wait for a retry. Nothing: a leader of an earlier release answered.
     std::optional<std::uint64_t> retrying{};
+    std::optional<std::uint64_t> sent{};  // as in QueueCounts; nothing: likewise
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging
@@ -259,10 +260,12 @@ struct QueueCounts {
     std::string name;
     std::uint64_t ready = 0, in_flight = 0, delayed = 0;
     Stamp oldest;              // as in QueueView
-    std::uint64_t sent = 0;    // messages that ever came into it
+    std::uint64_t sent = 0;    // messages that ever came into it, or were published to it
     std::uint64_t parked = 0;  // receives that wait for a message; the engine fills it in
     bool takes_dead_letters = false;
     Stamp created, modified;
+    std::string dead_letters{};       // the queue that gets them; empty: none
+    std::uint64_t subscriptions = 0;  // of a topic
 };
 struct QueuesCounted {
     std::uint64_t total = 0;  // before paging
@@ -312,6 +315,12 @@ struct SubscriptionCounts {
     std::uint64_t waiting = 0, delivered = 0, dead_lettered = 0, dropped = 0;
     std::string failure{};
 };
+/// Which messages a subscription gets, and where its dead letters go; a part of SubscriptionView.
+struct SubscriptionRoute {
+    std::vector<std::string> tags{}, bindings{};
+    bool has_policy = false;
+    std::string dead_letters{};
+};
 
 /// What a pusher must know of a subscription.
 struct PushTarget {
@@ -338,6 +347,7 @@ struct SubscriptionList {
         Protocol protocol = Protocol::pull;
         std::string address;
         std::optional<SubscriptionCounts> counts{};  // nothing: from a leader of an older release
+        std::optional<SubscriptionRoute> route{};    // likewise
     };
     std::vector<Item> subscriptions;
 };

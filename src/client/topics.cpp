@@ -1,5 +1,7 @@
 #include "client/topics.h"
 
+#include <array>
+
 #include "broker/attributes.h"
 #include "broker/limits.h"
 #include "client/answer.h"
@@ -167,6 +169,16 @@ Result<std::vector<SubscriptionName>> Topics::subscriptions(std::string_view top
         return decode_subscriptions(
             CMQ_TRY(session_.call("ListSubscriptionByTopic", parameters, Repeat::elsewhere)));
     });
+}
+
+Result<std::vector<SubscriptionName>> Topics::matching(std::string_view topic,
+                                                       const SendOptions& options,
+                                                       const std::string& body) {
+    const std::array bodies{body.empty() ? std::string(" ") : body};  // a publish needs one
+    const auto call = CMQ_TRY(publishing(topic, bodies, options));
+    const auto answer =
+        CMQ_TRY(session_.call("MatchSubscriptions", call.parameters, Repeat::elsewhere));
+    return CMQ_TRY(decode_subscriptions(answer)).subscriptions;
 }
 
 Result<std::vector<SubscriptionName>> Topics::all_subscriptions(std::string_view search) {

@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "broker/command.h"
+#include "client/calls.h"
 #include "client/messages.h"
 
 namespace cmq::client {
@@ -61,6 +62,11 @@ public:
     /// Those of all topics whose full name contains `search`; each is named "topic.name".
     /// errors  invalid: the broker is of an older release.
     Result<std::vector<SubscriptionName>> all_subscriptions(std::string_view search);
+    /// Those that would get a message with the tags, routing key and attributes of `options`.
+    /// `body` may be empty. errors  invalid: as for a publish.
+    Result<std::vector<SubscriptionName>> matching(std::string_view topic,
+                                                   const SendOptions& options,
+                                                   const std::string& body);
 
 private:
     Session& session_;

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "cluster/legacy/old_leader.h"
+#include "node/health_survey.h"
 #include "node/node_parts.h"
 #include "protocol/error_codes.h"
 
@@ -53,10 +54,32 @@ void Node::Parts::on_own(const server::OwnCall& call, const engine::Continuation
     if (const auto* wish = std::get_if<broker::CreateJoinToken>(&call))
         return make_token(*wish, done);
     if (std::holds_alternative<broker::DescribeCluster>(call)) return chores.sharding->survey(done);
+    if (std::holds_alternative<broker::SurveyCluster>(call)) return survey_cluster(done);
     if (const auto* wish = std::get_if<broker::RotateSecrets>(&call))
         return chores.rotation->ask(*wish, done);
     router->ask(std::make_shared<cluster::OwnErrand>(
         clock.steady(), cluster::Call{std::get<broker::QueryTrack>(call)}, done));
+}
+
+broker::NodeHealth Node::Parts::health() const {
+    const auto figures = engine->figures();
+    broker::NodeHealth own{figures.free_bytes, figures.reserve_bytes, figures.group.disk_low};
+    for (const auto& [name, expires] : certificate_ends())
+        own.certificate_expires = std::min(own.certificate_expires.value_or(expires), expires);
+    return own;
+}
+
+void Node::Parts::survey_cluster(const engine::Continuation& done) {
+    const auto described = [this, done](const broker::Answer& answer) {
+        if (!answer.outcome) return done(answer);
+        constexpr std::chrono::seconds health_timeout{1};
+        survey_health(std::get<broker::ClusterView>(*answer.outcome), health(),
+                      neighbours ? &neighbours->links() : nullptr, clock.steady() + health_timeout,
+                      done);
+    };
+    if (chores.lacks_first_shard()) return chores.sharding->survey(described);
+    const cluster::Call describe{engine::ClusterRequest{broker::DescribeCluster{}}};
+    router->ask(std::make_shared<cluster::OwnErrand>(clock.steady(), describe, described));
 }
 
 Result<cluster::ClusterSecrets> Node::Parts::household() {

@@ -84,6 +84,8 @@ struct Node::Parts {
     void tell_where_we_are();
     cluster::Router::Options router_options();
     void on_own(const server::OwnCall& call, const engine::Continuation& done);
+    broker::NodeHealth health() const;
+    void survey_cluster(const engine::Continuation& done);
     void make_token(const broker::CreateJoinToken& wish, const engine::Continuation& done);
     void on_join(const cluster::JoinRequest& request, const server::JoinApi::Done& done);
     Result<SeedService::Options> seed_options();

@@ -56,7 +56,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
 Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
-Decoder start_rotation, finish_rotation, set_scale, plan_shard;
+Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscriptions;
 }  // namespace decoders
 
 namespace encoders {
@@ -104,6 +104,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"Unsubscribe", in::unsubscribe, out::nothing},
     // Not part of CMQ: for the command line.
     {"TestSubscription", in::test_subscription, out::tested},
+    {"MatchSubscriptions", in::match_subscriptions, out::subscription_list},
     {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
     {"CancelMessage", in::cancel_message, out::next_visible_time},
     {"MoveMessages", in::move_messages, out::moved},

@@ -63,7 +63,9 @@ constexpr std::int64_t usual_fault = 6000;
 
 namespace decoders {
 
-Decoded<Call> describe_cluster(const Fields&, broker::Namespace) {
+Decoded<Call> describe_cluster(const Fields& fields, broker::Namespace) {
+    if (CMQ_TRY(truth(fields, "withHealth")).value_or(false))
+        return cluster_call(broker::SurveyCluster{});
     return cluster_call(broker::DescribeCluster{});
 }
 

@@ -53,6 +53,14 @@ void write_node(JsonWriter& json, const broker::NodeView& node, const broker::Cl
         .text("digest", text_of(node.digest));
     if (view.settings.replicas != 0)
         json.count("shard", node.shard.value).text("duty", broker::name_of(node.duty));
+    if (!node.name.empty()) json.text("name", node.name);
+    if (const auto& health = node.health) {
+        json.count("disk_free_bytes", health->disk_free_bytes)
+            .count("disk_reserve_bytes", health->disk_reserve_bytes)
+            .truth("disk_low", health->is_disk_low);
+        if (const auto expires = health->certificate_expires)
+            json.number("certificate_expires", milliseconds_of(*expires) / 1'000);
+    }
     json.end_object();
 }
 

@@ -186,6 +186,19 @@ void write_queues(JsonWriter& json,
             .end_object();
 }
 
+/// Leaves out what is not set.
+void write_route(JsonWriter& json, const broker::SubscriptionRoute& route) {
+    for (const auto& [name, texts] :
+         {std::pair{"filterTag", &route.tags}, std::pair{"bindingKey", &route.bindings}}) {
+        if (texts->empty()) continue;
+        json.begin_list(name);
+        for (const auto& text : *texts) json.element(text);
+        json.end_list();
+    }
+    if (route.has_policy) json.truth("hasFilterPolicy", true);
+    if (!route.dead_letters.empty()) json.text("deadLetterQueueName", route.dead_letters);
+}
+
 template <class T>
 const T& reply(const broker::Answer& answer) {
     return std::get<T>(*answer.outcome);
@@ -220,6 +233,7 @@ void attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
         .end_list()
         .number("transaction", view.transactions ? 1 : 0);
     if (view.retrying) json.count("retryMsgNum", *view.retrying);
+    if (view.sent) json.count("sentMsgNum", *view.sent);
     if (const auto& policy = view.transactions)
         json.count("undecidedMsgNum", view.undecided)
             .begin_object("transactionPolicy")
@@ -240,7 +254,7 @@ void settings(JsonWriter& json, const broker::Answer& answer, const EncodeOption
 void queue_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     if (const auto* counted = std::get_if<broker::QueuesCounted>(&*answer.outcome)) {
         json.count("totalCount", counted->total).begin_list("queueList");
-        for (const auto& queue : counted->queues)
+        for (const auto& queue : counted->queues) {
             json.begin_object()
                 .text("queueId", id_text("queue-", queue.id))
                 .text("queueName", queue.name)
@@ -252,8 +266,10 @@ void queue_list(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
                 .count("waitingReceives", queue.parked)
                 .truth("takesDeadLetters", queue.takes_dead_letters)
                 .number("createTimeMs", milliseconds_of(queue.created))
-                .number("lastModifyTimeMs", milliseconds_of(queue.modified))
-                .end_object();
+                .number("lastModifyTimeMs", milliseconds_of(queue.modified));
+            if (!queue.dead_letters.empty()) json.text("deadLetterQueueName", queue.dead_letters);
+            json.end_object();
+        }
         json.end_list();
         return;
     }
@@ -283,12 +299,25 @@ void topic_attributes(JsonWriter& json, const broker::Answer& answer, const Enco
         .number("LoggingEnabled", 0)
         .begin_list("tags")
         .end_list();
+    if (queue.sent) json.count("sentMsgNum", *queue.sent);
     for (const auto& row : broker::topic_numbers)
         if (broker::is_tagged(row)) json.number(row.name, queue.attributes.*row.value);
     write_texts_and_booleans(json, broker::topic_table, queue.attributes);
 }
 
 void topic_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    if (const auto* counted = std::get_if<broker::QueuesCounted>(&*answer.outcome)) {
+        json.count("totalCount", counted->total).begin_list("topicList");
+        for (const auto& topic : counted->queues)
+            json.begin_object()
+                .text("topicId", id_text("topic-", topic.id))
+                .text("topicName", topic.name)
+                .count("sentMsgNum", topic.sent)
+                .count("subscriptionCount", topic.subscriptions)
+                .end_object();
+        json.end_list();
+        return;
+    }
     const auto& list = reply<broker::QueueList>(answer);
     json.count("totalCount", list.total).begin_list("topicList");
     for (const auto& [id, name] : list.queues)
@@ -386,6 +415,7 @@ void subscription_list(JsonWriter& json, const broker::Answer& answer, const Enc
                 .count("droppedMsgNum", counts->dropped);
             if (!counts->failure.empty()) json.text("failure", counts->failure);
         }
+        if (each.route) write_route(json, *each.route);
         json.end_object();
     }
     json.end_list();

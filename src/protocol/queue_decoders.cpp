@@ -31,14 +31,19 @@ Decoded<broker::AttributeChanges> attributes_of(const Fields& fields) {
     return changes;
 }
 
+/// `withCounts` is ours: it adds the counts of each queue or topic, and allows longer pages.
 Decoded<Call> list_names(const Fields& fields, broker::Namespace space) {
+    const bool with_counts = CMQ_TRY(truth(fields, "withCounts")).value_or(false);
     const auto offset = CMQ_TRY(fields.number("offset")).value_or(0);
     const auto limit = CMQ_TRY(fields.number("limit")).value_or(20);
     if (limit == 0) return refuse(Row::out_of_range, "limit");
-    return call_of(space, broker::Question{broker::ListQueues{
-                              fields.find("searchWord").value_or(""),
-                              static_cast<std::uint64_t>(offset), static_cast<std::uint64_t>(limit),
-                              fields.find("deadLetterQueueName").value_or("")}});
+    const broker::ListQueues list{
+        fields.find("searchWord").value_or(""), static_cast<std::uint64_t>(offset),
+        static_cast<std::uint64_t>(limit), fields.find("deadLetterQueueName").value_or("")};
+    if (!with_counts || !list.dead_letters_to.empty())
+        return call_of(space, broker::Question{list});
+    return call_of(space,
+                   broker::Question{broker::CountQueues{list.search, list.offset, list.limit}});
 }
 
 }  // namespace
@@ -75,15 +80,8 @@ Decoded<Call> list_topic(const Fields& fields, broker::Namespace space) {
     return list_names(fields, broker::space_of(space, broker::Kind::topic));
 }
 
-/// `withCounts` is ours: it adds the message counts of each queue, and allows longer pages.
 Decoded<Call> list_queue(const Fields& fields, broker::Namespace space) {
-    const bool with_counts = CMQ_TRY(truth(fields, "withCounts")).value_or(false);
-    auto call = CMQ_TRY(list_names(fields, space));
-    auto& question = std::get<broker::Query>(call.what).question;
-    const auto list = std::get<broker::ListQueues>(question);
-    if (with_counts && list.dead_letters_to.empty())
-        question = broker::CountQueues{list.search, list.offset, list.limit};
-    return call;
+    return list_names(fields, space);
 }
 
 Decoded<Call> unbind_dead_letter(const Fields& fields, broker::Namespace space) {

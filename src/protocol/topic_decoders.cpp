@@ -33,14 +33,19 @@ Decoded<std::vector<std::string_view>> filled(const Fields& fields, const char* 
     return texts;
 }
 
+Decoded<broker::Properties> published_properties(const Fields& fields) {
+    auto properties = CMQ_TRY(properties_of(fields));
+    properties.routing_key = fields.find("routingKey").value_or("");
+    if (!is_utf8(properties.routing_key)) return refuse(Row::wrong_type, "routingKey");
+    properties.tags = CMQ_TRY(filled(fields, "msgTag"));
+    return properties;
+}
+
 Decoded<Call> publish(const Fields& fields, broker::Namespace space, Bodies how_many) {
     broker::Publish publish;
     publish.topic = CMQ_TRY(topic_name(fields));
     publish.dedup_id = CMQ_TRY(dedup_id_of(fields));
-    publish.properties = CMQ_TRY(properties_of(fields));
-    publish.properties.routing_key = fields.find("routingKey").value_or("");
-    if (!is_utf8(publish.properties.routing_key)) return refuse(Row::wrong_type, "routingKey");
-    publish.properties.tags = CMQ_TRY(filled(fields, "msgTag"));
+    publish.properties = CMQ_TRY(published_properties(fields));
     publish.bodies = CMQ_TRY(bodies_of(fields, how_many));
     return call_of(space, broker::Action{std::move(publish)});
 }
@@ -292,6 +297,14 @@ Decoded<Call> list_subscription_by_topic(const Fields& fields, broker::Namespace
     list.offset = static_cast<std::uint64_t>(CMQ_TRY(fields.number("offset")).value_or(0));
     list.limit = static_cast<std::uint64_t>(CMQ_TRY(fields.number("limit")).value_or(20));
     return call_of(space, broker::Question{list});
+}
+
+Decoded<Call> match_subscriptions(const Fields& fields, broker::Namespace space) {
+    broker::MatchSubscriptions match;
+    match.topic = CMQ_TRY(topic_name(fields));
+    match.properties = CMQ_TRY(published_properties(fields));
+    match.body = fields.find("msgBody").value_or("");
+    return call_of(space, broker::Question{std::move(match)});
 }
 
 Decoded<Call> test_subscription(const Fields& fields, broker::Namespace space) {

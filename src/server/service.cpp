@@ -52,6 +52,8 @@ std::optional<OwnCall> own_call(const What& what) {
         return *token;
     if (const auto* wish = call ? std::get_if<broker::RotateSecrets>(call) : nullptr) return *wish;
     if (const auto* query = call ? std::get_if<broker::QueryTrack>(call) : nullptr) return *query;
+    if (call && std::holds_alternative<broker::SurveyCluster>(*call))
+        return broker::SurveyCluster{};
     return std::nullopt;
 }
 

@@ -27,7 +27,7 @@ namespace cmq::server {
 
 /// Calls that every node answers itself, without the leader.
 using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker::RotateSecrets,
-                             broker::DescribeCluster>;
+                             broker::DescribeCluster, broker::SurveyCluster>;
 
 class Exchange;
 class Service;

@@ -122,6 +122,7 @@ def add_cmq_topics():
     cmq("DeleteTopic", MANAGE, errors=[10540], **topic)
     cmq("GetTopicAttributes", INSPECT, **topic)
     cmq("ListTopic", ANY_KEY)
+    cmq("MatchSubscriptions", INSPECT, **topic)
     cmq("QueryTopicRoute", ANY_KEY, **topic)
     cmq("PublishMessage", SEND, msgBody="m", **topic)
     cmq("BatchPublishMessage", SEND, msgBody__0="m", **topic)
@@ -141,6 +142,7 @@ def add_cmq_topics():
 
 def add_cmq_control():
     cmq("DescribeCluster", OPERATOR)
+    cmq("DescribeCluster", OPERATOR, withHealth="true")
     cmq("CreateJoinToken", OPERATOR)
     for action in "RemoveNode", "TransferLead", "DrainNode":
         cmq(action, OPERATOR, errors=[11010, 11043], node=65537 * 9)

@@ -1,4 +1,6 @@
 // Commands that add messages: sends, and publishes, which do the same for each subscriber.
+#include "broker/apply/apply_sends.h"
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -492,6 +494,24 @@ std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t p
 
 }  // namespace
 
+tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& topic,
+                                                           const MatchSubscriptions& question) {
+    // A message cannot be empty, so a blank stands for a body that no filter policy can read.
+    const std::string_view body = question.body.empty() ? " " : question.body;
+    const Publish publish{question.topic, {}, question.properties, {body}};
+    auto refusal = check(core, core.queues.at(topic.id().value), publish, publish.bodies);
+    if (!refusal) refusal = check(publish.properties, topic.routes.type());
+    if (refusal) return tl::unexpected(std::move(*refusal));
+    const auto copies = plan_copies(topic, publish, publish.bodies, core.format);
+    std::vector<QueueId> ids;
+    if (copies) {
+        for (const auto& copy : *copies) ids.push_back(copy.to->id());
+    } else if (copies.error().reason != Reason::nothing_matches) {
+        return tl::unexpected(copies.error());
+    }
+    return ids;
+}
+
 void Core::remember(Queue& queue, std::string_view id, const Dedup::Earlier& earlier, Stamp now) {
     store.flush.touch(queue);
     if (!queue.dedup.sends) queue.dedup.sends = std::make_unique<Dedup>(store.time);
@@ -630,6 +650,7 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         // The queue's limit on the size of a message does not count the envelope.
         deliver(core, *copy.to, publish, arrival, messages[copy.place].size());
     }
+    if (core.format >= shard_format) core.topics.count_published(*topic, messages.size());
     const Sent sent{first.id, static_cast<std::uint32_t>(messages.size()), false, copies.size()};
     remember(core, queue, context, publish, sent);
     core.reschedule(queue);

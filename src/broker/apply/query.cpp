@@ -5,6 +5,7 @@
 
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_outboxes.h"
+#include "broker/apply/apply_sends.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
@@ -126,7 +127,11 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
         answer.queues.push_back({queue.id(), queue.name, view.tally.ready(), view.tally.leased,
                                  view.tally.delayed, oldest_born(core, queue, view, now),
                                  queue.next, 0, !core.dead_letter_sources.of(queue).empty(),
-                                 queue.created, queue.modified});
+                                 queue.created, queue.modified, queue.attributes.dead_letters});
+        if (const auto* topic = core.topics.find(queue.id())) {
+            answer.queues.back().sent = topic->published;
+            answer.queues.back().subscriptions = topic->subscriptions.size();
+        }
     }
     return answer;
 }
@@ -143,6 +148,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.in_flight = view.tally.leased;
     answer.delayed = view.tally.delayed;
     answer.retrying = view.tally.retrying;
+    answer.sent = queue.next;
     answer.rewindable = view.tally.done;
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
@@ -172,6 +178,7 @@ tl::expected<Topic*, Refusal> look_up_topic(Core& core, Namespace space, std::st
 TopicView look_at(Core& core, const Topic& topic, Stamp now) {
     TopicView view{look_at(core, core.queues.at(topic.id().value), now), topic.routes.type(),
                    topic.subscriptions.size()};
+    view.queue.sent = topic.published;
     for (const auto& [id, subscription] : topic.subscriptions)
         view.queue.ready +=
             core.waiting_for(subscription).tally.undeleted + count_under_way(core, subscription);
@@ -274,17 +281,39 @@ SubscriptionList list_of_all_topics(Core& core, Namespace space, const ListSubsc
     return list;
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const ListSubscriptions& question,
-           const Rights& rights) {
-    auto list = question.topic.empty() ? Outcome{list_of_all_topics(core, space, question, rights)}
-                                       : list_of_topic(core, space, question);
-    if (!list) return list;
-    for (auto& item : std::get<SubscriptionList>(*list).subscriptions) {
+void add_details(Core& core, SubscriptionList& list, Stamp now) {
+    for (auto& item : list.subscriptions) {
         auto view = look_at(core, *core.topics.subscription(item.id), now);
         item.counts = SubscriptionCounts{
             view.queue.ready + view.queue.in_flight + view.queue.delayed, view.delivered,
             view.dead_lettered, view.dropped, std::move(view.failure)};
+        item.route =
+            SubscriptionRoute{std::move(view.tags), std::move(view.bindings), !view.policy.empty(),
+                              std::move(view.attributes.dead_letters)};
     }
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const MatchSubscriptions& question) {
+    const auto topic = look_up_topic(core, space, question.topic);
+    if (!topic) return tl::unexpected(topic.error());
+    const auto ids = subscribers_of(core, **topic, question);
+    if (!ids) return tl::unexpected(ids.error());
+    SubscriptionList list;
+    list.total = ids->size();
+    for (const auto id : *ids) {
+        const auto& one = (*topic)->subscriptions.at(id);
+        list.subscriptions.push_back(
+            {id, own_name(core.waiting_for(one)), one.protocol, one.address});
+    }
+    add_details(core, list, now);
+    return list;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const ListSubscriptions& question,
+           const Rights& rights) {
+    auto list = question.topic.empty() ? Outcome{list_of_all_topics(core, space, question, rights)}
+                                       : list_of_topic(core, space, question);
+    if (list) add_details(core, std::get<SubscriptionList>(*list), now);
     return list;
 }
 
@@ -393,11 +422,27 @@ bool peek_block(const Queue& queue, const Block& block, const Floors& floors, co
     return true;
 }
 
+/// Returns the first block from `number` on that may have what `question` asks for. Messages in
+/// flight or delayed are held, and so is every undeleted message before the cursor.
+std::optional<std::uint64_t> next_block_for(Queue& queue, const Peek& question,
+                                            std::uint64_t number) {
+    const bool wants_deleted =
+        question.deleted && question.phase.value_or(Phase::deleted) == Phase::deleted;
+    if (wants_deleted) return next_block(queue, number);
+    const auto from = number * block_messages;
+    const auto held = queue.held.by_sequence().lower_bound(from);
+    auto first = held == queue.held.by_sequence().end() ? queue.next : held->first;
+    if (question.phase.value_or(Phase::ready) == Phase::ready)
+        first = std::min(first, std::max(from, queue.cursor));
+    if (first >= queue.next) return std::nullopt;
+    return next_block(queue, first / block_messages);
+}
+
 Peeked peek_page(Core& core, Queue& queue, const Floors& floors, const Peek& question, Stamp now) {
     const auto start = std::max(question.from, floors.retention);
     Peeked peeked;
-    auto number = next_block(queue, start / block_messages);
-    for (int blocks = 0; number; number = next_block(queue, *number + 1), ++blocks) {
+    auto number = next_block_for(queue, question, start / block_messages);
+    for (int blocks = 0; number; number = next_block_for(queue, question, *number + 1), ++blocks) {
         if (blocks == peek_blocks_max) {
             peeked.next = *number * block_messages;
             break;

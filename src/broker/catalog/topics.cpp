@@ -33,7 +33,10 @@ tl::unexpected<Error> corrupt(const char* what, Key key) {
 
 std::string Topic::encoded() const {
     std::string bytes;
-    Encoder(bytes).u8(byte_of(topic_format)).u8(static_cast<std::uint8_t>(routes.type()));
+    Encoder out(bytes);
+    out.u8(byte_of(published > 0 ? shard_format : topic_format));
+    out.u8(static_cast<std::uint8_t>(routes.type()));
+    if (published > 0) out.varint(published);
     return bytes;
 }
 
@@ -42,8 +45,16 @@ std::optional<FilterType> Topic::type_in(std::string_view row) {
     const auto version = in.u8();
     const FilterType type{in.u8()};
     const bool known = type == FilterType::tags || type == FilterType::routing_key;
-    if (!can_read_row(version, topic_format) || !known || !in.done()) return std::nullopt;
+    const bool has_count = version >= shard_format.value;
+    if (has_count && in.varint() == 0) return std::nullopt;
+    if (!can_read_row(version, has_count ? shard_format : topic_format) || !known || !in.done())
+        return std::nullopt;
     return type;
+}
+
+std::uint64_t Topic::published_in(std::string_view row) {
+    Decoder in(row.substr(2));
+    return in.done() ? 0 : in.varint();
 }
 
 void Subscription::choose(Filter its_filter) {
@@ -193,6 +204,11 @@ void Topics::move_at(Subscription& subscription, Stamp time) {
     subscription.move_at = time;
 }
 
+void Topics::count_published(Topic& topic, std::uint64_t messages) {
+    flush_.touch(topic);
+    topic.published += messages;
+}
+
 void Topics::count_dropped(Subscription& subscription, std::uint64_t messages) {
     if (messages == 0) return;
     flush_.touch(subscription);
@@ -226,7 +242,9 @@ Status Topics::load(Rows& rows) {
         const auto type = Topic::type_in(*row.value);
         if (!type) return corrupt("topic", row.key);
         const QueueId id{row.key.major};
-        flush_.loaded(topics_.try_emplace(id, row.key, *type).first->second);
+        auto& topic = topics_.try_emplace(id, row.key, *type).first->second;
+        topic.published = Topic::published_in(*row.value);
+        flush_.loaded(topic);
     }
     for (const auto& row : rows.scan(Table::subscription)) {
         auto* topic = find(QueueId{row.key.major});

@@ -62,9 +62,11 @@ public:
     QueueId id() const { return QueueId{key.major}; }
     std::string encoded() const override;
     static std::optional<FilterType> type_in(std::string_view row);
+    static std::uint64_t published_in(std::string_view row);  // of a row that has a type
 
     Routes routes;
     std::map<QueueId, Subscription> subscriptions;
+    std::uint64_t published = 0;  // messages; since version 15
 };
 
 class Topics {
@@ -83,6 +85,7 @@ public:
     void set_endpoint(Subscription& subscription, const Endpoint& to);  // but not its secret
     void renew(Subscription& subscription, Stamp now);
     void move_at(Subscription& subscription, Stamp time);
+    void count_published(Topic& topic, std::uint64_t messages);
     void count_dropped(Subscription& subscription, std::uint64_t messages);
     void count_delivered(Subscription& subscription);
     void count_dead_letter(Subscription& subscription);

@@ -6,8 +6,10 @@ namespace cmq::broker {
 
 KnownTopics::KnownTopics(RowMap& rows) {
     for (const auto& row : rows.scan(Table::topic))
-        if (const auto type = Topic::type_in(*row.value))
+        if (const auto type = Topic::type_in(*row.value)) {
             topics_.try_emplace(QueueId{row.key.major}, *type);
+            published_[QueueId{row.key.major}] = Topic::published_in(*row.value);
+        }
     for (const auto& row : rows.scan(Table::subscription)) {
         const QueueId id{row.key.minor};
         auto& known = subscriptions_.try_emplace(id, row.key).first->second;
@@ -63,7 +65,9 @@ void KnownTopics::write(RowMap& rows) const {
     rows.drop(Table::topic);
     rows.drop(Table::subscription);
     for (const auto& [id, routes] : topics_) {
-        const Topic topic({id.value, 0}, routes.type());
+        Topic topic({id.value, 0}, routes.type());
+        if (const auto count = published_.find(id); count != published_.end())
+            topic.published = count->second;
         rows.put(Row{Table::topic, topic.key, topic.encoded()});
     }
     for (const auto& [id, each] : subscriptions_)

@@ -34,6 +34,7 @@ public:
 
 private:
     std::map<QueueId, Routes> topics_;
+    std::map<QueueId, std::uint64_t> published_;  // of the topics whose rows can be read
     std::map<QueueId, Subscription> subscriptions_;
 };
 

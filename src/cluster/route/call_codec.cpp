@@ -50,6 +50,12 @@ auto members(is<broker::ListSubscriptions> auto& q) {
 auto members(is<broker::Describe> auto& q) {
     return std::tie(q.kind, q.topic, q.search, q.names, q.offset, q.limit);
 }
+auto members(is<broker::Properties> auto& q) {
+    return std::tie(q.routing_key, q.tags, q.group, q.attributes, q.priority);
+}
+auto members(is<broker::MatchSubscriptions> auto& q) {
+    return std::tie(q.topic, q.properties, q.body);
+}
 auto members(is<broker::ListSchedulePage> auto& q) { return std::tie(q.offset, q.limit); }
 auto members(is<broker::Query> auto& q) { return std::tie(q.space, q.question); }
 auto members(is<broker::CountQueues> auto& q) { return std::tie(q.search, q.offset, q.limit); }
@@ -105,6 +111,9 @@ auto members(is<broker::SubscriptionView> auto& r) {
 }
 auto members(is<broker::SubscriptionCounts> auto& r) {
     return std::tie(r.waiting, r.delivered, r.dead_lettered, r.dropped, r.failure);
+}
+auto members(is<broker::SubscriptionRoute> auto& r) {
+    return std::tie(r.tags, r.bindings, r.has_policy, r.dead_letters);
 }
 auto members(is<broker::SubscriptionList::Item> auto& r) {
     return std::tie(r.id, r.name, r.protocol, r.address);
@@ -203,6 +212,12 @@ public:
         if (version_ >= policy_answers) put(view.transactions);
         if (version_ >= undecided_answers) put(view.undecided);
         if (version_ >= tagged_answers) put(view.retrying);
+        if (version_ >= console_answers) put(view.sent);
+    }
+    void put(const broker::QueueCounts& counts) {
+        put_members(counts);
+        if (version_ >= console_answers)
+            put_each(std::tie(counts.dead_letters, counts.subscriptions));
     }
     void put(const broker::Origin& origin) {
         put_members(origin);
@@ -272,6 +287,7 @@ public:
     void put(const broker::SubscriptionList::Item& item) {
         put_members(item);
         if (version_ >= tagged_answers) put(item.counts);
+        if (version_ >= console_answers) put(item.route);
     }
     template <class T>
     requires std::is_class_v<T>
@@ -355,6 +371,12 @@ public:
         if (version_ >= policy_answers) get(view.transactions);
         if (version_ >= undecided_answers) get(view.undecided);
         if (version_ >= tagged_answers) get(view.retrying);
+        if (version_ >= console_answers) get(view.sent);
+    }
+    void get(broker::QueueCounts& counts) {
+        get_members(counts);
+        if (version_ >= console_answers)
+            get_each(std::tie(counts.dead_letters, counts.subscriptions));
     }
     void get(broker::Origin& origin) {
         get_members(origin);
@@ -433,6 +455,7 @@ public:
     void get(broker::SubscriptionList::Item& item) {
         get_members(item);
         if (version_ >= tagged_answers) get(item.counts);
+        if (version_ >= console_answers) get(item.route);
     }
     template <class T>
     requires std::is_class_v<T>

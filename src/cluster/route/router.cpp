@@ -394,6 +394,9 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (query && std::holds_alternative<broker::FindMessages>(query->question) &&
         in_force < broker::jobs_format)
         return end(errand, refused(broker::Reason::format_too_old));
+    if (query && std::holds_alternative<broker::MatchSubscriptions>(query->question) &&
+        in_force < broker::shard_format)
+        return end(errand, refused(broker::Reason::format_too_old));
     if (query && is_about_tenants(query->question) && in_force < broker::tenant_format)
         return end(errand, refused(broker::Reason::format_too_old));
     if (std::holds_alternative<broker::QueryTrack>(call->what) && in_force < broker::shard_format)

@@ -22,6 +22,7 @@ inline constexpr char tcp_address_mark = 4;  // node/tcp_routes.h
 /// No other byte is below the versions of calls, so further marks are 0 and a letter.
 inline constexpr std::string_view keys_mark{"\0k", 2};     // node/key_calls.h; it has an answer
 inline constexpr std::string_view secrets_mark{"\0s", 2};  // node/rotation.h; likewise
+inline constexpr std::string_view health_mark{"\0h", 2};   // node/health_survey.h; likewise
 // "\0d" is taken by cluster/shards/surroundings.h.
 
 std::string encode(const engine::GiveBack& given);

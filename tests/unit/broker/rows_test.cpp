@@ -307,6 +307,11 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("every field of topics, subscriptions and schedules survives a restart") {
         for (const auto type : {FilterType::tags, FilterType::routing_key})
             CHECK(Topic::type_in(Topic(some_key, type).encoded()) == type);
+        Topic counting(some_key, FilterType::tags);
+        CHECK(Topic::published_in(counting.encoded()) == 0);
+        counting.published = 300;
+        CHECK(Topic::type_in(counting.encoded()) == FilterType::tags);
+        CHECK(Topic::published_in(counting.encoded()) == 300);
         check_row<OfSubscription>(
             [](Subscription& subscription) {
                 auto& policy = subscription.filter.policy;

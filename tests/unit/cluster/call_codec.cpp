@@ -101,6 +101,15 @@ TEST_SUITE("unit/cluster") {
         CHECK(sent(queue).undecided == 2);
         CHECK(encode({broker::Reply{queue}, {}}, first_answers) == plain);
         CHECK(decode_answer(plain));
+
+        broker::QueueCounts counts;
+        const auto before =
+            encode({broker::Reply{broker::QueuesCounted{1, {counts}}}, {}}, shard_answers);
+        counts.dead_letters = "failed";
+        const broker::QueuesCounted list{1, {counts}};
+        CHECK(sent(list).queues.at(0).dead_letters == "failed");
+        CHECK(encode({broker::Reply{list}, {}}, shard_answers) == before);
+        CHECK(decode_answer(before));
     }
 
     SCENARIO("an answer that this program cannot understand harms nobody") {

@@ -1,0 +1,13 @@
+// broker/apply/apply_sends.h: the rules of a publish, for queries.
+#pragma once
+
+#include "broker/apply/core.h"
+
+namespace cmq::broker {
+
+/// Returns the subscriptions of `topic` that a publish would choose, with rising ids.
+/// errors  those of a publish whose message is invalid.
+tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& topic,
+                                                           const MatchSubscriptions& question);
+
+}  // namespace cmq::broker

@@ -1,0 +1,67 @@
+#include "node/health_survey.h"
+
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "base/bytes.h"
+#include "cluster/rpc/notices.h"
+
+namespace cmq::node {
+namespace {
+
+std::optional<broker::NodeHealth> health_in(std::string_view answer) {
+    Decoder in(answer);
+    broker::NodeHealth health;
+    health.disk_free_bytes = in.varint();
+    health.disk_reserve_bytes = in.varint();
+    health.is_disk_low = in.u8() != 0;
+    if (const auto expires = in.zigzag(); expires != 0)
+        health.certificate_expires = stamp_of(expires);
+    return in.ok() ? std::optional(health) : std::nullopt;
+}
+
+/// Each question writes to its own node of the view, and the last one to end passes the view on.
+struct HealthSurvey {
+    broker::ClusterView view;
+    engine::Continuation done;
+    std::atomic<std::size_t> unanswered = 1;
+
+    void end_question() {
+        if (--unanswered == 0) done({broker::Reply{std::move(view)}, {}});
+    }
+};
+
+}  // namespace
+
+void survey_health(broker::ClusterView view, const broker::NodeHealth& own, cluster::Links* links,
+                   Steady deadline, engine::Continuation done) {
+    const auto survey = std::make_shared<HealthSurvey>();
+    survey->view = std::move(view);
+    survey->done = std::move(done);
+    for (auto& node : survey->view.nodes) {
+        if (!links || node.id == links->self()) {
+            node.health = own;
+        } else if (node.state != broker::NodeState::down) {
+            ++survey->unanswered;
+            links->call(node.id, cluster::Stream::calls, std::string(cluster::health_mark),
+                        deadline, [survey, &node](const Result<std::string>& answer) {
+                            if (answer) node.health = health_in(*answer);
+                            survey->end_question();
+                        });
+        }
+    }
+    survey->end_question();
+}
+
+bool is_health_question(std::string_view request) { return request == cluster::health_mark; }
+
+std::string health_answer(const broker::NodeHealth& own) {
+    std::string answer;
+    Encoder out(answer);
+    out.varint(own.disk_free_bytes).varint(own.disk_reserve_bytes).u8(own.is_disk_low ? 1 : 0);
+    out.zigzag(milliseconds_of(own.certificate_expires.value_or(Stamp{})));
+    return answer;
+}
+
+}  // namespace cmq::node
