@@ -41,7 +41,7 @@ objects = $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,$(1)))
 joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(BUILD) $(sort $(1))))
 # These are compiled alone: a test of upgrades replaces the first, the static binary the second, and the third has CLI11.
 alone   := src/broker/newest_format.cpp $(http_client) src/cli/parser.cpp
-SRC     := $(call joined,$(filter-out $(alone),$(call sources,src))) $(alone:%.cpp=$(BUILD)/%.o)
+SRC     := $(call joined,$(filter-out $(alone),$(call sources,src))) $(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/console/files.o
 CMD     := $(call joined,$(filter-out cmd/commit.cpp,$(call sources,cmd))) $(patsubst %.cpp,$(BUILD)/%.o,$(wildcard cmd/commit.cpp))
 TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
 tests_in = $(filter $(foreach folder,$(1),$(BUILD)/tests/$(folder)/%),$(TESTS))
@@ -64,6 +64,7 @@ help:
 	  'make demo       set up, then send and receive through a broker, and say what happens' \
 	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
 	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
+	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
 	  'make test-amazon-tools   OpenTofu with the AWS provider, and Celery, against a broker; needs micromamba' \
 	  'make interface  add new commands, options, keys and metrics to tests/releases/interface.txt' \
@@ -80,7 +81,7 @@ help:
 	  'make test-package   unpack those files and run them' \
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
-	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline)' \
+	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/console' \
 	  'make asan tsan  all tests under a sanitizer' \
 	  'make soak       simulated clusters for HOURS (300) virtual hours, then all planted bugs; FROM=seed goes on' \
 	  'make fuzz       each decoder against RUNS (100000) mutated inputs' \
@@ -130,6 +131,12 @@ $(precompiled):
 	$(quiet)cp $< $(basename $@)
 	$(quiet)$(CCACHE) $(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -x c++-header $(basename $@) -o $@
 
+# The web console. The folder is a prerequisite because its time changes when a file is removed.
+console_files := $(sort $(wildcard $(addprefix src/console/*.,html css js svg)))
+$(BUILD)/src/console/files.cpp: third_party/embed.sh $(console_files) $(wildcard src/console)
+	@mkdir -p $(@D)
+	$(quiet)$< $(console_files) >$@.new && mv $@.new $@
+
 # What `cmq version` prints. A name that has the commit in it makes the object out of date when that changes.
 commit := $(if $(wildcard .git),$(shell git -c safe.directory='$(CURDIR)' rev-parse --short=8 HEAD 2>/dev/null))
 $(BUILD)/cmd/commit.o: private CPPFLAGS += -DCMQ_COMMIT='"$(commit)"'
@@ -145,6 +152,11 @@ test demo demo-cluster chaos package:
 	@$(MAKE) --no-print-directory run-$@
 run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous
 	+@CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous $(PYTHON) tests/run.py $< $(SUITE)
+.PHONY: test-console test-console-short run-test-console run-test-console-short
+test-console test-console-short: deps
+	@$(MAKE) --no-print-directory run-$@
+run-test-console run-test-console-short: $(BUILD)/cmq
+	+@CMQ_BINARY=$< node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
 # tests/README.md describes the tests of releases.
 .PHONY: test-upgrade interface manual
 test-upgrade:

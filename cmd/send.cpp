@@ -518,9 +518,53 @@ struct Publish final : Putting {
     }
 };
 
+struct TopicMatch final : Command {
+    TopicMatch() : Command("topic match", "List the subscriptions that would get a message") {}
+    std::string topic, body;
+    client::SendOptions message;
+
+    static std::vector<Column> columns() {
+        return {{"subscription", "SUBSCRIPTION"}, {"id", "ID"}, {"to", "TO"}};
+    }
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "The broker applies tags, binding keys and filter policies as it does for `cmq "
+            "publish`, "
+            "but stores nothing. If no subscription matches, the list is empty and the exit status "
+            "is 0.");
+        arguments.required("topic", topic, "topic name");
+        arguments.optional("body", body, "message body, for filter policies that examine it");
+        arguments.option("--tag", message.tags, "tag of the message; repeat for up to 5 tags");
+        arguments.option("--routing-key", message.routing_key,
+                         "routing key, for a topic created with --by-routing-key");
+        arguments.option("--attribute", message.attributes,
+                         "message attribute, as for `cmq publish`; repeat for up to 10");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(columns()));
+        arguments.connects();
+        arguments.example("cmq topic match news --tag sport",
+                          "see who gets messages with the tag sport");
+    }
+
+    Status run(Context& context) override {
+        CMQ_TRY(split_types(message.attributes));
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto found = CMQ_TRY(explain(client, "match a message in", topic,
+                                           client.topics().matching(topic, message, body)));
+        Table table{"subscriptions", columns(), {}};
+        for (const auto& each : found) table.rows.push_back({each.name, each.id, or_none(each.to)});
+        print(context.out, table, form);
+        return {};
+    }
+};
+
 }  // namespace
 
 MadeCommand make_publish() { return std::make_unique<Publish>(); }
+
+MadeCommand make_topic_match() { return std::make_unique<TopicMatch>(); }
 
 MadeCommand make_import() { return std::make_unique<Import>(); }
 

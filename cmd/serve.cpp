@@ -179,7 +179,9 @@ struct Serve final : Command {
     std::optional<int> ready_fd;
     bool print_env = false;
     bool verbose = false;
-    bool remote_queue_metrics = false;
+    struct {
+        bool remote_queue_metrics = false, no_console = false;
+    } pages;  // that need no key
 
     node::Setup setup;         // with --dev
     std::string given_key;     // by CMQ_SECRET_KEY
@@ -233,9 +235,10 @@ struct Serve final : Command {
         arguments.option("--queue", queues, "create this queue if it does not exist; repeatable");
         arguments.option("--seed", seed, "apply this file at each start, as `cmq apply` does")
             .offers(Offer::file);
-        arguments.flag("--remote-queue-metrics", remote_queue_metrics,
+        arguments.flag("--remote-queue-metrics", pages.remote_queue_metrics,
                        "show queue names and depths in /metrics to other machines; the page needs "
                        "no key");
+        arguments.flag("--no-console", pages.no_console, "do not serve the web console");
         describe_process(arguments);
         arguments.from_environment();
         arguments.example("cmq serve --dev", "start a local development broker");
@@ -404,6 +407,7 @@ struct Serve final : Command {
         if (plain_http.port.value_or(0) != 0 && plain_http.port != served.ports.http)
             options.push_back("--http-port");
         if (!listen.empty() && listen != served.listen) options.push_back("--listen");
+        if (pages.no_console && served.has_console) options.push_back("--no-console");
         if (!names.empty() && !net::is_for(chain, names)) options.push_back("--name");
         if (!secret_id.empty() && bare_value(secret_id) != access.secret_id)
             options.push_back("--secret-id");
@@ -475,7 +479,8 @@ struct Serve final : Command {
         if (!cluster.peer.empty() && !node::peer_address_of(cluster.peer))
             return fail(Code::invalid, "--peer must be like 10.0.0.2:7803");
         options.peer = cluster.peer;
-        if (remote_queue_metrics) options.remote_queue_metrics = true;
+        if (pages.remote_queue_metrics) options.remote_queue_metrics = true;
+        if (pages.no_console) options.console = false;
         if (!copies.empty()) options.copies = CMQ_TRY(config::parse_copies(copies));
         CMQ_TRY(take_ports(options));
         if (!dev) CMQ_TRY(config::apply_to_this_node(options, cluster.name, names));
@@ -686,8 +691,8 @@ struct Serve final : Command {
         if (ports.https) endpoint = "https://" + net::local_authority(options.listen, *ports.https);
         auto access = CMQ_TRY(access_for_clients(options, endpoint));
         access.http_endpoint = http;
-        return Served{access,       ports,  node.id(),     options.listen,
-                      options.data, queues, node.others(), ::getpid()};
+        return Served{access, ports,         node.id(),  options.listen, options.data,
+                      queues, node.others(), ::getpid(), options.console};
     }
 
     Status announce(Context& context, const Served& served) const {

@@ -257,6 +257,8 @@ const std::vector<Row>& general_rows() {
         {{"loops", "1 to 64", "2", "number of event loop threads that handle connections"},
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},
+        {{"console", "true or false", "true", "serve the web console at /console/"},
+         truth([](Options & o) -> auto& { return o.console; })},
         {{"remote_queue_metrics", "true or false", "false",
           "show the names and usage of queues and namespaces in /metrics to other machines; the "
           "page needs no key"},

@@ -196,6 +196,7 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
     row("data", served.data.string());
     if (!served.others.empty())
         row("cluster", "serves while a majority of its nodes runs: cmq cluster status");
+    if (served.has_console) row("web console", "cmq console" + options.value_or(""));
     if (options)
         row("try", served.queues.empty()
                        ? "cmq queue create orders" + *options

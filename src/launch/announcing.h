@@ -23,6 +23,7 @@ struct Served {
     std::vector<std::string> queues;  // made at the start
     std::vector<std::string> others;  // where clients find the other nodes of its cluster
     int process = 0;
+    bool has_console = true;
 };
 
 /// Whether `file` may be replaced. errors  invalid: another program wrote it.

@@ -37,6 +37,7 @@ std::optional<Served> read_running(const fs::path& data) {
         served.data = data;
         served.others = json.at("others").get<std::vector<std::string>>();
         served.process = json.at("pid").get<int>();
+        served.has_console = json.value("console", false);
         // JSON holds only UTF-8, and a path or an id may be any bytes.
         served.access.secret_id = hex_decode(served.access.secret_id).value_or("");
         served.access.secret_key_file =
@@ -77,6 +78,7 @@ void record_running(const Served& served) {
     json["listen"] = served.listen;
     json["others"] = served.others;
     json["pid"] = served.process;
+    json["console"] = served.has_console;
     // Not synced: the file means nothing after a crash.
     const auto file = running_file(served.data);
     std::ofstream out(file);
@@ -87,6 +89,14 @@ void record_running(const Served& served) {
 void clear_running(const fs::path& data) {
     std::error_code ignored;  // a file that stays names a process without the lock
     fs::remove(running_file(data), ignored);
+}
+
+Result<std::optional<Served>> running_now(store::Files& files, const fs::path& data) {
+    auto served = read_running(data);
+    if (!served) return std::nullopt;
+    const auto holder = CMQ_TRY(cluster::DirectoryLock::holder(files, data));
+    if (!holder || !holder->is_certain || holder->process != served->process) return std::nullopt;
+    return served;
 }
 
 Result<std::optional<Served>> find_running(store::Files& files, const fs::path& data) {

@@ -15,6 +15,9 @@ namespace cmq::cmd {
 void record_running(const Served& served);
 void clear_running(const std::filesystem::path& data);
 
+/// Returns the broker of `data` if it runs now, without asking it. errors  io.
+Result<std::optional<Served>> running_now(store::Files& files, const std::filesystem::path& data);
+
 /// Returns the broker of `data` once it answers, or nothing if no broker of this machine holds the
 /// directory. Waits for a broker that is starting or stopping.
 /// errors  busy: the broker has neither answered nor ended within a minute; io.

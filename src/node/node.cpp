@@ -14,6 +14,7 @@
 #include "net/addresses.h"
 #include "net/budget.h"
 #include "node/disk_limits.h"
+#include "node/health_survey.h"
 #include "node/identity/joined.h"
 #include "node/identity/setup.h"
 #include "node/listener_certificate.h"
@@ -278,7 +279,7 @@ Status Node::Parts::start_listeners() {
     show_cluster(registry, identity.cluster);
     show_process(registry, started, options.version);
     show_certificates(registry, clock, [this] { return certificate_ends(); });
-    pages = {[this] { return ready(); }, options.dev, options.version};
+    pages = {[this] { return ready(); }, options.dev, options.version, options.console};
     limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
@@ -393,6 +394,7 @@ void Node::Parts::tell_where_we_are() {
             if (chores.sharding->hear(from, request, reply)) return;
             if (tcp_routes.hear(request) || check_backs->hear(request))
                 return void(reply.send(std::string()));
+            if (is_health_question(request)) return void(reply.send(health_answer(health())));
             if (key_calls().hear(request, reply) || chores.rotation->hear(request, reply)) return;
             router->on_call(std::move(request), reply);
         });
@@ -456,9 +458,11 @@ void Node::Parts::on_request(net::Request request, net::Responder answer) {
 }
 
 /// The page needs no key, and queues of all namespaces are on it. So their names are shown only to
-/// clients on this machine, unless the operator has chosen otherwise.
+/// clients on this machine, which a web page is not, unless the operator has chosen otherwise.
 void Node::Parts::show_metrics(const net::Request& request, const net::Responder& answer) {
-    const bool is_local = request.remote.starts_with("127.") || request.remote.starts_with("::1:");
+    const bool is_local =
+        (request.remote.starts_with("127.") || request.remote.starts_with("::1:")) &&
+        !amazon_api->may_be_rebound(request);
     const auto respond = [this, is_local] {
         auto page = metrics_page.text();
         if (!is_local && !options.remote_queue_metrics) page = without_namespaces(page);

@@ -73,6 +73,7 @@ struct Options {
     /// Called once, on a thread of the node, when its shard no longer needs it. It is to be stopped
     /// and opened again, and then is a spare (node/shards/renewal.h).
     std::function<void()> on_released{};
+    bool console = true;  // the HTTP and HTTPS listeners serve /console/
 };
 
 }  // namespace cmq::node

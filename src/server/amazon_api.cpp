@@ -153,6 +153,12 @@ std::optional<net::Response> AmazonApi::preflight(const net::Request& request) c
     return net_response_of(*std::move(response));
 }
 
+bool AmazonApi::may_be_rebound(const net::Request& request) const {
+    const auto seen = amazon_request_of(request);
+    return !request.secure && amazon::is_from_foreign_page(seen, options_) &&
+           !amazon::names_own_host(seen, options_);
+}
+
 void AmazonApi::on_request(net::Request request, net::Responder answer) {
     std::make_shared<Visit>(*this, std::move(answer))->begin(std::move(request));
 }

@@ -23,6 +23,9 @@ public:
     bool takes(const net::Request& request) const;
     /// Returns the response if it is the CORS preflight request of an allowed origin.
     std::optional<net::Response> preflight(const net::Request& request) const;
+    /// Whether a browser sent it for a host name that its owner may have pointed at this machine
+    /// (amazon/browsers.h). Over TLS the certificate rules that out.
+    bool may_be_rebound(const net::Request& request) const;
     void on_request(net::Request request, net::Responder answer);
 
 private:

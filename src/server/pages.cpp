@@ -4,10 +4,23 @@
 
 #include "protocol/form.h"
 #include "server/amazon_api.h"
+#include "server/console.h"
 #include "server/join_api.h"
 
 namespace cmq::server {
 namespace {
+
+net::Response front_page(const Pages& pages) {
+    std::string text =
+        "This is a cmq broker: a server of message queues that speaks the CMQ API, and that of "
+        "SQS.\n\n"
+        "/healthz  is it alive?\n"
+        "/readyz   can it store a message?\n"
+        "/metrics  for Prometheus\n";
+    if (pages.console) text += "/console/ the web console; open it with: cmq console\n";
+    text += "\nManual pages: cmq(1), cmq-api(7), cmq-sqs(7)\n";
+    return {200, "text/plain; charset=utf-8", std::move(text), false};
+}
 
 net::Response liveness_page() { return {200, "application/json", "{\"alive\":true}\n", false}; }
 
@@ -68,14 +81,7 @@ std::optional<net::Response> Pages::find(const net::Request& request) const {
     const auto& path = request.path;
     const bool reads = request.method == "GET" || request.method == "HEAD";
     if (reads && path == "/" && request.query.empty() && request.header("X-TC-Action").empty())
-        return net::Response{200, "text/plain; charset=utf-8",
-                             "This is a cmq broker: a server of message queues that speaks the CMQ "
-                             "API, and that of SQS.\n\n"
-                             "/healthz  is it alive?\n"
-                             "/readyz   can it store a message?\n"
-                             "/metrics  for Prometheus\n\n"
-                             "Manual pages: cmq(1), cmq-api(7), cmq-sqs(7)\n",
-                             false};
+        return front_page(*this);
     if (reads && path == "/healthz") return liveness_page();
     if (reads && path == "/readyz") return readiness_page(ready());
     if (reads && development && path == "/_localstack/health")
@@ -83,6 +89,13 @@ std::optional<net::Response> Pages::find(const net::Request& request) const {
     if ((reads && path == "/metrics") || is_for_cmq_api(request) || AmazonApi::is_for(request) ||
         JoinApi::is_for(request))
         return {};
+    // After the APIs, which take an action on any path.
+    if (reads && is_console_path(path)) {
+        if (!console)
+            return net::Response{404, "application/json",
+                                 "{\"error\":\"the console is turned off\"}\n", false};
+        if (auto page = console_page(path)) return page;
+    }
     // Any method is answered here, because some load balancers check with OPTIONS.
     if (path == "/healthz") return liveness_page();
     if (path == "/readyz" || path == "/ready" || path == "/health") return readiness_page(ready());

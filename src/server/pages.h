@@ -1,5 +1,5 @@
-// server/pages.h: /healthz (alive), /readyz (can acknowledge a durable send), /metrics; and
-// status 404 for requests that are for no page and no API.
+// server/pages.h: /healthz (alive), /readyz (can acknowledge a durable send), /metrics, /console/;
+// and status 404 for requests that are for no page and no API.
 #pragma once
 
 #include <functional>
@@ -38,6 +38,7 @@ struct Pages {
     std::function<Status()> ready;  // an error says why not
     bool development = false;       // then there is /_localstack/health, too
     std::string version{};          // of the program
+    bool console = true;
 
     /// Returns the page that `request` asks for, or status 404. Returns nothing if it is for an API
     /// or for /metrics.

@@ -122,6 +122,12 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    tdmq: delete queue") != std::string::npos);
     }
 
+    SCENARIO(
+        "the console is served, opened with a temporary key, and finds what it needs in the API") {
+        const auto outcome = run({python(), "-B", "tests/api/console.py", cmq_binary()});
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
     SCENARIO("clients of other protocols see an error") {
         const Broker broker;
         const auto address = [](const std::string& url) { return url.substr(url.find("//") + 2); };

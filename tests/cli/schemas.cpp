@@ -192,6 +192,7 @@ void use_topics(Session& cmq) {
     cmq.all_forms("publish news --tag a --tag b hello");
     cmq("receive news.own");
     cmq.all_forms("subscription list news");
+    cmq.all_forms("topic match news --tag a");
     cmq("top --count 1 --interval 100ms -o ndjson");
     for (const std::string name : {"taken", "refused", "unheard"}) {
         cmq("subscription test news " + name);
@@ -229,6 +230,7 @@ void use_tenants(Session& cmq) {
     const auto id =
         cmq("key create web --allow send:* --expires 1h")["secret_id"].get<std::string>();
     cmq("key create --ttl 1h");
+    cmq("console");
     cmq("key import AKIDknown --from - --role admin", "its secret");
     cmq("key set " + id + " --description site");
     for (const auto* verb : {"key show ", "key rotate ", "key disable ", "key enable "})

@@ -218,7 +218,7 @@ class Tour:
             self("subscription test news pushed")
             endpoint.shutdown()
         for line in ("publish news --tag a hello", "topic list", "topic show news", "subscription list news",
-                     "subscription show news own", "subscription set news own --tag c"):
+                     "subscription show news own", "topic match news --tag a", "subscription set news own --tag c"):
             self(line)
         seed = "queues:\n  seeded:\n    messages: [hello]\n"  # An export has no messages.
         (self.program.home / "seed.yaml").write_text(seed)
@@ -257,7 +257,8 @@ class Tour:
         if not self.has("key create"):
             return
         for line in ("namespace create shop --max-queues 3", "namespace set shop --max-bytes 1GiB",
-                     "namespace show shop", "namespace list", "namespace delete shop", "key create --ttl 1h"):
+                     "namespace show shop", "namespace list", "namespace delete shop", "key create --ttl 1h",
+                     "console"):
             self(line)
         key = self("key create web --allow send:* --expires 1h")["secret_id"]
         self("key import AKIDknown --from - --role admin", stdin=b"its secret")

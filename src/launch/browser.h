@@ -1,0 +1,25 @@
+// launch/browser.h: opens an address that contains a secret in the user's web browser.
+//
+// Every user of a machine can read a command line. So the browser is given the name of a private
+// file, which redirects it to the address.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "config/files.h"
+
+namespace cmq::cmd {
+
+/// Returns the commands to try: those in $BROWSER, which colons separate, or else xdg-open if there
+/// is a display. In a command, blanks separate words, and %s stands for the address.
+std::vector<std::string> browser_commands(const config::Surroundings& surroundings);
+
+/// Replaces `file` and leaves it there, as nothing tells when the browser has read it.
+/// errors  io: the file cannot be written; not_found: each command is missing, or fails at once.
+Status open_in_browser(const std::vector<std::string>& commands, const std::string& address,
+                       const std::filesystem::path& file);
+
+}  // namespace cmq::cmd
