@@ -2,4 +2,9 @@
 const js = require("@eslint/js");
 const globals = require("globals");
 
-module.exports = [js.configs.recommended, { languageOptions: { globals: globals.node } }];
+module.exports = [
+    js.configs.recommended,
+    { ignores: ["src/console/**"], languageOptions: { globals: globals.node } },
+    // The tests of the console pass functions to the browser.
+    { files: ["src/console/**/*.js", "tests/console/**/*.mjs"], languageOptions: { globals: globals.browser } },
+];

@@ -1,4 +1,4 @@
-"""Runs clang-tidy, flake8 and ESLint on the files that were added after a baseline commit.
+"""Runs clang-tidy, flake8 and ESLint on the files that were added after a baseline commit, and tsc on src/console.
 
     tests/tidy/lint.py BASELINE [COMPILER FLAG]...
 
@@ -188,9 +188,11 @@ def main(baseline, *flags):
         return [file for file in files if file.endswith(suffixes)]
 
     eslint = [NODE_MODULES / ".bin/eslint", "--max-warnings=0", "--config", HERE / "eslint.config.cjs"]
+    has_console = any(file.startswith("src/console/") for file in files)
     results = [
         passes(["flake8", "--max-line-length=120"], ending_in(".py")),
         passes(eslint, ending_in(".js", ".mjs", ".cjs")),
+        passes([NODE_MODULES / ".bin/tsc", "--project"], [HERE / "tsconfig.json"] if has_console else []),
         ClangTidy(ending_in(".cpp", ".h"), flags).run(),
     ]
     return 0 if all(results) else 1
