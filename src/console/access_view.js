@@ -77,6 +77,7 @@ async function namespaces({ api }, signal) {
   const columns = [
     {
       title: "Namespace",
+      class: "whole",
       cell: (row) => [h("strong", row.namespaceName), h("span.muted", ` #${row.namespaceId}`)],
     },
     { title: "Queues", cell: (row) => usage(row.queueNum, row.maxQueues, count) },
@@ -115,6 +116,7 @@ function keyColumns({ api, rights }) {
   return [
     {
       title: "Key",
+      class: "whole",
       cell: ({ keyId, description }) => [
         h("div.mono", rights.isAdmin ? link(href("/access/audit", { key: keyId }), keyId) : keyId),
         h(
@@ -162,11 +164,15 @@ async function keys(context, signal) {
 const auditColumns = [
   { title: "Time", cell: (record) => time(record.timeMs) },
   { title: "Action", cell: (record) => h("strong", record.actionName) },
-  { title: "Target", class: "clipped", cell: ({ target }) => h("span", { title: target }, target) },
-  { title: "Detail", class: "wraps", cell: (record) => record.detail },
+  {
+    title: "Target",
+    class: "wraps whole",
+    cell: ({ target, detail }) => [h("div", target), h("div.muted", detail)],
+  },
   { title: "Namespace", cell: (record) => record.namespaceName },
   {
     title: "By",
+    class: "whole",
     cell: ({ keyId, client }) =>
       keyId ? [h("div.mono", keyId), h("div.muted", client)] : h("span.muted", "the broker"),
   },
@@ -253,6 +259,10 @@ export function accessView(context, name) {
     async load(signal) {
       draw = await section.load(context, signal);
     },
-    draw: () => [heading({ title: "Access" }), tabs("Access", links), draw ? draw() : loading],
+    draw: () => [
+      heading({ title: "Access" }),
+      tabs("Access", links),
+      h("div.view.stacks", draw ? draw() : loading),
+    ],
   };
 }

@@ -7,6 +7,7 @@ import { pager } from "./table.js";
 import { badge, card, link } from "./widgets.js";
 
 /** @import { Inventory } from "./inventory.js" */
+/** @import { Rates } from "./rates.js" */
 /** @import { Cluster, ClusterNode } from "./types.js" */
 
 /**
@@ -119,8 +120,8 @@ export function clusterFindings({ groups, nodes, shards, settings }, now) {
   return findings.sort((a, b) => a.tone.localeCompare(b.tone) || b.kind.localeCompare(a.kind));
 }
 
-/** @param {Inventory} inventory @param {number} now @returns {Finding[]} */
-export function messageFindings({ queues, subscriptions }, now) {
+/** @param {Inventory} inventory @param {Rates} rates @param {number} now @returns {Finding[]} */
+export function messageFindings({ queues, subscriptions }, rates, now) {
   const failing = subscriptions
     .filter((each) => each.failure)
     .sort((a, b) => b.msgCount - a.msgCount);
@@ -140,7 +141,8 @@ export function messageFindings({ queues, subscriptions }, now) {
       !dead.has(queue) &&
       !queue.inactiveMsgNum &&
       !queue.waitingReceives &&
-      ageOf(queue.minMsgTime) >= idleSeconds,
+      ageOf(queue.minMsgTime) >= idleSeconds &&
+      !rates.points("queue", queue.queueName).some((point) => point.out > 0),
   );
   return [
     ...failing.map(

@@ -55,6 +55,7 @@ function plot(points, lines) {
 export const sparkline = (points, values) =>
   h(
     "span.sparkline",
+    { class: points.every((point) => point.in + point.out === 0) && "idle" },
     plot(
       points,
       values.map((of) => ({ label: of, of })),

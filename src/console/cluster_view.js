@@ -151,7 +151,7 @@ function nodeGrid({ nodes, shards }, now) {
     return h(
       "div.zone",
       { class: here.length > 0 ? undefined : "wide" },
-      (zone || zones.length > 1) && h("h4", zone ? `Zone ${zone}` : "No zone"),
+      here.length > 0 && (zone || zones.length > 1) && h("h4", zone ? `Zone ${zone}` : "No zone"),
       h(
         "ul",
         here.map((node) => nodeTile(node, now)),

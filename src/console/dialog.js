@@ -219,13 +219,13 @@ class ActionDialog {
         ),
         h("p.preview", { "aria-live": "polite" }, this.#status),
         h(
-          "div.equivalent",
-          h("span.muted", "Equivalent command"),
-          button(this.#copyLabel, () => void this.#copy(command)),
-          h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
-        ),
-        h(
           "div.dialog-foot",
+          h(
+            "div.equivalent",
+            h("span.muted", "Equivalent command"),
+            button(this.#copyLabel, () => void this.#copy(command)),
+            h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
+          ),
           this.#error && h("p.problem", { role: "alert" }, this.#error),
           h("div.actions", h("button", cancel, "Cancel"), h("button", submit, confirm)),
         ),

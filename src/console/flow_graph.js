@@ -67,12 +67,13 @@ function addSubscription(graph, subscription, rates) {
     tone: failure ? "bad" : undefined,
   });
   connect({ from: graph.find("topic", topic), to: from, rate: latest?.in });
-  const label = endpoint.replace(/^\w+:\/\//, "");
+  const [, label = endpoint, path = ""] = /^\w+:\/\/([^/?]+)(.*)$/s.exec(endpoint) ?? [];
+  const note = targetKinds[protocol] + (path.length > 1 ? ` · ${path}` : "");
   if (protocol === "queue") connect({ from, to: graph.find("queue", endpoint), rate: latest?.out });
   else if (protocol !== "pull")
     connect({
       from,
-      to: graph.add({ kind: "endpoint", name, label, note: targetKinds[protocol] }),
+      to: graph.add({ kind: "endpoint", name, label, note }),
       rate: latest?.out,
     });
   if (deadLetterQueueName)

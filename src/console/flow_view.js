@@ -17,7 +17,16 @@ const boxesMax = 60;
 const boxWidth = 204;
 const columnWidth = 312;
 const labelCharacters = 23;
+const noteCharacters = 33;
 const margin = 20;
+
+/**
+ * Names often differ only at the end, so the middle is left out.
+ * @param {string} text
+ * @param {number} most
+ */
+const shortened = (text, most) =>
+  text.length > most ? `${text.slice(0, most - 9)}…${text.slice(-8)}` : text;
 
 /** @param {Place} place */
 const leftOf = (place) => place.column * columnWidth;
@@ -77,10 +86,6 @@ function description({ kind, name, label, note, outgoing }) {
 /** @param {Box} box @param {Place} place @param {boolean} isCenter */
 function boxShape(box, place, isCenter) {
   const { label, href } = box;
-  const text =
-    label.length > labelCharacters
-      ? `${label.slice(0, 14)}…${label.slice(15 - labelCharacters)}`
-      : label;
   const props = {
     key: `${box.kind} ${box.name}`,
     href,
@@ -93,8 +98,8 @@ function boxShape(box, place, isCenter) {
     h("title", description(box)),
     h("rect", { x, y, width: boxWidth, height: boxHeight, rx: 8 }),
     h("rect.mark", { x: x + 8, y: y + 10, width: 4, height: boxHeight - 20, rx: 2 }),
-    h("text.label", { x: x + 20, y: y + 21 }, text),
-    h("text.note", { x: x + 20, y: y + 37 }, box.note),
+    h("text.label", { x: x + 20, y: y + 21 }, shortened(label, labelCharacters)),
+    h("text.note", { x: x + 20, y: y + 37 }, shortened(box.note, noteCharacters)),
   );
 }
 

@@ -219,8 +219,7 @@ export class MessageList {
         class: "wide clipped",
         cell: (message) => [
           message.originalQueueName,
-          " ",
-          h("span.muted", message.deadLetterReason),
+          message.deadLetterReason && h("span.muted", ` · ${message.deadLetterReason}`),
         ],
       },
       { title: "Body", class: "fill", cell: (message) => this.#opener(message) },

@@ -208,26 +208,25 @@ export function messageView(context, id) {
         trace.length === eventsMax
           ? `The latest ${counted(eventsMax, "event")}`
           : counted(trace.length, "event");
-      return [
-        head,
+      const content =
         copy &&
-          card(
-            "Content",
-            {
-              note: [
-                phaseBadge(copy.message.phase),
-                " in ",
-                link(queueHref(copy.queueName), copy.queueName),
-              ],
-            },
-            messageDetails(copy.message),
-          ),
         card(
-          "Trace",
-          { note, tools: commandLine(command("trace", [id])) },
-          trace.length > 0 ? timeline(trace) : untraced(),
-        ),
-      ];
+          "Content",
+          {
+            note: [
+              phaseBadge(copy.message.phase),
+              " in ",
+              link(queueHref(copy.queueName), copy.queueName),
+            ],
+          },
+          messageDetails(copy.message),
+        );
+      const history = card(
+        "Trace",
+        { note, tools: commandLine(command("trace", [id])) },
+        trace.length > 0 ? timeline(trace) : untraced(),
+      );
+      return [head, h("div.trace", history, content)];
     },
   };
 }

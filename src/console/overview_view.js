@@ -4,7 +4,7 @@ import { attentionCard, clusterFindings, messageFindings } from "./attention.js"
 import { sparkline, trafficCharts } from "./charts.js";
 import { h } from "./dom.js";
 import { ApiError } from "./errors.js";
-import { count, rate, span } from "./format.js";
+import { count, span } from "./format.js";
 import { listedMax, loadInventory } from "./inventory.js";
 import { contains, topicOf } from "./names.js";
 import { createQueue } from "./queue_actions.js";
@@ -24,6 +24,7 @@ import {
   none,
   number,
   paramInput,
+  speed,
 } from "./widgets.js";
 
 /** @import { Inventory } from "./inventory.js" */
@@ -50,16 +51,11 @@ function queueColumns({ api, rates }) {
   const age = (/** @type {Queue} */ queue) =>
     heldBy(queue) > 0 ? api.now() / 1000 - queue.minMsgTime : -Infinity;
   /** @param {string} title @param {"in" | "out"} of @returns {Column<Queue>} */
-  const speed = (title, of) => ({
+  const traffic = (title, of) => ({
     title,
     class: "number wide",
     sortBy: (queue) => points(queue).at(-1)?.[of] ?? 0,
-    cell: (queue) =>
-      h(
-        "span",
-        { class: points(queue).at(-1)?.[of] ? undefined : "faint" },
-        rate(points(queue).at(-1)?.[of]),
-      ),
+    cell: (queue) => speed(points(queue).at(-1)?.[of]),
   });
   return [
     {
@@ -80,8 +76,8 @@ function queueColumns({ api, rates }) {
       sortBy: (queue) => Math.max(age(queue), -1),
       cell: (queue) => (heldBy(queue) > 0 ? span(age(queue)) : none),
     },
-    speed("In", "in"),
-    speed("Out", "out"),
+    traffic("In", "in"),
+    traffic("Out", "out"),
     {
       title: "Throughput",
       class: "spark wide",
@@ -113,7 +109,7 @@ function topicColumns({ rates }, { subscriptions }) {
       title: "In",
       class: "number wide",
       sortBy: (topic) => points(topic).at(-1)?.in ?? 0,
-      cell: (topic) => rate(points(topic).at(-1)?.in),
+      cell: (topic) => speed(points(topic).at(-1)?.in),
     },
     { title: "Throughput", class: "spark wide", cell: (topic) => sparkline(points(topic), ["in"]) },
   ];
@@ -198,7 +194,7 @@ export function overviewView(context) {
     draw() {
       const findings = [
         ...(cluster ? clusterFindings(cluster, api.now()) : []),
-        ...(inventory ? messageFindings(inventory, api.now()) : []),
+        ...(inventory ? messageFindings(inventory, rates, api.now()) : []),
       ];
       const isSearching = param("search") !== "";
       const actions = [

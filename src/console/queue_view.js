@@ -46,7 +46,7 @@ function counts(queue, now) {
       ? ["Rewindable", count(queue.rewindMsgNum)]
       : ["Rewindable", none, "rewind is off"],
     ["Oldest message", heldBy(queue) > 0 ? span(now / 1000 - queue.minMsgTime) : none],
-    ["Sent in all", count(queue.sentMsgNum ?? 0)],
+    ["Total sent", count(queue.sentMsgNum ?? 0)],
   ]);
 }
 

@@ -13,6 +13,7 @@
 /** @typedef {{id: string, counters: Point, points: Point[]}} Series */
 
 export const windowMs = 5 * 60_000;
+const gapMinMs = 10_000;
 const stepMinMs = 900; // A shorter step would turn one message into a spike.
 
 /**
@@ -114,7 +115,9 @@ export class Rates {
       const rateOf = (/** @type {keyof Sample} */ name) =>
         (Math.max(counters[name] - series.counters[name], 0) * 1000) / stepMs;
       const point = { ...counters, in: rateOf("in"), out: rateOf("out"), dead: rateOf("dead") };
-      if (series.points.length === 0) series.points.push({ ...point, time: series.counters.time });
+      // The rates are means over the step, so a long one is drawn level.
+      if (series.points.length === 0 || stepMs > gapMinMs)
+        series.points.push({ ...point, time: series.counters.time, held: series.counters.held });
       append(series.points, point);
       series.counters = counters;
     }

@@ -80,7 +80,7 @@ export function showSignIn(root, problem) {
   show(
     root,
     "Sign in",
-    h("p", "This command opens the console with a temporary key:"),
+    h("p", "This opens the console with a temporary key:"),
     commandLine("cmq console"),
     h(
       "form",

@@ -1,10 +1,8 @@
 // How subscriptions are shown, in the overview and on the page of their topic.
 
-import { sparkline } from "./charts.js";
 import { h } from "./dom.js";
-import { rate } from "./format.js";
 import { queueHref } from "./router.js";
-import { badge, link, none, number } from "./widgets.js";
+import { badge, link, none, number, speed } from "./widgets.js";
 
 /** @import { Column } from "./table.js" */
 /** @import { Context, Subscription } from "./types.js" */
@@ -81,10 +79,7 @@ export function subscriptionColumns({ rates }, topic) {
       title: "Out",
       class: "number wide",
       sortBy: (row) => points(row).at(-1)?.out ?? 0,
-      cell: (row) => [
-        rate(points(row).at(-1)?.out),
-        !isOneTopic && sparkline(points(row), ["out"]),
-      ],
+      cell: (row) => speed(points(row).at(-1)?.out),
     },
     { title: "Last error", class: "clipped", cell: (row) => lastError(row) || none },
   ];

@@ -37,7 +37,9 @@ export function table(label, columns, rows, keyOf, detailOf) {
   };
   const lines = rows.map((row) => {
     const [key, detail] = [keyOf(row), detailOf?.(row)];
-    const cells = shown.map((column) => h("td", { class: column.class }, column.cell(row)));
+    const cells = shown.map((column) =>
+      h("td", { class: column.class, "data-title": column.title }, column.cell(row)),
+    );
     return [
       h("tr", { key }, cells),
       detail ? h("tr.detail", { key: `${key}+` }, h("td", { colspan: shown.length }, detail)) : [],

@@ -121,7 +121,7 @@ function trial(topic, subscriptions, receivers) {
   const hasPolicies = subscriptions.some((subscription) => subscription.hasFilterPolicy);
   return card(
     "Who would get it?",
-    { note: "Nothing is published" },
+    { note: "A dry run" },
     h(
       "div.trial",
       h(

@@ -1,7 +1,7 @@
 // The parts from which the views are built.
 
 import { h, valueOf } from "./dom.js";
-import { count, relative, time } from "./format.js";
+import { count, rate, relative, time } from "./format.js";
 import { param, replaceParams } from "./router.js";
 
 /** @import { Child } from "./dom.js" */
@@ -44,6 +44,13 @@ export const badge = (text, tone = "plain") => h("span.badge", { class: tone }, 
  * @param {number} value
  */
 export const number = (value) => (value === 0 ? h("span.faint", "0") : count(value));
+
+/**
+ * Likewise for a rate.
+ * @param {number | undefined} perSecond
+ */
+export const speed = (perSecond) =>
+  perSecond ? rate(perSecond) : h("span.faint", rate(perSecond));
 
 /**
  * Shows how long ago a time was, and the time itself as a tooltip.
