@@ -52,6 +52,7 @@ export async function findKey() {
       otherTabs.addEventListener("message", resolve, { once: true });
       setTimeout(resolve, answerTimeoutMs);
     });
+    hasFoundNoKey = !stored();
   }
   return stored();
 }
@@ -65,5 +66,6 @@ otherTabs.addEventListener("message", ({ data }) => {
     if (own) location.reload();
   } else if (!own) {
     keepKey(data);
+    if (hasFoundNoKey) location.reload(); // A busy tab has answered late.
   }
 });

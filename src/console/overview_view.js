@@ -176,6 +176,9 @@ export function overviewView(context) {
   const resets = ["queues-page", "topics-page", "subscriptions-page"];
   return {
     title: "Overview",
+    get loadsOn() {
+      return isTooLarge ? ["search"] : [];
+    },
     async load(signal) {
       // This comes first, as it explains why the lists fail when a shard is down.
       if (rights.isOperator) {
