@@ -1,0 +1,31 @@
+// The command line of run.mjs.
+
+import { resolve } from "node:path";
+import { parseArgs } from "node:util";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    short: { type: "boolean" },
+    queues: { type: "string" },
+    messages: { type: "string" },
+    timeout: { type: "string" },
+  },
+});
+
+function numberOf(name, fallback, least) {
+  const number = Number(values[name] ?? fallback);
+  if (!Number.isSafeInteger(number) || number < least)
+    throw new Error(`--${name} takes a whole number of at least ${least}`);
+  return number;
+}
+
+export const options = {
+  binary: resolve(process.env.CMQ_BINARY ?? "build/release/cmq"),
+  isShort: values.short ?? false,
+  words: positionals,
+  queues: numberOf("queues", values.short ? 130 : 10_000, 130),
+  messages: numberOf("messages", values.short ? 10_500 : 10_000_000, 10_500),
+  /** After this long, something that should have happened is reported as missing. */
+  timeoutMs: numberOf("timeout", 180, 1) * 1000,
+};

@@ -1,0 +1,155 @@
+// The console while the broker or its cluster changes under it.
+
+import assert from "node:assert/strict";
+import { growCluster } from "./broker.mjs";
+import { options } from "./options.mjs";
+import { eventually } from "./waiting.mjs";
+
+/** Presses Send until it works, as a person would. The deduplication id makes that safe. */
+async function confirmSend(tab) {
+  await eventually(async () => {
+    await tab.button("Send", tab.dialog).click();
+    await tab.notice();
+  });
+}
+
+async function prepareSend(tab, queue, body) {
+  await tab.go(`/queues/${queue}`);
+  await tab.button("Send message").click();
+  await tab.fill({ Body: body, "Deduplication id": body });
+}
+
+const bodiesIn = (broker, queue) => broker.cmq("queue", "peek", queue, "-o", "template={body}");
+
+const shortForm = {
+  async "a lost connection is shown, and recovers by itself"(test) {
+    const broker = await test.broker();
+    await broker.apply({ queues: { orders: { messages: ["before"] } } });
+    const tab = await test.console(broker);
+    await prepareSend(tab, "orders", "during");
+    await broker.kill();
+    await tab.button("Send", tab.dialog).click();
+    await tab.shows(tab.dialog.getByRole("alert"), "may or may not have been done");
+    await tab.button("Cancel", tab.dialog).click();
+    await tab.shows(tab.main.getByRole("alert"), "Connection lost");
+    await tab.showsColumn("Messages", "Body", ["before"]);
+    await tab.checkAccessibility();
+    await broker.start();
+    await broker.cmq("send", "orders", "after");
+    await tab.showsColumn("Messages", "Body", ["before", "after"]);
+    await tab.main.getByRole("alert").waitFor({ state: "detached" });
+  },
+
+  async "the page goes on when the leader is killed"(test) {
+    const nodes = await growCluster(test, [], 3);
+    const [survivor] = nodes;
+    await survivor.apply({ queues: { orders: { trace: "on", messages: ["before"] } } });
+    const tab = await test.console(survivor);
+    await tab.go("/cluster");
+    await tab.shows(tab.main, /Nodes up 3 of 3/i, /Zone a.*Zone b.*Zone c/i);
+    await eventually(async () => {
+      await survivor.cmq("cluster", "transfer", "2");
+      assert.equal(
+        (await survivor.json("cluster", "status")).nodes.find((node) => node.role === "leader")
+          .number,
+        2,
+      );
+    });
+    await tab.shows(tab.main, /Leader Node 2/i);
+
+    await prepareSend(tab, "orders", "during");
+    await nodes[1].kill();
+    await confirmSend(tab);
+    await tab.showsColumn("Messages", "Body", ["before", "during"]);
+    assert.equal(await bodiesIn(survivor, "orders"), "before\nduring");
+    await tab.go("/");
+    await tab.shows(tab.card("Needs attention"), "Node 2 is down");
+    await tab.follow(tab.link("Node 2 is down"), "/cluster");
+    await tab.shows(tab.main, /Nodes up 2 of 3/i, /Leader Node [13]/i);
+    await tab.checkAccessibility();
+    const screens = { "/flow": "orders", "/access": "default", "/access/audit": "CreateQueue" };
+    for (const [path, text] of Object.entries(screens)) {
+      await tab.go(path);
+      await tab.shows(tab.main, text);
+    }
+    if (options.isShort) return;
+
+    test.step("without a majority, and with all nodes back");
+    await tab.go("/queues/orders");
+    await nodes[2].kill();
+    await tab.shows(tab.main.getByRole("alert"), "The console keeps trying");
+    await Promise.all([nodes[1].start(), nodes[2].start()]);
+    await tab.main.getByRole("alert").waitFor({ state: "detached" });
+    await tab.go("/cluster");
+    await tab.shows(tab.main, /Replicas in sync 3 of 3/i);
+  },
+};
+
+const fullForm = {
+  async "a split is shown with its progress, and both shards are usable"(test) {
+    const nodes = await growCluster(test, [], 3);
+    const [first] = nodes;
+    // At this rate the copy lasts until the test raises it.
+    await first.cmq(
+      "cluster",
+      "set",
+      "--replicas",
+      "3",
+      "--copy-rate",
+      "1KiB",
+      "--split-at-disk",
+      "0",
+      "--split-at-load",
+      "0",
+    );
+    await growCluster(test, nodes, 6);
+    await first.apply({ queues: { ballast: {}, orders: { messages: ["before"] } } });
+    await first.cmq("bench", "--queue", "ballast", "--count", "200", "--size", "60KiB");
+    const tab = await test.console(first);
+    await tab.go("/cluster");
+    await tab.shows(tab.card("Nodes"), /Shard 1.*Node 3.*Spares.*Node 4/i);
+
+    async function watchCopy() {
+      await tab.shows(
+        tab.card("In progress"),
+        "Split of shard 1 into shard 2",
+        /Node [456]: copying/,
+      );
+      await tab.checkAccessibility();
+      await first.cmq("cluster", "set", "--copy-rate", "50MiB");
+    }
+    await Promise.all([first.cmq("cluster", "split", "--queue", "orders"), watchCopy()]);
+    await tab.showsRow("Shards", {
+      Shard: "1",
+      Stage: "live",
+      Leader: /Node [123]/,
+      Queues: "1",
+      Messages: "200",
+    });
+    await tab.showsRow("Shards", {
+      Shard: "2",
+      Stage: "live",
+      Leader: /Node [456]/,
+      "In sync": "3 of 3",
+      Messages: "1",
+    });
+    await tab.card("In progress").waitFor({ state: "detached" });
+
+    await tab.go("/");
+    await tab.showsColumn("Queues", "Ready", ["200", "1"]);
+    await prepareSend(tab, "orders", "after");
+    await confirmSend(tab);
+    await tab.showsColumn("Messages", "Body", ["before", "after"]);
+    assert.equal(await bodiesIn(nodes[5], "orders"), "before\nafter");
+    await tab.go("/access");
+    await tab.showsRow("Namespaces", { Namespace: /^default/, Queues: "2", Shards: "1, 2" });
+
+    test.step("the overview names a shard that is down");
+    await Promise.all(nodes.slice(3).map((node) => node.kill()));
+    await tab.page.goBack();
+    await tab.follow(tab.link("Overview", tab.page), "/");
+    await tab.shows(tab.card("Needs attention"), "Shard 2 has no leader");
+  },
+};
+
+export default options.isShort ? shortForm : { ...shortForm, ...fullForm };

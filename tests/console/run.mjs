@@ -1,0 +1,76 @@
+// Drives the web console in Chromium against real brokers; see "The console" in tests/README.md.
+//
+// Usage: node tests/console/run.mjs [--short] [--queues N] [--messages N] [--timeout SECONDS] [WORD...]
+
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { load } from "../amazon/packages.mjs";
+import actions from "./actions.mjs";
+import keyboard from "./keyboard.mjs";
+import keys from "./keys.mjs";
+import markup from "./markup.mjs";
+import { options } from "./options.mjs";
+import origins from "./origins.mjs";
+import outages from "./outages.mjs";
+import scale from "./scale.mjs";
+import screens from "./screens.mjs";
+import { Test } from "./test.mjs";
+
+function launchChromium() {
+  const executablePath = process.env.PATH.split(delimiter)
+    .map((folder) => join(folder, "chromium"))
+    .find(existsSync);
+  if (!executablePath) throw new Error("chromium is not on PATH; `make deps` installs it");
+  // Two names lead to loopback without being localhost. No other name resolves.
+  const names =
+    "MAP broker.internal 127.0.0.1, MAP other.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1";
+  const args = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-background-networking",
+    "--no-proxy-server",
+  ];
+  const settings = {
+    executablePath,
+    args: [...args, `--host-resolver-rules=${names}`],
+    timeout: options.timeoutMs,
+  };
+  return load("playwright-core").chromium.launch(settings);
+}
+
+/** Returns whether the test passed. */
+async function run(browser, name, body) {
+  console.log(name);
+  const [test, start] = [new Test(browser), Date.now()];
+  try {
+    await body(test);
+    test.checkNoProblems();
+    console.log(`  passed in ${((Date.now() - start) / 1000).toFixed(1)} s`);
+    return true;
+  } catch (error) {
+    console.log(`  FAILED: ${error.stack}`);
+    await test.report();
+    return false;
+  } finally {
+    await test.end();
+  }
+}
+
+const files = { screens, actions, keyboard, markup, keys, origins, outages, scale };
+const tests = Object.entries(files)
+  .flatMap(([file, tests]) =>
+    Object.entries(tests).map(([name, body]) => [`${file}: ${name}`, body]),
+  )
+  .filter(
+    ([name]) => options.words.length === 0 || options.words.some((word) => name.includes(word)),
+  );
+if (tests.length === 0)
+  throw new Error(`no test has "${options.words.join('" or "')}" in its name`);
+
+const browser = await launchChromium();
+const failed = [];
+for (const [name, body] of tests) if (!(await run(browser, name, body))) failed.push(name);
+await browser.close();
+console.log(`${tests.length - failed.length} of ${tests.length} tests passed`);
+for (const name of failed) console.log(`FAILED: ${name}`);
+process.exit(failed.length === 0 ? 0 : 1);
