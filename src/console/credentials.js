@@ -6,6 +6,7 @@
 const storageName = "cmq.key";
 const answerTimeoutMs = 200;
 const otherTabs = new BroadcastChannel("cmq.key"); // It reaches only tabs of the same origin.
+let hasFoundNoKey = false;
 
 /**
  * Returns the key that this tab has.

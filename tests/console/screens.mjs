@@ -209,7 +209,7 @@ export default {
       await tab.shows(tab.main, text);
     }
     const background = () =>
-      tab.page.evaluate(() => getComputedStyle(document.body).backgroundColor);
+      tab.page.evaluate(() => getComputedStyle(document.documentElement).backgroundColor);
     const light = await background();
     await tab.page.emulateMedia({ colorScheme: "dark" });
     await eventually(async () => assert.notEqual(await background(), light));
