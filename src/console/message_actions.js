@@ -47,6 +47,57 @@ const orderFields = [
 /** @param {string} text */
 const linesOf = (text) => text.split("\n").filter((line) => line.trim());
 
+const decimal = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+
+/** @param {string} text @returns {unknown[] | undefined} */
+function jsonList(text) {
+  try {
+    const list = JSON.parse(text);
+    return Array.isArray(list) ? list : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @param {string} text */
+function isBase64(text) {
+  try {
+    return btoa(atob(text)) === text;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Returns what a value of `type` must be, if `value` is not that.
+ * @param {string} type
+ * @param {string} value
+ */
+function unmetBy(type, value) {
+  if (type === "String.Array") return !jsonList(value) && "a JSON list";
+  if (type === "Number.Array")
+    return !jsonList(value)?.every(Number.isFinite) && "a JSON list of numbers";
+  if (type.startsWith("Number"))
+    return !(decimal.test(value) && Number.isFinite(Number(value))) && "a number";
+  return type.startsWith("Binary") && !isBase64(value) && "in base64";
+}
+
+/**
+ * The CMQ API stores a type without looking at it, so this makes the checks of `cmq send`.
+ * @param {string} name
+ * @param {string} type
+ * @param {string} value
+ */
+function checkType(name, type, value) {
+  if (!/^(String|Number|Binary)(\..*[^.])?$/.test(type))
+    throw new Error(
+      `Attributes: the type of ${name} must be ` +
+        "String, Number, Binary, String.Array or Number.Array.",
+    );
+  const wanted = unmetBy(type, value);
+  if (wanted) throw new Error(`Attributes: the value of ${name} must be ${wanted}.`);
+}
+
 /**
  * Returns the parameters for lines of NAME=VALUE or NAME:TYPE=VALUE.
  * @param {string} text
@@ -55,6 +106,7 @@ export function attributeParams(text) {
   const pairs = linesOf(text).flatMap((line) => {
     const [, name, type = "String", value] = /^([^=:]+)(?::([^=]+))?=(.*)$/s.exec(line) ?? [];
     if (!name) throw new Error("Attributes: write each as NAME=VALUE.");
+    checkType(name, type, value);
     return type === "String"
       ? [[name, value]]
       : [

@@ -81,6 +81,11 @@ export function deleteTopic(context, { topicName }) {
   });
 }
 
+function newSecret() {
+  const bytes = [...crypto.getRandomValues(new Uint8Array(16))];
+  return bytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
 /**
  * Reads a target as `cmq subscribe --to` does.
  * @param {string} to
@@ -89,6 +94,8 @@ function targetParams(to) {
   if (!to) return { protocol: "pull" };
   if (/^https?:\/\//i.test(to)) return { protocol: "http", endpoint: to };
   const [, protocol, endpoint] = /^(queue|function):(.+)$/s.exec(to) ?? [];
+  // Without a secret, the broker would not sign the function's events.
+  if (protocol === "function") return { protocol, endpoint, secret: newSecret() };
   if (protocol) return { protocol, endpoint };
   throw new Error("Deliver to: write queue:NAME, https://HOST/PATH or function:URL.");
 }

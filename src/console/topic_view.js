@@ -3,7 +3,7 @@
 import { chart } from "./charts.js";
 import { command } from "./command.js";
 import { h, valueOf } from "./dom.js";
-import { ApiError } from "./errors.js";
+import { ApiError, explain } from "./errors.js";
 import { count, counted } from "./format.js";
 import { loadSubscriptions } from "./inventory.js";
 import {
@@ -56,8 +56,12 @@ const trialAttributes = () => param("attributes").split(/\s+/).filter(Boolean);
 async function match({ api }, topic, signal) {
   const route = param("try").trim();
   if (hasRoutingKeys(topic) && !route) return "Type a routing key to see who would get it.";
-  if (!trialAttributes().every((pair) => /^[^=:]+(:[^=]+)?=/.test(pair)))
-    return "Write each attribute as NAME=VALUE.";
+  let attributes;
+  try {
+    attributes = attributeParams(trialAttributes().join("\n"));
+  } catch (error) {
+    return explain(error);
+  }
   try {
     /** @type {{subscriptionList: Subscription[]}} */
     const { subscriptionList } = await api.read(
@@ -66,7 +70,7 @@ async function match({ api }, topic, signal) {
         topicName: topic.topicName,
         msgBody: param("body") || undefined,
         ...routeParams(topic, route),
-        ...attributeParams(trialAttributes().join("\n")),
+        ...attributes,
       },
       signal,
     );

@@ -305,6 +305,15 @@ const variations = [
     effect: [peek("europe", "{attributes} {body}"), "unit=mm rain"],
   },
   {
+    name: "subscribe a function, whose events must be signed",
+    given: "cmq topic create images",
+    at: "/topics/images",
+    press: "Subscribe",
+    confirm: "Subscribe",
+    fill: { Name: "resize", "Deliver to": "function:http://127.0.0.1:9/" },
+    effect: [`${show("subscription show images.resize", "{secret}")} | wc -c`, "33"],
+  },
+  {
     name: "redrive more than one request moves",
     given:
       "cmq queue create heap; cmq queue create work --max-receives 1 --dead-letter heap --visibility-timeout 1h\n" +
@@ -370,6 +379,11 @@ async function checkBadInput(tab, broker) {
     await tab.button("Save", tab.dialog).click();
     await tab.shows(tab.dialog.getByRole("alert"), problem);
   }
+  await tab.button("Cancel", tab.dialog).click();
+  await tab.button("Send message").click();
+  await tab.fill({ Body: "x", Attributes: "size:Number=large" });
+  await tab.button("Send", tab.dialog).click();
+  await tab.shows(tab.dialog.getByRole("alert"), "the value of size must be a number");
   await tab.button("Cancel", tab.dialog).click();
   await tab.button("Delete queue").click();
   await tab.button("Cancel", tab.dialog).click();
