@@ -32,14 +32,14 @@ _cmq() {
         before="${COMP_WORDS[COMP_CWORD-2]}"
     fi
     if ((COMP_CWORD == 1)); then
-        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config context delete docs doctor events expect export extend health help import init key namespace publish queue receive release repair restore rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version with'
+        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config console context delete docs doctor events expect export extend health help import init key namespace publish queue receive release repair restore rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version with'
         return
     fi
     case "$first" in
         audit) verbs='retention';;
         certificate) verbs='reissue';;
         clock) verbs='advance freeze resume';;
-        cluster) verbs='status token join remove transfer drain replace rotate';;
+        cluster) verbs='status token join remove transfer drain replace rotate set add-shard split';;
         config) verbs='explain';;
         context) verbs='add use remove list show check';;
         docs) verbs='man completions';;
@@ -49,7 +49,7 @@ _cmq() {
         queue) verbs='create list show set delete purge peek redrive drain copy';;
         schedule) verbs='add list remove';;
         subscription) verbs='list show test set delete';;
-        topic) verbs='create list show set delete';;
+        topic) verbs='create list show set delete match';;
         transaction) verbs='list commit rollback';;
     esac
     if [[ -n "$verbs" && "$word" != -* ]] && ((COMP_CWORD == 2)); then
@@ -83,7 +83,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --remote-queue-metrics --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
+                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --remote-queue-metrics --no-console --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
             fi;;
         'stop')
             case "$before" in
@@ -701,9 +701,24 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--subscriptions --interval --count --sort --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--subscriptions --shards --interval --count --sort --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
+            fi;;
+        'console')
+            case "$before" in
+                --ttl) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--print --ttl --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
         'events')
             case "$before" in
@@ -871,6 +886,25 @@ _cmq() {
             else
                 COMPREPLY=()
             fi;;
+        'topic match')
+            case "$before" in
+                --tag) COMPREPLY=(); return;;
+                --routing-key) COMPREPLY=(); return;;
+                --attribute) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--tag --routing-key --attribute --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
+            fi;;
         'publish')
             case "$before" in
                 --file) _cmq_files -f; return;;
@@ -1033,6 +1067,7 @@ _cmq() {
                 --max-bytes) COMPREPLY=(); return;;
                 --messages-per-second) COMPREPLY=(); return;;
                 --control-per-second) COMPREPLY=(); return;;
+                --shard) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1043,7 +1078,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--max-queues --max-topics --max-keys --max-bytes --messages-per-second --control-per-second --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--max-queues --max-topics --max-keys --max-bytes --messages-per-second --control-per-second --shard --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1448,6 +1483,60 @@ _cmq() {
                 _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_words 'start finish'
+            fi;;
+        'cluster set')
+            case "$before" in
+                --replicas) _cmq_words '3 5'; return;;
+                --heal-after) COMPREPLY=(); return;;
+                --rezone-after) COMPREPLY=(); return;;
+                --split-at-disk) COMPREPLY=(); return;;
+                --split-at-load) COMPREPLY=(); return;;
+                --split-load-for) COMPREPLY=(); return;;
+                --copy-rate) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--replicas --heal-after --rezone-after --split-at-disk --split-at-load --split-load-for --copy-rate --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            fi;;
+        'cluster add-shard')
+            case "$before" in
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--dry-run --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            fi;;
+        'cluster split')
+            case "$before" in
+                --namespace) _cmq_names namespace list; return;;
+                --queue) _cmq_names queue list; return;;
+                --topic) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--namespace --queue --topic --dry-run --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+            else
+                COMPREPLY=()
             fi;;
         'context add')
             case "$before" in
