@@ -76,7 +76,9 @@ async function match({ api }, topic, signal) {
     );
     return subscriptionList.map((subscription) => subscription.subscriptionName);
   } catch (error) {
-    if (error instanceof ApiError && error.code === 4000) return error.message; // The input is bad.
+    // The input is bad, or the cluster is being upgraded. The rest of the page works all the same.
+    if (error instanceof ApiError && (error.code === 4000 || error.number === 11032))
+      return error.message;
     throw error;
   }
 }
