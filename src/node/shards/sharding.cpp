@@ -18,9 +18,29 @@ constexpr std::chrono::seconds disk_measurement_interval{5};
 constexpr std::chrono::milliseconds overview_interval{500};
 constexpr std::chrono::milliseconds replicas_retry_pause{100};
 constexpr std::chrono::seconds surplus_check_interval{5};
+/// A node that has not reported this long after an election in the first shard is shown as down.
+constexpr std::chrono::seconds status_reports_timeout{1};
 
 bool copy_lists(const cluster::SharedDirectory& copy, NodeId node) {
     return copy && std::ranges::count(copy->head.nodes, node, &broker::NodeEntry::node) > 0;
+}
+
+/// The engine hears the nodes of the first shard itself.
+bool has_reports_of_others(const broker::DirectoryCopy& copy, const cluster::Reports& reports) {
+    return std::ranges::all_of(copy.head.nodes, [&](const broker::NodeEntry& row) {
+        const auto post = engine::post_of(copy.head.layout, row.node);
+        return reports.contains(row.node) || post.shard == broker::first_shard ||
+               post.duty == broker::Duty::released;
+    });
+}
+
+/// A leader's own report is the first that it collects. While its shard recovers it collects none.
+std::chrono::milliseconds time_left_for_reports(const cluster::ShardAgent& agent, NodeId leader,
+                                                Steady time) {
+    if (!agent.awaited().empty()) return {};
+    const auto own = agent.reports().find(leader);
+    const auto since = own == agent.reports().end() ? time : own->second.well_since;
+    return std::chrono::ceil<std::chrono::milliseconds>(since + status_reports_timeout - time);
 }
 
 /// Opens no file: closing it would release SQLite's locks. Files come and go meanwhile, so one that
@@ -146,20 +166,30 @@ bool Sharding::serve(const engine::ClusterRequest& request, const engine::Contin
     return true;
 }
 
-/// The engine knows the first shard's members, and the agent what all others have reported.
+/// The engine knows the first shard's members, and the agent what all others have reported. A new
+/// leader waits for their first reports, or it would show them as down.
 void Sharding::describe(const engine::Continuation& done) {
     const auto complete = [this, done](const broker::Answer& answer) {
         if (!answer.outcome) return done(answer);
         const auto first = std::get<broker::ClusterView>(*answer.outcome);
         if (first.settings.replicas == 0) return done(answer);
-        const auto merge = [this, done, first] {
-            if (local_.label.shard > broker::first_shard) return done({broker::Reply{first}, {}});
+        const auto merge = [this, done, first](bool) {
             const auto copy = local_.directory ? local_.directory : agent_->directory();
             auto view =
                 copy ? cluster::overview_of(*copy, agent_->reports(), now(), &first) : first;
             done({broker::Reply{std::move(view)}, {}});
         };
-        if (!post(merge)) done(answer);
+        const auto await_reports = [this, done, first, merge] {
+            if (local_.label.shard > broker::first_shard) return done({broker::Reply{first}, {}});
+            const auto left = time_left_for_reports(*agent_, options_.self, now());
+            if (left.count() <= 0) return merge(false);
+            const auto has_all = [this](const cluster::LocalShard&,
+                                        const broker::DirectoryCopy& copy) {
+                return has_reports_of_others(copy, agent_->reports());
+            };
+            when(has_all, left, merge);
+        };
+        if (!post(await_reports)) done(answer);
     };
     (void)ports_->engine.submit(engine::ClusterRequest{broker::DescribeCluster{}}, complete);
 }
