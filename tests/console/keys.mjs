@@ -16,7 +16,7 @@ async function checkSecretIsGone({ page }, secret) {
   const session = await page.context().newCDPSession(page);
   const places = {
     address: page.url(),
-    history: await session.send("Page.getNavigationHistory"),
+    history: (await session.send("Page.getNavigationHistory")).entries.map((entry) => entry.url),
     document: await page.content(),
     "lasting storage": await page.evaluate(() => [document.cookie, { ...localStorage }]),
   };

@@ -122,7 +122,7 @@ export default {
       ["/topics/news", [tag, markup("answer"), markup("url")]],
       [`/topics/logs?try=${typed}`, [markup("binding"), "<img/src="]],
       ["/flow", ["remote", "hook"]],
-      [`/messages/${id}`, [...content, markup("answer"), markup("id")]],
+      [`/messages/${id}?queue=failed`, [...content, markup("answer"), markup("id")]],
       ["/cluster", [new RegExp(zone, "i")]],
       ["/access/keys", [markup("id"), markup("description")]],
       ["/access/audit", [markup("id"), markup("description")]],

@@ -16,6 +16,23 @@ import scale from "./scale.mjs";
 import screens from "./screens.mjs";
 import { Test } from "./test.mjs";
 
+// Most of these start processes for every window. The list replaces Playwright's own.
+const unusedFeatures = [
+  "WebUIOmniboxPopup",
+  "WebUIOmniboxAimPopup",
+  "InitialWebUI",
+  "WebUIReloadButton",
+  "PreloadTopChromeWebUI",
+  "SpareRendererForSitePerProcess",
+  "HttpsUpgrades",
+  "LensOverlay",
+  "MediaRouter",
+  "OptimizationHints",
+  "PaintHolding",
+  "RenderDocument",
+  "Translate",
+];
+
 function launchChromium() {
   const executablePath = process.env.PATH.split(delimiter)
     .map((folder) => join(folder, "chromium"))
@@ -29,6 +46,7 @@ function launchChromium() {
     "--disable-quic",
     "--disable-background-networking",
     "--no-proxy-server",
+    `--disable-features=${unusedFeatures}`,
   ];
   const settings = {
     executablePath,

@@ -8,6 +8,9 @@ import { eventually } from "./waiting.mjs";
 const axeSource = readFileSync(load.resolve("axe-core/axe.min.js"), "utf8");
 const signingParams = ["SecretId", "SignatureMethod", "Timestamp", "Nonce", "Signature"];
 
+// What the browser logs while the broker is down, and for plain HTTP under another name.
+const expectedErrors = /^Failed to load resource: net::|^The Cross-Origin-Opener-Policy .* ignored/;
+
 export const wide = { width: 1280, height: 800 };
 const narrow = { width: 375, height: 700 };
 
@@ -66,8 +69,8 @@ export class Tab {
       return alert.dismiss();
     });
     page.on("console", (message) => {
-      const isOutage = message.text().startsWith("Failed to load resource: net::");
-      if (message.type() === "error" && !isOutage) this.problems.push(message.text());
+      if (message.type() === "error" && !expectedErrors.test(message.text()))
+        this.problems.push(message.text());
     });
     page.on("request", (request) => this.#record(request));
   }
