@@ -77,7 +77,6 @@ const queueCases = [
       show("queue show orders", "{visibility_timeout} {max_receives} {dead_letter} {trace}"),
       "1h30m 1 failed true",
     ],
-    checksAccessibility: true,
   },
   {
     name: "delete one message",
@@ -88,7 +87,6 @@ const queueCases = [
     confirm: "Delete",
     notice: "Deleted 1 message.",
     effect: [peek("orders") + " | xargs", "1 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17"],
-    checksAccessibility: true,
   },
   {
     name: "redrive some dead letters",
@@ -123,7 +121,6 @@ const queueCases = [
     at: "/queues/tape",
     press: "Rewind",
     fill: { "Rewind to": "50m" },
-    checksAccessibility: true,
     says: "3 messages would come back",
     confirm: "Rewind",
     effect: [peek("tape") + " | xargs", "1 2 3 4"],
@@ -347,7 +344,7 @@ async function perform(tab, twins, action) {
   await tab.button(press).click();
   await tab.fill(fill);
   if (says) await tab.shows(tab.dialog, says);
-  if (action.checksAccessibility) await tab.checkAccessibility();
+  if (!options.isShort || press === "Send message") await tab.checkAccessibility();
   const command = await tab.dialog.locator("code").textContent();
   assert.notEqual(
     await twins[0].shell(look),
@@ -391,7 +388,7 @@ async function checkBadInput(tab, broker) {
   assert.equal(await broker.cmq("apply", "--export"), before);
 }
 
-export default {
+export const always = {
   async "each does what its command does, and is refused to a key that may only inspect"(test) {
     const twins = await Promise.all([test.broker(), test.broker()]);
     const [broker] = twins;

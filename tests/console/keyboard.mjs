@@ -23,7 +23,7 @@ async function reach({ page }, element, key) {
   await page.keyboard.press(key);
 }
 
-export default {
+export const fullRunOnly = {
   async "a message is sent, read and deleted, and a refresh keeps the focus"(test) {
     const broker = await test.broker("--queue", "orders");
     const tab = await test.console(broker);

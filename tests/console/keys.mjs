@@ -32,7 +32,7 @@ async function signIn(tab, { id, secret }) {
 
 const buttonsOf = (tab) => tab.main.getByRole("button").allTextContents();
 
-const shortForm = {
+export const always = {
   async "the secret leaves the address bar and the history, and is never sent"(test) {
     const broker = await test.broker("--queue", "orders");
     await broker.shell("BROWSER=true script --quiet --return --command 'cmq console' /dev/null");
@@ -50,6 +50,8 @@ const shortForm = {
     assert.ok(JSON.stringify(sent).includes(key.id));
     assert.ok(!JSON.stringify(sent).includes(key.secret));
 
+    if (options.isShort) return;
+
     test.step("a second tab gets the key from the first");
     const second = await test.tab(`${broker.origin}/console/#/queues/orders`, profile);
     await second.shows(second.main, "This queue is empty");
@@ -60,20 +62,6 @@ const shortForm = {
       await each.field("Secret key").waitFor();
       assert.equal(await each.page.evaluate(() => sessionStorage.length), 0);
     }
-  },
-
-  async "a pasted key works until it is disabled"(test) {
-    const broker = await test.broker("--queue", "orders");
-    const key = await broker.createKey("--role", "admin");
-    const tab = await test.tab(`${broker.origin}/console/#/queues/orders`);
-    await signIn(tab, { ...key, secret: "wrong" });
-    await tab.shows(tab.main.getByRole("alert"), "The secret key is wrong");
-    await tab.checkAccessibility();
-    await signIn(tab, key);
-    await tab.button("Send message").waitFor();
-    await checkSecretIsGone(tab, key.secret);
-    await broker.cmq("key", "disable", key.id);
-    await tab.shows(tab.main, "Sign in", "disabled");
   },
 
   async "a key that may only inspect sees no buttons"(test) {
@@ -88,6 +76,8 @@ const shortForm = {
     await tab.go("/queues/orders");
     await tab.shows(tab.main, /Ready 2/i, "This key cannot read messages");
 
+    if (options.isShort) return;
+
     test.step("a narrower key in the same tab gets the buttons of its grants");
     const address = await broker.consoleAddress(
       await broker.createKey("--allow", "send:ord*", "--allow", "inspect:billing"),
@@ -99,6 +89,22 @@ const shortForm = {
       await tab.go(`/queues/${queue}`);
       assert.deepEqual(await buttonsOf(tab), buttons);
     }
+  },
+};
+
+export const fullRunOnly = {
+  async "a pasted key works until it is disabled"(test) {
+    const broker = await test.broker("--queue", "orders");
+    const key = await broker.createKey("--role", "admin");
+    const tab = await test.tab(`${broker.origin}/console/#/queues/orders`);
+    await signIn(tab, { ...key, secret: "wrong" });
+    await tab.shows(tab.main.getByRole("alert"), "The secret key is wrong");
+    await tab.checkAccessibility();
+    await signIn(tab, key);
+    await tab.button("Send message").waitFor();
+    await checkSecretIsGone(tab, key.secret);
+    await broker.cmq("key", "disable", key.id);
+    await tab.shows(tab.main, "Sign in", "disabled");
   },
 
   async "without WebCrypto the page asks for HTTPS"(test) {
@@ -123,9 +129,7 @@ const shortForm = {
     assert.match(await page.content(), /the console is turned off/);
     await assert.rejects(broker.consoleAddress(), /turned off/);
   },
-};
 
-const fullForm = {
   async "requests are accepted although the browser's clock is a day off"(test) {
     const broker = await test.broker();
     await broker.shell("cmq queue create orders; cmq send orders hello");
@@ -138,5 +142,3 @@ const fullForm = {
     await tab.showsRow("Queues", { Queue: "orders", Oldest: /^\d+[sm]/ });
   },
 };
-
-export default options.isShort ? shortForm : { ...shortForm, ...fullForm };

@@ -97,7 +97,7 @@ async function openBodies(tab) {
     await opener.click();
 }
 
-export default {
+export const always = {
   async "stays text on every screen"(test) {
     const broker = await test.broker("--zone", zone);
     const tab = await test.console(broker);

@@ -24,8 +24,8 @@ export const options = {
   binary: resolve(process.env.CMQ_BINARY ?? "build/release/cmq"),
   isShort: values.short ?? false,
   words: positionals,
-  queues: numberOf("queues", values.short ? 130 : 10_000, 130),
-  messages: numberOf("messages", values.short ? 10_500 : 10_000_000, 10_500),
+  queues: numberOf("queues", 10_000, 130),
+  messages: numberOf("messages", 10_000_000, 10_500),
   /** After this long, something that should have happened is reported as missing. */
   timeoutMs: numberOf("timeout", 180, 1) * 1000,
 };

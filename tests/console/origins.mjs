@@ -2,6 +2,7 @@
 // with --dev, where programs may use SQS and SNS without a key.
 
 import assert from "node:assert/strict";
+import { options } from "./options.mjs";
 
 /** Runs in the other page, and returns whatever it could read. */
 async function tryRequests({ origin, calls }) {
@@ -84,7 +85,7 @@ async function checkWindows(page, origin) {
   await popup.close();
 }
 
-export default {
+export const always = {
   async "another page can neither read nor change anything"(test) {
     const broker = await test.broker();
     await broker.apply({ queues: { secrets: { messages: ["confidential"] } } });
@@ -119,7 +120,7 @@ export default {
         await page.evaluate(tryRequests, { origin, calls }),
         /confidential|secrets/,
       );
-      if (address === places[0][0]) await checkWindows(page, origin);
+      if (address === places[0][0] && !options.isShort) await checkWindows(page, origin);
       assert.equal(await state(), before);
     }
 

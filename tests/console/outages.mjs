@@ -21,25 +21,7 @@ async function prepareSend(tab, queue, body) {
 
 const bodiesIn = (broker, queue) => broker.cmq("queue", "peek", queue, "-o", "template={body}");
 
-const shortForm = {
-  async "a lost connection is shown, and recovers by itself"(test) {
-    const broker = await test.broker();
-    await broker.apply({ queues: { orders: { messages: ["before"] } } });
-    const tab = await test.console(broker);
-    await prepareSend(tab, "orders", "during");
-    await broker.kill();
-    await tab.button("Send", tab.dialog).click();
-    await tab.shows(tab.dialog.getByRole("alert"), "may or may not have been done");
-    await tab.button("Cancel", tab.dialog).click();
-    await tab.shows(tab.main.getByRole("alert"), "Connection lost");
-    await tab.showsColumn("Messages", "Body", ["before"]);
-    await tab.checkAccessibility();
-    await broker.start();
-    await broker.cmq("send", "orders", "after");
-    await tab.showsColumn("Messages", "Body", ["before", "after"]);
-    await tab.main.getByRole("alert").waitFor({ state: "detached" });
-  },
-
+export const always = {
   async "the page goes on when the leader is killed"(test) {
     const nodes = await growCluster(test, [], 3);
     const [survivor] = nodes;
@@ -66,13 +48,14 @@ const shortForm = {
     await tab.shows(tab.card("Needs attention"), "Node 2 is down");
     await tab.follow(tab.link("Node 2 is down"), "/cluster");
     await tab.shows(tab.main, /Nodes up 2 of 3/i, /Leader Node [13]/i);
+    if (options.isShort) return;
+
     await tab.checkAccessibility();
     const screens = { "/flow": "orders", "/access": "default", "/access/audit": "CreateQueue" };
     for (const [path, text] of Object.entries(screens)) {
       await tab.go(path);
       await tab.shows(tab.main, text);
     }
-    if (options.isShort) return;
 
     test.step("without a majority, and with all nodes back");
     await tab.go("/queues/orders");
@@ -85,7 +68,25 @@ const shortForm = {
   },
 };
 
-const fullForm = {
+export const fullRunOnly = {
+  async "a lost connection is shown, and recovers by itself"(test) {
+    const broker = await test.broker();
+    await broker.apply({ queues: { orders: { messages: ["before"] } } });
+    const tab = await test.console(broker);
+    await prepareSend(tab, "orders", "during");
+    await broker.kill();
+    await tab.button("Send", tab.dialog).click();
+    await tab.shows(tab.dialog.getByRole("alert"), "may or may not have been done");
+    await tab.button("Cancel", tab.dialog).click();
+    await tab.shows(tab.main.getByRole("alert"), "Connection lost");
+    await tab.showsColumn("Messages", "Body", ["before"]);
+    await tab.checkAccessibility();
+    await broker.start();
+    await broker.cmq("send", "orders", "after");
+    await tab.showsColumn("Messages", "Body", ["before", "after"]);
+    await tab.main.getByRole("alert").waitFor({ state: "detached" });
+  },
+
   async "a split is shown with its progress, and both shards are usable"(test) {
     const nodes = await growCluster(test, [], 3);
     const [first] = nodes;
@@ -151,5 +152,3 @@ const fullForm = {
     await tab.shows(tab.card("Needs attention"), "Shard 2 has no leader");
   },
 };
-
-export default options.isShort ? shortForm : { ...shortForm, ...fullForm };

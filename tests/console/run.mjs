@@ -5,15 +5,15 @@
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { load } from "../amazon/packages.mjs";
-import actions from "./actions.mjs";
-import keyboard from "./keyboard.mjs";
-import keys from "./keys.mjs";
-import markup from "./markup.mjs";
+import * as actions from "./actions.mjs";
+import * as keyboard from "./keyboard.mjs";
+import * as keys from "./keys.mjs";
+import * as markup from "./markup.mjs";
 import { options } from "./options.mjs";
-import origins from "./origins.mjs";
-import outages from "./outages.mjs";
-import scale from "./scale.mjs";
-import screens from "./screens.mjs";
+import * as origins from "./origins.mjs";
+import * as outages from "./outages.mjs";
+import * as scale from "./scale.mjs";
+import * as screens from "./screens.mjs";
 import { Test } from "./test.mjs";
 
 // Most of these start processes for every window. The list replaces Playwright's own.
@@ -76,8 +76,11 @@ async function run(browser, name, body) {
 
 const files = { screens, actions, keyboard, markup, keys, origins, outages, scale };
 const tests = Object.entries(files)
-  .flatMap(([file, tests]) =>
-    Object.entries(tests).map(([name, body]) => [`${file}: ${name}`, body]),
+  .flatMap(([file, { always, fullRunOnly }]) =>
+    Object.entries({ ...always, ...(options.isShort ? {} : fullRunOnly) }).map(([name, body]) => [
+      `${file}: ${name}`,
+      body,
+    ]),
   )
   .filter(
     ([name]) => options.words.length === 0 || options.words.some((word) => name.includes(word)),

@@ -131,7 +131,7 @@ async function otherScreens(tab, { id }) {
   for (const [path, firstAction, text] of screens) {
     await tab.go(path);
     await tab.shows(tab.main, text);
-    if (!options.isShort) await checkBounded(tab, firstAction);
+    await checkBounded(tab, firstAction);
   }
 }
 
@@ -146,7 +146,7 @@ const setHidden = (page, hidden) =>
     document.dispatchEvent(new Event("visibilitychange"));
   }, hidden);
 
-export default {
+export const fullRunOnly = {
   async "every screen works with a bounded number of requests"(test) {
     test.step(`${written(options.queues)} queues, ${written(options.messages)} messages`);
     const full = await startFull(test);

@@ -177,7 +177,7 @@ async function access(tab, { broker }) {
   await tab.checkAccessibility();
 }
 
-export default {
+export const always = {
   async "each shows the state of the broker, and passes axe-core in both themes"(test) {
     const shop = await startShop(test);
     const tab = await test.console(shop.broker);
@@ -186,7 +186,9 @@ export default {
       await screen(tab, shop);
     }
   },
+};
 
+export const fullRunOnly = {
   async "empty ones say what to do, and the theme can be chosen"(test) {
     const broker = await test.broker();
     const tab = await test.console(broker);

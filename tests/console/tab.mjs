@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { load } from "../amazon/packages.mjs";
+import { options } from "./options.mjs";
 import { eventually } from "./waiting.mjs";
 
 const axeSource = readFileSync(load.resolve("axe-core/axe.min.js"), "utf8");
@@ -58,6 +59,7 @@ export class Tab {
   calls = [];
   /** Exceptions, violations of the content security policy, alerts, and requests to other origins. */
   problems = [];
+  #hasCheckedDark = false;
 
   constructor(page) {
     this.page = page;
@@ -223,7 +225,10 @@ export class Tab {
     );
   }
 
-  /** Checks what is shown with axe-core in both themes, and that it fits a narrow screen. */
+  /**
+   * Checks what is shown with axe-core, then again in the dark theme, and that it fits a narrow
+   * screen. The short form does the last two once in each tab.
+   */
   async checkAccessibility() {
     const { page } = this;
     if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axeSource);
@@ -231,6 +236,8 @@ export class Tab {
     const passes = (rules) =>
       eventually(async () => assert.deepEqual(await page.evaluate(seriousViolations, rules), []));
     await passes(undefined);
+    if (options.isShort && this.#hasCheckedDark) return;
+    this.#hasCheckedDark = true;
     await page.emulateMedia({ colorScheme: "dark" });
     await passes(["color-contrast", "link-in-text-block"]); // The other rules do not depend on colors.
     await page.emulateMedia({ colorScheme: "light" });

@@ -47,6 +47,7 @@ export class Test {
     const profile = await this.#browser.newContext({
       viewport: wide,
       colorScheme: "light",
+      reducedMotion: "reduce",
       ...settings,
     });
     profile.setDefaultTimeout(options.timeoutMs);
