@@ -118,8 +118,12 @@ Checked<void> check_coverage(const Claim& claim, const Request& request) {
 }
 
 /// Any web page can make a browser send a request to this machine, with a signature in the query.
-/// It can set a header only for a host that it takes for its own.
+/// It can set a header only for a host that it takes for its own. For such a host it can also drop
+/// every mark of a browser, except from a POST, which always has an Origin.
 bool may_come_from_web_page(const Claim& claim, const Request& request, const Options& options) {
+    if (request.method != "POST" && !request.secure && request.header("Origin").empty() &&
+        !names_own_host(request, options))
+        return true;
     return is_from_foreign_page(request, options) &&
            (claim.lifetime || !names_own_host(request, options));
 }
