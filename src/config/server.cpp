@@ -257,6 +257,14 @@ const std::vector<Row>& general_rows() {
         {{"loops", "1 to 64", "2", "number of event loop threads that handle connections"},
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},
+    };
+    return table;
+}
+
+/// About the pages that need no key.
+const std::vector<Row>& page_rows() {
+    using node::Options;
+    static const std::vector<Row> table{
         {{"console", "true or false", "true", "serve the web console at /console/"},
          truth([](Options & o) -> auto& { return o.console; })},
         {{"remote_queue_metrics", "true or false", "false",
@@ -435,7 +443,7 @@ const std::vector<Row>& rows() {
     static const auto all = [] {
         auto table = general_rows();
         for (const auto* more :
-             {&cluster_rows(), &push_rows(), &limit_rows(), &listener_limit_rows()})
+             {&page_rows(), &cluster_rows(), &push_rows(), &limit_rows(), &listener_limit_rows()})
             table.insert(table.end(), more->begin(), more->end());
         return table;
     }();
