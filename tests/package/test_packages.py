@@ -116,6 +116,7 @@ class Packages(unittest.TestCase):
 
     def test_documents_are_included(self):
         sources = {"share/doc/cmq/README.md": "README.md",
+                   "share/doc/cmq/man/console.png": "man/console.png",
                    "share/cmq/alerts.yml": "tests/examples/alerts.yml",
                    "share/cmq/grafana.json": "tests/examples/grafana.json"}
         sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob("man/*.md")}
