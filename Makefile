@@ -54,7 +54,7 @@ single    := $(BUILD)/tests/main.o $(FILES:%.cpp=$(BUILD)/%.o)
 total := $(if $(wildcard $(BUILD)/cmq)$(MODULES),,$(words $(SRC) $(CMD) $(if $(filter run-test,$(MAKECMDGOALS)),$(TESTS))))
 count  = $(if $(total),$(eval compiled += x)[$(words $(compiled)) of $(total)] )
 
-.PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-peers parts install uninstall fmt lint lint-new analyse asan tsan fuzz clean unit only
+.PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse asan tsan fuzz clean unit only
 .DEFAULT_GOAL := all
 all: $(BUILD)/cmq
 
@@ -74,6 +74,7 @@ help:
 	  'make deps       install what building and testing need; build-deps: for building only' \
 	  'make bench      throughput and latency on this machine; NODES=3 of a cluster' \
 	  'make bench-catch-up   what a node costs the others that was away for 10 million messages' \
+	  'make bench-shards   seven nodes: the cost of forwarding, one shard and two, a split, healing' \
 	  'make bench-peers   three nodes beside three of RabbitMQ and three of NATS; ROUNDS=5, a quarter of an hour' \
 	  'make parts      small programs that time one part: state, log, listener' \
 	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
@@ -223,6 +224,8 @@ run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
 	CHAOS=$(CHAOS) CMQ_BINARY=$(BUILD)/cmq $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
+bench-shards: $(BUILD)/cmq
+	+@tests/bench/shards.sh $<
 bench-catch-up: $(BUILD)/cmq
 	@tests/bench/catch_up.sh $<
 # With "+", make shows its lines as they come.
@@ -298,7 +301,7 @@ run-install: $(BUILD)/cmq
 	install -Dm755 $< $(destination)/bin/cmq
 	third_party/man_pages.sh $(destination)/share/man
 	install -Dm644 -t $(destination)/share/doc/cmq README.md
-	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md
+	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png
 	install -Dm644 man/output.schema.json $(destination)/share/cmq/output.schema.json
 	install -Dm644 completions/cmq.bash $(destination)/share/bash-completion/completions/cmq
 	install -Dm644 completions/_cmq     $(destination)/share/zsh/site-functions/_cmq
