@@ -125,7 +125,7 @@ export const always = {
       [`/messages/${id}?queue=failed`, [...content, markup("answer"), markup("id")]],
       ["/cluster", [new RegExp(zone, "i")]],
       ["/access/keys", [markup("id"), markup("description")]],
-      ["/access/audit", [markup("id"), markup("description")]],
+      ["/access/audit", [markup("id"), /description=\S*<img/]],
       [`/access/audit?target=${typed}`, ["<img/src="]],
       // Names cannot contain markup, but an address that somebody sends can.
       ...["queues", "topics", "messages"].map((kind) => [`/${kind}/${typed}`, [markup("address")]]),

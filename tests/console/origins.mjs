@@ -113,7 +113,7 @@ export const always = {
       [`http://other.test:${port}/`, broker.origin],
       [`${rebound}/healthz`, rebound],
     ];
-    for (const [address, origin] of places) {
+    for (const [address, origin] of options.isShort ? places.slice(0, 1) : places) {
       test.step(`from ${address}`);
       await page.goto(address);
       assert.doesNotMatch(

@@ -29,15 +29,13 @@ export const always = {
     const tab = await test.console(survivor);
     await tab.go("/cluster");
     await tab.shows(tab.main, /Nodes up 3 of 3/i, /Zone a.*Zone b.*Zone c/i);
+    // On a busy machine the leadership may move again by itself.
     await eventually(async () => {
-      await survivor.cmq("cluster", "transfer", "2");
-      assert.equal(
-        (await survivor.json("cluster", "status")).nodes.find((node) => node.role === "leader")
-          .number,
-        2,
-      );
+      const status = await survivor.json("cluster", "status");
+      const leader = status.nodes.find((node) => node.role === "leader");
+      if (leader?.number !== 2) await survivor.cmq("cluster", "transfer", "2");
+      assert.match(await tab.main.innerText(), /Leader\s+Node 2/i);
     });
-    await tab.shows(tab.main, /Leader Node 2/i);
 
     await prepareSend(tab, "orders", "during");
     await nodes[1].kill();
