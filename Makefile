@@ -256,9 +256,14 @@ build/clang-22/installed:
 	@touch $@
 lint-new: lint-deps $(libraries).cflags
 	+@$(PYTHON) tests/tidy/lint.py $(lint_baseline) -std=c++20 $(CPPFLAGS:-M%=) $(library_flags)
-# Also compiles what no test needs, so that it keeps up with the code.
-lint: lint-format lint-shell $(BUILD)/tidy $(call objects,tests/fuzz tests/bench)
+# Also shows the compiler what no test needs, so that it keeps up with the code.
+checked := $(patsubst %.cpp,$(BUILD)/%.checked,$(call sources,tests/fuzz tests/bench))
+lint: lint-format lint-shell $(BUILD)/tidy $(checked)
 	$(BUILD)/tidy
+.PHONY: $(checked)
+$(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/third_party/precompiled.h.gch
+	$(say) check $<
+	$(quiet)$(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -include $(basename $(word 2,$^)) -fsyntax-only $<
 lint-format:
 	@clang-format --dry-run -Werror $(formatted)
 lint-shell:
