@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t option_column = 30;
 constexpr std::size_t command_column = 23;
-constexpr std::size_t topic_column = 35;
+constexpr std::size_t topic_column = 37;
 
 /// Commands by what somebody wants to do. A test finds those that are missing.
 struct Topic {
@@ -21,13 +21,13 @@ struct Topic {
 constexpr std::array topics{
     Topic{"serve, stop, init, certificate", "run, stop or set up a broker"},
     Topic{"with, expect, apply", "test brokers, assertions and seed files"},
-    Topic{"clock, chaos", "control time and inject faults in tests"},
+    Topic{"clock, chaos, bench", "control time, inject faults, measure speed"},
     Topic{"send, receive, transaction", "send and receive messages"},
     Topic{"publish, subscribe", "publish and subscribe to topics"},
     Topic{"queue, topic, subscription", "create, list, show, change, delete"},
     Topic{"delete, release, extend", "act on a message by its receipt handle"},
     Topic{"cancel, rewind, schedule", "cancel, replay or schedule messages"},
-    Topic{"trace, tail, top, events, bench", "watch messages and measure performance"},
+    Topic{"console, top, trace, tail, events", "watch a broker, in a browser or a terminal"},
     Topic{"doctor, health, verify, repair", "diagnose and repair problems"},
     Topic{"namespace, key, audit", "manage teams and keys; see who changed what"},
     Topic{"context, config, cluster", "manage connections and cluster nodes"},
