@@ -533,6 +533,41 @@ Status leave_for_good(store::Files& files, const StoppedNode& stopped) {
     return enter_new_cluster(files, stopped, hex_encode(random_bytes(16)), next);
 }
 
+/// Comes before the log is opened, which may change it. Returns whether it had begun before.
+Result<bool> begin_leaving(store::Files& files, const fs::path& data) {
+    CMQ_TRY(check_directory(files, data));
+    const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    const auto identity = CMQ_TRY(cluster::look_at_identity(files, data));
+    CMQ_TRY(check_has_run(identity, data));
+    const bool was_leaving = CMQ_TRY(files.exists(leaving_file(data)));
+    CMQ_TRY(create_durably(files, leaving_file(data)));
+    return was_leaving;
+}
+
+Result<std::optional<ShardId>> continue_alone(store::Files& files, const fs::path& data) {
+    const auto stopped = CMQ_TRY(look_at_stopped(files, data));
+    const auto& end = stopped.end;
+    const auto self = stopped.identity.node;
+    const auto stored = stored_directory(files, data, stopped.identity);
+    const auto& newest =
+        stored && stored->head.version > end.directory.head.version ? *stored : end.directory;
+    if (!CMQ_TRY(stays_in_cluster(files, data, self, newest.head))) {
+        CMQ_TRY(leave_for_good(files, stopped));
+        return std::nullopt;
+    }
+    const auto& layout = newest.head.layout;
+    if (!end.is_member || engine::post_of(layout, self).shard != end.shard ||
+        end.directory.head.format < broker::shard_format)
+        return fail(Code::unavailable, data.string() + no_replica);
+    const auto entry = layout.shards.find(end.shard);
+    const auto last =
+        std::max(end.epoch, entry == layout.shards.end() ? ShardEpoch{} : entry->second.epoch);
+    const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
+    CMQ_TRY(take_sole_vote(files, stopped, engine::NewEpoch{ShardEpoch{last.value + 1}}));
+    CMQ_TRY(remove_durably(files, leaving_file(data)));
+    return end.shard;
+}
+
 }  // namespace
 
 Result<VerifyReport> verify(store::Files& disk, const fs::path& data) {
@@ -652,27 +687,11 @@ Status begin_own_cluster(store::Files& files, const std::vector<RestoredShard>& 
 }
 
 Result<std::optional<ShardId>> go_on_alone(store::Files& files, const fs::path& data) {
-    const auto stopped = CMQ_TRY(look_at_stopped(files, data));
-    const auto& end = stopped.end;
-    const auto self = stopped.identity.node;
-    const auto stored = stored_directory(files, data, stopped.identity);
-    const auto& newest =
-        stored && stored->head.version > end.directory.head.version ? *stored : end.directory;
-    if (!CMQ_TRY(stays_in_cluster(files, data, self, newest.head))) {
-        CMQ_TRY(leave_for_good(files, stopped));
-        return std::nullopt;
-    }
-    const auto& layout = newest.head.layout;
-    if (!end.is_member || engine::post_of(layout, self).shard != end.shard ||
-        end.directory.head.format < broker::shard_format)
-        return fail(Code::unavailable, data.string() + no_replica);
-    const auto entry = layout.shards.find(end.shard);
-    const auto last =
-        std::max(end.epoch, entry == layout.shards.end() ? ShardEpoch{} : entry->second.epoch);
-    const auto lock = CMQ_TRY(cluster::DirectoryLock::try_take(files, data));
-    CMQ_TRY(take_sole_vote(files, stopped, engine::NewEpoch{ShardEpoch{last.value + 1}}));
-    CMQ_TRY(remove_durably(files, leaving_file(data)));
-    return end.shard;
+    const bool was_leaving = CMQ_TRY(begin_leaving(files, data));
+    auto shard = continue_alone(files, data);
+    const bool is_unchanged = !was_leaving && !shard && shard.error().code == Code::unavailable;
+    if (is_unchanged) CMQ_TRY(remove_durably(files, leaving_file(data)));
+    return shard;
 }
 
 Result<engine::EndOfLog> look_at_shard(store::Files& files, const fs::path& data) {
