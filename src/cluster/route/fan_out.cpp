@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/attributes.h"
 #include "broker/limits.h"
 #include "broker/permission.h"
 
