@@ -44,6 +44,9 @@ void constrain(broker::Receive& receive) {
 void constrain(broker::Received& received) {
     for (auto& delivery : received.deliveries) delivery.id_offset = 0;  // stays at the leader
 }
+void constrain(broker::ClusterView& view) {
+    for (auto& node : view.nodes) node.health.reset();  // the node that the client asked adds it
+}
 void constrain(broker::Query& query) { query.key = {}; }  // the leader sets it
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);
