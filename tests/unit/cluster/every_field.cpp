@@ -47,6 +47,9 @@ void constrain(broker::Received& received) {
 void constrain(broker::ClusterView& view) {
     for (auto& node : view.nodes) node.health.reset();  // the node that the client asked adds it
 }
+void constrain(broker::ShardState& state) {
+    for (auto& member : state.report.members) member.view.health.reset();  // the same
+}
 void constrain(broker::Query& query) { query.key = {}; }  // the leader sets it
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);
