@@ -765,10 +765,10 @@ void FanOut::check_deletion(const broker::DeleteQueue& deletion) {
         for (const auto& source : target_.sources)
             calls.push_back(source_look_up_call(space, source.second));
         ask_each(calls, [this](PartAnswers& answers) {
-            const auto keeper = std::ranges::find_if(answers, keeps_dead_letter_queue);
-            if (keeper == answers.end()) return ports_.done(std::nullopt);
+            const auto found = std::ranges::find_if(answers, keeps_dead_letter_queue);
+            if (found == answers.end()) return ports_.done(std::nullopt);
             const auto& name =
-                target_.sources[static_cast<std::size_t>(keeper - answers.begin())].second;
+                target_.sources[static_cast<std::size_t>(found - answers.begin())].second;
             const bool is_shown = !call_->client || broker::permits(call_->client->rights,
                                                                     broker::Verb::inspect, name);
             refuse(Reason::dead_letters,
