@@ -70,7 +70,7 @@ STORED(OfDirectoryHead, "catalog/directory.h", "", &Directory::Head::next_number
 STORED(OfNode, "catalog/directory.h", "", &Directory::Member::entry,
        &Directory::Member::next_incarnation);
 STORED(OfToken, "catalog/directory.h", "", &Directory::Token::use);
-STORED(OfTopic, "catalog/topics.h", "subscriptions", &Topic::routes);
+STORED(OfTopic, "catalog/topics.h", "subscriptions", &Topic::routes, &Topic::published);
 STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
        &Subscription::address, &Subscription::secret, &Subscription::filter, &Subscription::retry,
        &Subscription::content, &Subscription::attributes, &Subscription::lifetime,
