@@ -181,9 +181,11 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
         err << "  " << name << std::string(12 - name.size(), ' ') << printable(value) << '\n';
     };
     err << "cmq: ready; " << printable(stop) << '\n';
-    if (served.ports.https) row("HTTPS", access.endpoint);
+    const auto console =
+        served.has_console ? " (in a browser: cmq console" + options.value_or("") + ')' : "";
+    if (served.ports.https) row("HTTPS", access.endpoint + (served.ports.http ? "" : console));
     if (served.ports.http)
-        row("HTTP", "http://" + net::local_authority(served.listen, *served.ports.http));
+        row("HTTP", "http://" + net::local_authority(served.listen, *served.ports.http) + console);
     std::string tcp;
     for (const auto& [scheme, port] :
          {std::pair{"tcp://", served.ports.tcp}, std::pair{"tcps://", served.ports.tcps}})
@@ -196,7 +198,6 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
     row("data", served.data.string());
     if (!served.others.empty())
         row("cluster", "serves while a majority of its nodes runs: cmq cluster status");
-    if (served.has_console) row("web console", "cmq console" + options.value_or(""));
     if (options)
         row("try", served.queues.empty()
                        ? "cmq queue create orders" + *options
