@@ -258,6 +258,7 @@ TEST_SUITE("simulation") {
                 heal(fleet);
                 REQUIRE_MESSAGE(fleet.live_until(2min, [&] { return fleet.is_settled(); }),
                                 fleet.problem().value_or(fleet.standing()));
+                fleet.live(2s);  // the directory hears of the trim with the next report
             }
             CHECK(fleet.finish().value_or("") == "");
             CHECK(fleet.replicas_of(ShardId{3}).size() == 3);
