@@ -75,7 +75,7 @@ help:
 	  'make bench      throughput and latency on this machine; NODES=3 of a cluster' \
 	  'make bench-catch-up   what a node costs the others that was away for 10 million messages' \
 	  'make bench-shards   seven nodes: the cost of forwarding, one shard and two, a split, healing' \
-	  'make bench-peers   three nodes beside three of RabbitMQ and three of NATS; ROUNDS=5, a quarter of an hour' \
+	  'make bench-peers   three nodes beside three of RabbitMQ and three of NATS; tables and a chart in a quarter of an hour' \
 	  'make parts      small programs that time one part: state, log, listener' \
 	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
 	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
@@ -229,10 +229,10 @@ bench-shards: $(BUILD)/cmq
 bench-catch-up: $(BUILD)/cmq
 	@tests/bench/catch_up.sh $<
 # With "+", make shows its lines as they come.
-bench-peers: $(BUILD)/cmq $(BUILD)/bench/peer_load $(BUILD)/bench/bare_log build/peers
+bench-peers: $(BUILD)/cmq $(addprefix $(BUILD)/bench/,peer_load sqs_load bare_log) build/peers
 	+@tests/bench/peers.sh $^
 build/peers: third_party/peers.sh
-	@$<
+	+@$<
 # What a part costs by itself: `make parts`, then build/release/bench/log_commits DIRECTORY.
 parts := $(patsubst tests/bench/%.cpp,$(BUILD)/bench/%,$(wildcard tests/bench/*.cpp))
 parts: $(parts)
@@ -306,7 +306,7 @@ run-install: $(BUILD)/cmq
 	install -Dm755 $< $(destination)/bin/cmq
 	third_party/man_pages.sh $(destination)/share/man
 	install -Dm644 -t $(destination)/share/doc/cmq README.md
-	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png
+	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png $(wildcard man/*.svg)
 	install -Dm644 man/output.schema.json $(destination)/share/cmq/output.schema.json
 	install -Dm644 completions/cmq.bash $(destination)/share/bash-completion/completions/cmq
 	install -Dm644 completions/_cmq     $(destination)/share/zsh/site-functions/_cmq

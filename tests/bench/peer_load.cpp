@@ -7,95 +7,20 @@
 // connection wait for their confirmation, and so many are with each receiver; AMQP acknowledges up
 // to ACKNOWLEDGED of them at once. Prints the keys of `cmq bench -o json` that the table needs.
 
-#include <arpa/inet.h>
-#include <netinet/tcp.h>
-#include <poll.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
-#include <cstdlib>
 #include <cstring>
 #include <deque>
-#include <list>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
+
+#include "tests/bench/load_client.h"
 
 namespace {
 
-using Steady = std::chrono::steady_clock;
-
-constexpr int patience_ms = 30'000;
-
-[[noreturn]] void die(const std::string& what) {
-    std::fprintf(stderr, "peer_load: %s\n", what.c_str());
-    std::exit(1);
-}
-
-/// A connection to 127.0.0.1.
-class Link {
-public:
-    explicit Link(const std::string& port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
-        sockaddr_in address{};
-        address.sin_family = AF_INET;
-        address.sin_port = htons(static_cast<std::uint16_t>(std::stoul(port)));
-        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-            die("no connection to port " + port + ": " + std::strerror(errno));
-        const int on = 1;
-        setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    }
-    Link(const Link&) = delete;
-    Link& operator=(const Link&) = delete;
-    ~Link() { close(socket_); }
-
-    int socket() const { return socket_; }
-    std::string_view in() const { return std::string_view(in_).substr(used_); }
-    void use(std::size_t bytes) { used_ += bytes; }
-
-    /// Writes as much of `out` as the socket takes.
-    void write() {
-        if (out.empty()) return;
-        const auto written = ::send(socket_, out.data(), out.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (written > 0) out.erase(0, static_cast<std::size_t>(written));
-        if (written < 0 && errno != EAGAIN) die(std::string("write: ") + std::strerror(errno));
-    }
-
-    /// Reads all that has come.
-    void read() {
-        static std::array<char, 256 * 1024> buffer;
-        in_.erase(0, used_);
-        used_ = 0;
-        for (;;) {
-            const auto got = recv(socket_, buffer.data(), buffer.size(), MSG_DONTWAIT);
-            if (got < 0 && errno == EAGAIN) return;
-            if (got <= 0) die("the broker closed a connection");
-            in_.append(buffer.data(), static_cast<std::size_t>(got));
-            if (static_cast<std::size_t>(got) < buffer.size()) return;
-        }
-    }
-
-    void wait() {
-        pollfd ready{socket_, POLLIN, 0};
-        if (poll(&ready, 1, patience_ms) != 1) die("no answer");
-        read();
-    }
-
-    std::string out;
-
-private:
-    int socket_;
-    std::string in_;
-    std::size_t used_ = 0;
-};
+using namespace cmq::bench;
 
 /// What the broker says. The views point into what the link has read.
 struct Event {
@@ -388,23 +313,6 @@ private:
     std::string queue_;
 };
 
-class Latencies {
-public:
-    void add(Steady::duration took) {
-        ms_.push_back(std::chrono::duration<float, std::milli>(took).count());
-    }
-    std::string json() {
-        std::sort(ms_.begin(), ms_.end());
-        const auto at = [&](std::size_t percent) {
-            return ms_.empty() ? "null" : std::to_string(ms_[(ms_.size() - 1) * percent / 100]);
-        };
-        return R"({"p50_ms":)" + at(50) + R"(,"p99_ms":)" + at(99) + "}";
-    }
-
-private:
-    std::vector<float> ms_;
-};
-
 struct Options {
     unsigned senders, receivers, outstanding, acknowledged;
     std::chrono::duration<double> time;
@@ -428,29 +336,17 @@ public:
             for (unsigned at = 0; client.sends && at < options_.outstanding; ++at) send(client);
             hear(client);
         }
-        while (open_ > 0) {
-            std::array<epoll_event, 64> ready;
-            const int count = epoll_wait(epoll_, ready.data(), ready.size(), patience_ms);
-            if (count == 0) die("no answer");
-            for (int at = 0; at < count; ++at) {
-                auto& client = *static_cast<Client*>(ready[static_cast<std::size_t>(at)].data.ptr);
+        while (open_ > 0)
+            for (const auto& event : poller_.wait()) {
+                auto& client = clients_[event.data.u64];
                 client.link.read();
                 hear(client);
             }
-        }
+        report_.send_time = last_ - begun_;
+        report_.delete_time = end_ - begun_;
     }
 
-    void print() {
-        const auto rate = [](std::uint64_t count, std::chrono::duration<double> time) {
-            return static_cast<double>(count) / time.count();
-        };
-        std::printf(R"({"sent":%llu,"sends_per_second":%.1f,"send":%s,)"
-                    R"("deleted":%llu,"round_trips_per_second":%.1f,"delivery":%s})"
-                    "\n",
-                    static_cast<unsigned long long>(sent_), rate(sent_, last_ - begun_),
-                    send_.json().c_str(), static_cast<unsigned long long>(deleted_),
-                    rate(deleted_, end_ - begun_), delivery_.json().c_str());
-    }
+    void print() { report_.print(); }
 
 private:
     struct Client {
@@ -467,10 +363,7 @@ private:
         auto& client = clients_.emplace_back(port);
         client.sends = sends;
         protocol_.open(client.link);
-        epoll_event event{};
-        event.events = EPOLLIN | EPOLLOUT | EPOLLET;
-        event.data.ptr = &client;
-        epoll_ctl(epoll_, EPOLL_CTL_ADD, client.link.socket(), &event);
+        poller_.add(client.link.socket(), clients_.size() - 1, EPOLLIN | EPOLLOUT | EPOLLET);
         return client;
     }
 
@@ -486,9 +379,9 @@ private:
         auto& begun = client.begun.at(number - client.first);
         if (begun == Steady::time_point{}) return;
         last_ = Steady::now();
-        send_.add(last_ - begun);
+        report_.send.add(last_ - begun);
         begun = {};
-        ++sent_;
+        ++report_.sent;
         --open_;
         if (last_ < end_) send(client);
     }
@@ -496,7 +389,7 @@ private:
     void acknowledge(Client& client) {
         if (client.unacknowledged == 0) return;
         protocol_.acknowledge(client.link, client.receipt);
-        if (Steady::now() < end_) deleted_ += client.unacknowledged;
+        if (Steady::now() < end_) report_.deleted += client.unacknowledged;
         client.unacknowledged = 0;
     }
 
@@ -512,7 +405,7 @@ private:
             } else if (event->kind == Event::Kind::delivered) {
                 Steady::time_point sent;
                 std::memcpy(&sent, event->body.data(), sizeof sent);
-                delivery_.add(Steady::now() - sent);
+                report_.delivery.add(Steady::now() - sent);
                 client.receipt = event->receipt;
                 if (++client.unacknowledged == options_.acknowledged) acknowledge(client);
             }
@@ -524,12 +417,12 @@ private:
 
     Protocol& protocol_;
     const Options options_;
-    const int epoll_ = epoll_create1(0);
+    Poller poller_;
     std::string body_;
-    std::list<Client> clients_;
+    std::deque<Client> clients_;
     Steady::time_point begun_, last_, end_;  // last_: of the latest confirmation
-    std::uint64_t open_ = 0, sent_ = 0, deleted_ = 0;
-    Latencies send_, delivery_;
+    std::uint64_t open_ = 0;
+    Report report_;
 };
 
 }  // namespace

@@ -29,4 +29,8 @@ TEST_SUITE("cli") {
         need_tools({"go-md2man", "groff"});
         check_passes(run({python(), "-B", "tests/manual/check.py", "pages"}));
     }
+
+    TEST_CASE("the benchmark's results become the tables and the chart for the manual") {
+        check_passes(run({python(), "-B", "tests/bench/test_peers_report.py"}));
+    }
 }

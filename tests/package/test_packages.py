@@ -119,7 +119,8 @@ class Packages(unittest.TestCase):
                    "share/doc/cmq/man/console.png": "man/console.png",
                    "share/cmq/alerts.yml": "tests/examples/alerts.yml",
                    "share/cmq/grafana.json": "tests/examples/grafana.json"}
-        sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob("man/*.md")}
+        for pattern in ("man/*.md", "man/*.svg"):
+            sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob(pattern)}
         for kind, prefix in self.prefixes.items():
             with self.subTest(kind):
                 for installed, source in sources.items():

@@ -1,0 +1,78 @@
+"""The report of `make bench-peers`, from small results files; run by the `cli` suite."""
+
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+import peers_results
+from peers_results import Run
+
+HERE = Path(__file__).parent
+CONDITIONS = {"bytes": "1024", "copies": "3", "cores": "2", "processor": "a processor", "file_system": "ext4",
+              "cmq": "1.0 <b>&", "rabbitmq": "4.2.5", "erlang": "27.3.4", "nats": "2.9.10"}
+SENDS, ROUND_TRIPS = "publish, 8 x 256", "publish+consume, 8+8 x 256"
+
+
+def run(at: int, system: str, load: str, rate: float, p99_ms: float = 2) -> Run:
+    latency = {"p50_ms": 1, "p99_ms": p99_ms}
+    return Run(at, system, load, 4, report={"sent": 4 * rate, "sends_per_second": rate, "send": latency,
+                                            "deleted": 2 * rate, "round_trips_per_second": rate / 2,
+                                            "delivery": latency}, costs={"bytes_written": 4 * rate * 3000})
+
+
+class ReportTest(unittest.TestCase):
+    def setUp(self) -> None:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.results = Path(folder.name, "results.jsonl")
+        peers_results.begin(self.results, CONDITIONS)
+
+    def report(self, runs: list[Run], status: int = 0) -> str:
+        """Returns the tables without their padding."""
+        for one in runs:
+            peers_results.append(self.results, one)
+        done = subprocess.run([sys.executable, "-B", HERE / "peers_report.py", self.results], capture_output=True)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return " ".join(self.results.with_name("tables.md").read_text(encoding="utf-8").split())
+
+    def test_rates_are_medians_and_ratios_compare_within_a_round(self) -> None:
+        rates = {"RabbitMQ": (1000, 2000, 4000), "TCP": (8000, 6000, 20000), "limit": (16000, 24000, 20000)}
+        runs = [run(at, system, SENDS, rate) for system in rates for at, rate in enumerate(rates[system], 1)]
+        tables = self.report([*runs, run(1, "TCP", SENDS + ", single", 4000)])
+        self.assertIn("| send, 8 × 256, batches | 2,000 | 8,000 (5.0×) | 50 % |", tables)
+        self.assertIn("| send, 8 × 256, single | 2,000 | 4,000 (4.0×) | 25 % |", tables)
+        self.assertIn("RabbitMQ 4.2.5 on Erlang 27.3.4", tables)
+
+    def test_rewind_latency_and_the_long_run(self) -> None:
+        paced = "publish+consume, 8+8 x 16, quarter rate"
+        tables = self.report([run(1, "TCP", ROUND_TRIPS, 900), run(1, "TCP", ROUND_TRIPS + ", rewind off", 1000),
+                              run(1, "TCP", paced, 1000, p99_ms=6), run(1, "limit", paced, 500, p99_ms=3),
+                              run(1, "TCP", ROUND_TRIPS + ", long", 200_000)])
+        self.assertIn("reach 90 % of the rate without it", tables)
+        self.assertIn("| cmq TCP | 500 | 1.0 | 6.0 | 2.0× | | bare log | 500 | 1.0 | 3.0 |", tables)
+        self.assertIn("| cmq TCP | 4 | 100,000 | 2.0 | 2.0 | 2.4 | 3,000 |", tables)
+
+    def test_a_load_generator_that_fails_shows_in_the_table(self) -> None:
+        for at, system in ((1, "RabbitMQ"), (2, "TCP")):
+            subprocess.run([sys.executable, "-B", HERE / "peers_measure.py", "run", self.results, str(at), system,
+                            SENDS, "--seconds", "4", "--nodes", "", "--", "sh", "-c", "echo no leader >&2; exit 1"],
+                           check=True, capture_output=True)
+        tables = self.report([run(1, "TCP", SENDS, 8000)], status=1)
+        self.assertIn("| send, 8 × 256, batches | failed | 8,000† |", tables)
+        self.assertIn("Round 2, cmq TCP, send, 8 × 256, batches: no leader", tables)
+
+    def test_bars_are_to_scale_and_text_is_escaped(self) -> None:
+        self.report([run(1, "RabbitMQ", SENDS, 1000), run(1, "TCP", SENDS, 5000)])
+        chart = ElementTree.parse(self.results.with_name("throughput.svg"))
+        texts = [element.text for element in chart.findall("{*}text")]
+        self.assertIn("cmq 1.0 <b>& beside RabbitMQ 4.2.5 and NATS 2.9.10", texts)
+        self.assertIn("5,000 (5.0×)", texts)
+        _, theirs, ours = (float(element.attrib["width"]) for element in chart.findall("{*}rect"))
+        self.assertAlmostEqual(ours / theirs, 5, places=1)
+
+
+if __name__ == "__main__":
+    unittest.main()
