@@ -329,6 +329,7 @@ public:
             protocol_.begin_to_send(add(ports.senders, true).link);
     }
 
+    /// Receivers go on until the last send is confirmed.
     void run() {
         begun_ = last_ = Steady::now();
         end_ = begun_ + std::chrono::duration_cast<Steady::duration>(options_.time);
@@ -343,7 +344,6 @@ public:
                 hear(client);
             }
         report_.send_time = last_ - begun_;
-        report_.delete_time = end_ - begun_;
     }
 
     void print() { report_.print(); }
@@ -389,7 +389,8 @@ private:
     void acknowledge(Client& client) {
         if (client.unacknowledged == 0) return;
         protocol_.acknowledge(client.link, client.receipt);
-        if (Steady::now() < end_) report_.deleted += client.unacknowledged;
+        report_.deleted += client.unacknowledged;
+        report_.delete_time = Steady::now() - begun_;
         client.unacknowledged = 0;
     }
 

@@ -33,6 +33,7 @@ copies=3
 [ "${COPIES:-in-sync}" != majority ] || copies=2
 output=${RESULTS:-$here/../../build/bench-peers}
 size=1024
+python3() { command "${PYTHON:-python3}" "$@"; }  # the one that make chose
 . "$here/brokers.sh"
 trap 'stop_all; finish' EXIT
 trap 'exit 130' INT TERM
@@ -161,12 +162,18 @@ is_cmq() { [[ $system =~ $ours ]]; }
 # failed REASON: records that the current load could not run
 failed() { measure failure "$results" "$round" "$system" "$name" "$1"; }
 
+# The clients talk to node 1, which would have to forward their requests after an election.
+create_queue() {
+    local settings=()
+    [[ $name != *'rewind off' ]] || settings=(--rewind 0s)
+    "$cmq" cluster transfer 1 && "$cmq" queue create "$queue" "${settings[@]}"
+}
+
 # run FILE SECONDS: runs the current load, and adds the result to FILE
 run() {
-    local settings=() error
+    local error
     queue=bench-$((++queues))
-    [[ $name != *'rewind off' ]] || settings=(--rewind 0s)
-    if is_cmq && ! error=$("$cmq" queue create "$queue" "${settings[@]}" 2>&1); then
+    if is_cmq && ! error=$(create_queue 2>&1); then
         failed "$error"
         return
     fi

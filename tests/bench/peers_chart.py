@@ -5,7 +5,7 @@ from html import escape
 
 PAPER, BORDER, INK, MUTED, ACCENT, PLAIN = "#ffffff", "#d0d7de", "#1f2328", "#59636e", "#0969da", "#a6b0bb"
 COLUMNS, MARGIN, PANEL_WIDTH, LINE = 2, 24, 416, 20
-NAME_WIDTH, BAR_WIDTH = 104, 190
+NAME_WIDTH, BAR_WIDTH = 104, 170
 
 
 @dataclass

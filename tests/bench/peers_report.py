@@ -146,7 +146,7 @@ class Report:
 
     def rate_and_ratio(self, system: str, load: str) -> str:
         series = self.of(system, load)
-        ratio = series.show_ratio(self.of("RabbitMQ", load), times) if system in OURS else ""
+        ratio = series.show_ratio(self.of("RabbitMQ", load), times) if system in OURS and series.median(rate) else ""
         return series.show_rate() + (f" ({ratio})" if ratio else "")
 
     def share_of_limit(self, load: str) -> str:

@@ -144,14 +144,13 @@ public:
         }
     }
 
-    /// Polls that are still waiting at the end are abandoned.
+    /// Receivers go on until the last send is acknowledged; waiting polls are then abandoned.
     Report run() && {
         begin_ = Steady::now();
         end_ = begin_ + std::chrono::duration_cast<Steady::duration>(options_.time);
         for (auto& client : clients_) fill(client);
         while (sends_ > 0)
             for (const auto& event : poller_.wait()) serve(clients_[event.data.u64]);
-        report_.delete_time = options_.time;
         return std::move(report_);
     }
 
@@ -206,7 +205,8 @@ private:
         if (answer.find("SenderFault") != npos) die("the broker refuses: " + std::string(answer));
         const auto now = Steady::now();
         if (role == Role::deletes) {
-            if (now < end_) report_.deleted += request.messages;
+            report_.deleted += request.messages;
+            report_.delete_time = now - begin_;
             return;
         }
         --sends_;
@@ -221,8 +221,7 @@ private:
             return one.outstanding.size() < options_.window;
         };
         while (client.role == Role::sends && has_room(client) && Steady::now() < end_) send(client);
-        while (client.role == Role::receives && has_room(client) && has_room(*client.partner) &&
-               Steady::now() < end_)
+        while (client.role == Role::receives && has_room(client) && has_room(*client.partner))
             receive(client);
         client.link.write();
     }
