@@ -11,6 +11,18 @@ TEST_SUITE("unit/base") {
         CHECK(crc32c("") == 0);
     }
 
+    SCENARIO("the CRC32C of a long text is that of its bytes, one after the other") {
+        std::string text;
+        for (std::uint64_t word = 0; text.size() < 40'000; ++word)
+            text += std::to_string(xxh3("seed", word));
+        const auto bytes = std::string_view(text).substr(3);  // not aligned
+        std::uint32_t crc = 17;
+        for (std::size_t size = 1; size <= bytes.size(); ++size) {
+            crc = crc32c(bytes.substr(size - 1, 1), crc);
+            if ((size + 9) % 4096 <= 18) CHECK(crc32c(bytes.substr(0, size), 17) == crc);
+        }
+    }
+
     SCENARIO("a checksum says which bit was flipped") {
         const std::string original = "what was written, and nothing else";
         const auto crc = crc32c(original, 17);
