@@ -32,12 +32,12 @@ Encoder& Encoder::u64(std::uint64_t value) {
 }
 
 Encoder& Encoder::varint(std::uint64_t value) {
-    while (value >= 0x80) {
-        out_.push_back(static_cast<char>(value | 0x80));
-        value >>= 7;
-    }
-    out_.push_back(static_cast<char>(value));
-    return *this;
+    if (value < 0x80) return u8(static_cast<std::uint8_t>(value));
+    std::array<char, 10> bytes{};
+    std::size_t size = 0;
+    for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
+    bytes[size++] = static_cast<char>(value);
+    return raw({bytes.data(), size});
 }
 
 Encoder& Encoder::zigzag(std::int64_t value) {
@@ -64,6 +64,7 @@ std::uint32_t Decoder::u32() { return static_cast<std::uint32_t>(fixed(4)); }
 std::uint64_t Decoder::u64() { return fixed(8); }
 
 std::uint64_t Decoder::varint() {
+    if (!in_.empty() && static_cast<unsigned char>(in_.front()) < 0x80) return u8();
     std::uint64_t value = 0;
     for (std::size_t at = 0, shift = 0; at < in_.size(); ++at, shift += 7) {
         const std::uint64_t byte = static_cast<unsigned char>(in_[at]);
