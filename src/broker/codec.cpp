@@ -912,7 +912,8 @@ Traits traits_of(const Action& action) {
 
 const std::vector<std::string_view>& bodies_of(const Action& action) {
     static const std::vector<std::string_view> none;
-    const auto* bodies = traits_of(action).payload.bodies;
+    const auto* bodies =
+        std::visit([](const auto& command) { return command.traits().payload.bodies; }, action);
     return bodies ? *bodies : none;
 }
 
@@ -950,7 +951,10 @@ void encode(const Command& command, std::string& out) {
     std::visit(Put{{encoder}, version}, command.action);
 }
 
-FormatVersion version_of(const Action& action) { return traits_of(action).format; }
+/// Picks the field inside the visit, so that the compiler leaves out the other traits.
+FormatVersion version_of(const Action& action) {
+    return std::visit([](const auto& command) { return command.traits().format; }, action);
+}
 
 FormatVersion version_of(std::string_view bytes) { return {Decoder(bytes).u8()}; }
 
@@ -960,6 +964,19 @@ Namespace namespace_in(std::string_view bytes) {
     return {in.varint()};
 }
 
+bool is_publish(std::string_view bytes) {
+    const auto tag_in = [](Decoder& in) {
+        (void)in.u8();      // the version
+        (void)in.varint();  // the namespace
+        return in.u8();
+    };
+    Decoder in(bytes);
+    if (const auto tag = tag_in(in); tag != tag_called) return tag == tag_publish;
+    (void)in.text();  // the caller
+    Decoder called(in.text());
+    return tag_in(called) == tag_publish;
+}
+
 namespace {
 
 Result<Command> decode_bare(std::string_view bytes) {
@@ -967,16 +984,16 @@ Result<Command> decode_bare(std::string_view bytes) {
     const FormatVersion version{in.u8()};
     if (!in.ok()) return fail(Code::corrupt, "command: no bytes");
     if (version > newest_format()) return tl::unexpected(too_new(version, newest_format()));
-    Command command;
-    command.space.value = in.varint();
-    command.action = CMQ_TRY(get_action(in, version));
+    const Namespace space{in.varint()};
+    auto action = get_action(in, version);  // CMQ_TRY would move it once more
+    if (!action) return tl::unexpected(std::move(action.error()));
     if (!in.done()) {
         return fail(Code::corrupt, in.ok() ? "command: bytes after its end" : "command: cut short");
     }
-    if (version != version_of(command.action))
+    if (version != version_of(*action))
         return fail(Code::corrupt, "command: says nothing of version " +
                                        std::to_string(version.value) + ", which it begins with");
-    return command;
+    return Command{space, *std::move(action)};
 }
 
 }  // namespace

@@ -29,6 +29,9 @@ FormatVersion version_of(const Action& action);
 /// Returns Command::space of the command in `bytes`, without decoding the rest.
 Namespace namespace_in(std::string_view bytes);
 
+/// Returns whether the command in `bytes` is a Publish, without decoding it.
+bool is_publish(std::string_view bytes);
+
 /// Properties of a message from its block in the log (Publish::block); an empty block has none.
 /// errors  corrupt.
 Result<Properties> decode_properties(std::string_view block);

@@ -218,7 +218,7 @@ std::optional<Attributes> State::attributes(QueueId queue) const {
 std::uint64_t State::ready(QueueId queue) const { return parts_->core.ready(queue); }
 
 std::uint64_t State::fan_out_of(std::string_view command) const {
-    if (version_of(command) < topic_format) return 0;
+    if (!is_publish(command)) return 0;
     const auto decoded = decode(command);
     const auto* publish = decoded ? std::get_if<Publish>(&decoded->action) : nullptr;
     if (!publish) return 0;

@@ -90,6 +90,9 @@ TEST_SUITE("unit/broker") {
             REQUIRE(back);
             CHECK(back->space == command.space);
             CHECK(back->caller == command.caller);
+            const bool publishes = std::holds_alternative<Publish>(command.action);
+            CHECK(is_publish(bytes) == publishes);
+            CHECK(is_publish(encoded({command.space, command.action, "::1 key"})) == publishes);
             CHECK(back->action.index() == command.action.index());
             CHECK(encoded(*back) == bytes);
         }
