@@ -76,12 +76,13 @@ Held* HeldSet::find_earlier_lease(std::uint64_t lease) {
     return at == by_earlier_lease_.end() ? nullptr : at->second;
 }
 
-Bits HeldSet::in_block(std::uint64_t number) const {
+Bits HeldSet::in_block(std::uint64_t number, std::uint64_t from) const {
     const auto begin = number * block_messages;
+    const auto first = std::max(begin, from);
     // The common case, in order and without delays: everything held is older.
-    if (by_sequence_.empty() || by_sequence_.rbegin()->first < begin) return 0;
+    if (by_sequence_.empty() || by_sequence_.rbegin()->first < first) return 0;
     Bits bits = 0;
-    auto at = by_sequence_.lower_bound(begin);
+    auto at = by_sequence_.lower_bound(first);
     for (; at != by_sequence_.end() && at->first < begin + block_messages; ++at) {
         bits |= Bits{1} << (at->first - begin);
         ++totals_.steps;

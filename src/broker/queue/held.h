@@ -74,8 +74,8 @@ public:
     Held* first_leased() { return by_lease_.empty() ? nullptr : by_lease_.begin()->second; }
     Held* first() { return by_sequence_.empty() ? nullptr : &by_sequence_.begin()->second; }
 
-    /// A bit for each held message of block `number`.
-    Bits in_block(std::uint64_t number) const;
+    /// A bit for each held message of block `number`, from sequence `from` on.
+    Bits in_block(std::uint64_t number, std::uint64_t from) const;
     /// Those in [from, to).
     Tally count(std::uint64_t from, std::uint64_t to) const;
     /// Leases and delays that have ended by `now`, of messages from `floor` on.

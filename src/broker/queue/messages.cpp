@@ -74,7 +74,7 @@ std::optional<std::uint64_t> fresh_in(Store& store, Queue& queue, const Chunk& c
     auto number = chunk.next(from / block_messages);
     for (; number && *number * block_messages < to; number = chunk.next(*number + 1)) {
         const auto wanted =
-            below(*number, to) & ~below(*number, from) & ~queue.held.in_block(*number);
+            below(*number, to) & ~below(*number, from) & ~queue.held.in_block(*number, from);
         if (wanted == 0) continue;
         const auto& block = store.blocks.get(queue.id(), *number);
         const auto masks = block.masks(queue.rewinds, queue.floors);
