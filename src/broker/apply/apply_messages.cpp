@@ -110,6 +110,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
                            : timeout != 0 ? timeout
                                           : queue.attributes.visibility_timeout;
     Received received;
+    received.deliveries.reserve(leased.size());
     for (auto* held : leased) {
         // One that does not fit into the answer must be given back before it becomes a dead letter.
         const bool needs_time =

@@ -202,6 +202,7 @@ std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive
     if (queue.attributes.fifo)
         return lease_from_groups(store, queue, receive, rules, dead_lettering, now);
     std::vector<Held*> leased;
+    leased.reserve(std::min<std::size_t>(receive.count, batch.most));
     while (leased.size() < receive.count && !is_at_cap(store, queue)) {
         std::optional<std::uint64_t> next;
         if (queue.attributes.sqs_redrive)

@@ -12,8 +12,10 @@ constexpr std::chrono::seconds pause_after_partial_search{10};
 std::vector<broker::BodyAt> places_of(const broker::Outcome& outcome) {
     std::vector<broker::BodyAt> places;
     if (!outcome) return places;
-    if (const auto* received = std::get_if<broker::Received>(&*outcome))
+    if (const auto* received = std::get_if<broker::Received>(&*outcome)) {
+        places.reserve(received->deliveries.size());
         for (const auto& delivery : received->deliveries) places.push_back(delivery.body);
+    }
     if (const auto* peeked = std::get_if<broker::Peeked>(&*outcome))
         for (const auto& item : peeked->items) places.push_back(item.body);
     return places;
