@@ -29,7 +29,7 @@ public:
     /// Space for the next bytes, at least `record_bytes`. Invalidates frames from next().
     std::span<char> room() {
         if (held() == 0) rewind();
-        if (bytes_.size() - end_ < record_bytes) move_up();
+        move_up();
         if (bytes_.size() - end_ < record_bytes) grow();
         return std::span(bytes_).subspan(end_);
     }
@@ -63,6 +63,8 @@ private:
         begin_ = end_ = 0;
         if (bytes_.size() > kept_bytes + record_bytes) bytes_ = std::vector<char>(usual_bytes);
     }
+    /// Moves the start of a frame to the front as soon as the frames before it are taken: it is
+    /// then at most one record long, and may be a whole commit later.
     void move_up() {
         if (begin_ == 0) return;
         std::memmove(bytes_.data(), bytes_.data() + begin_, held());

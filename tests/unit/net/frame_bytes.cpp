@@ -77,6 +77,15 @@ TEST_SUITE("unit/net") {
         CHECK(reader.room().size() < 2 << 20);
     }
 
+    SCENARIO("a frame that begins behind another one is moved while it is short") {
+        FrameReader reader(1 << 20);
+        const auto bytes = framed(std::string(30'000, 'a')) + framed(std::string(40'000, 'b'));
+        CHECK(read_all(reader, bytes.substr(0, 30'104), FrameReader::record_bytes).size() == 1);
+        CHECK(reader.room().size() == FrameReader::usual_bytes - 100);
+        CHECK(read_all(reader, bytes.substr(30'104), FrameReader::record_bytes) ==
+              std::vector{std::string(40'000, 'b')});
+    }
+
     SCENARIO("the memory of a long frame is given back") {
         FrameReader reader(64 << 20);
         CHECK(read_all(reader, framed(std::string(32 << 20, 'x')), 1 << 20).size() == 1);
