@@ -412,6 +412,8 @@ void Connection::flush() {
     const auto share = share_.lock();
     if (!share) return;  // the loop ends
     out_.clear();
+    if (!speaks_http() && !ended_)  // a buffer that grew would copy the first packets again
+        out_.reserve(pending_.ready_bytes() + pending_.ready_count() * PacketParser::head_bytes);
     while (!ended_) {
         const auto next = pending_.next();
         if (!next) break;

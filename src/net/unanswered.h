@@ -79,6 +79,7 @@ public:
     std::size_t size() const { return row_.size() - taken_; }
     std::size_t asked_bytes() const { return asked_bytes_; }  // of requests without an answer
     std::size_t ready_bytes() const { return ready_bytes_; }  // of answers
+    std::size_t ready_count() const { return answered_; }     // only with Order::of_answers
 
 private:
     // In the order of the responses, as far as that is known. An empty deque would take 576 bytes.
