@@ -18,6 +18,9 @@ constexpr std::uint64_t index_bytes_per_entry = 48;
 /// Upper bound for one entry in the toc of a commit.
 constexpr std::uint64_t toc_bytes_per_entry = 64;
 
+/// From this size on, the two copies that Rows::append_in_place saves outweigh its statements.
+constexpr std::uint64_t in_place_bytes_min = 128U << 10;
+
 /// An error after something was written must not be retried.
 template <class T>
 Result<T> fatal(Result<T> result) {
@@ -31,6 +34,14 @@ std::uint64_t payload_bytes(const Commit& commit) {
         for (const auto& [group, entry] : *list)
             if (entry.payload) sum += entry.payload->size();
     return sum;
+}
+
+std::vector<std::string_view> payloads_of(const Commit& commit) {
+    std::vector<std::string_view> payloads;
+    for (const auto* list : {&commit.entries, &commit.bodies})
+        for (const auto& [group, entry] : *list)
+            if (entry.payload) payloads.emplace_back(*entry.payload);
+    return payloads;
 }
 
 std::size_t entry_count(const Commit& commit) {
@@ -301,6 +312,11 @@ Status Log::Parts::write(const Row& row) {
 Status Log::Parts::write_commit(const Commit& commit) {
     const RowName name{active->number, active->end.value + 1};
     const auto toc = toc_of(commit, name);
+    if (payload_bytes(commit) >= in_place_bytes_min) {
+        CMQ_TRY(active->rows.append_in_place(name.row, encode(toc, name), payloads_of(commit)));
+        active->end = {name.row};
+        return active->fold.take(toc);
+    }
     const bool alone =
         commit.entries.size() == 1 && commit.bodies.empty() && commit.entries[0].second.payload;
     if (!alone) {

@@ -37,14 +37,15 @@ Error in_file(const std::string& name, Error error) {
     return error;
 }
 
-/// The writer does not read its commits again, so the cache is small. It is not spilled before the
-/// transaction ends, so that each page is written to the WAL only once.
+/// The writer does not read its commits again, so the cache is small: the largest usual commit, and
+/// the pages that lead to it. It is not spilled before the transaction ends, so that each page is
+/// written to the WAL only once.
 Result<Rows> Rows::open_segment(store::Files& files, const std::filesystem::path& path) {
     auto database = CMQ_TRY(store::Database::open(path, files.vfs(), store::Access::append));
     CMQ_TRY(database.keep_wal_on_close());
     CMQ_TRY(run(database, path, exclusive));
     constexpr auto settings =
-        "PRAGMA synchronous=FULL; PRAGMA cache_spill=OFF; PRAGMA cache_size=-1024";
+        "PRAGMA synchronous=FULL; PRAGMA cache_spill=OFF; PRAGMA cache_size=-1152";
     CMQ_TRY(run(database, path, settings));
     return Rows(std::move(database), path.string());
 }
@@ -79,6 +80,32 @@ Status Rows::append(const Row& row) {
                           .bind_bytes(3, row.toc)
                           .bind_bytes(4, row.body)
                           .run();
+    if (!done) return tl::unexpected(in_file(name_, done.error()));
+    return {};
+}
+
+/// An INSERT needs the body in one piece, and copies it into a record before it fills the pages.
+/// Zeros at the end of a row need no record. They are overwritten within the same transaction, so
+/// they never reach the WAL.
+Status Rows::append_in_place(std::uint64_t number, std::string_view toc,
+                             std::span<const std::string_view> payloads) {
+    if (!insert_) insert_ = CMQ_TRY(prepare(insert_row));
+    std::uint64_t bytes = 0;
+    for (const auto payload : payloads) bytes += payload.size();
+    const auto fill = [&]() -> Status {
+        CMQ_TRY(insert_->bind(1, store::to_signed(number))
+                    .bind(2, static_cast<std::int64_t>(RowKind::commit))
+                    .bind_bytes(3, toc)
+                    .bind_zeros(4, bytes)
+                    .run());
+        return database_.write_blob("row", "body", store::to_signed(number), payloads);
+    };
+    const auto fill_and_commit = [&]() -> Status {
+        auto transaction = CMQ_TRY(begin());
+        CMQ_TRY(fill());
+        return std::move(transaction).commit();
+    };
+    const auto done = database_.in_transaction() ? fill() : fill_and_commit();
     if (!done) return tl::unexpected(in_file(name_, done.error()));
     return {};
 }

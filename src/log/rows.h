@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 
 #include "log/directory.h"
 #include "log/format.h"
@@ -36,6 +37,10 @@ public:
 
     /// In a segment, and outside a transaction, the row is durable when this returns.
     Status append(const Row& row);
+    /// Stores the same as `append` with a commit whose body is `payloads`, back to back, but copies
+    /// them straight into SQLite's pages. It takes more statements, so it is for large rows.
+    Status append_in_place(std::uint64_t number, std::string_view toc,
+                           std::span<const std::string_view> payloads);
     Result<store::Transaction> begin() { return store::Transaction::begin(database_); }
 
     /// Passes all rows to `take`, in order. `body` is empty unless wanted.

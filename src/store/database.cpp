@@ -102,6 +102,27 @@ int note_wal_frames(void* frames, sqlite3*, const char*, int count) {
     return SQLITE_OK;
 }
 
+std::string name_of_row(std::int64_t row) { return "row " + std::to_string(row); }
+
+struct CloseBlob {
+    void operator()(sqlite3_blob* open) const { sqlite3_blob_close(open); }
+};
+using OpenBlob = std::unique_ptr<sqlite3_blob, CloseBlob>;
+enum class BlobAccess { read, write };
+
+/// errors  corrupt: the row is missing, or its blob is shorter than `bytes_min`.
+Result<OpenBlob> open_blob(sqlite3* handle, const char* table, const char* column, std::int64_t row,
+                           BlobAccess access, std::uint64_t bytes_min) {
+    sqlite3_blob* opened = nullptr;
+    const int writes = access == BlobAccess::write ? 1 : 0;
+    const int result = sqlite3_blob_open(handle, "main", table, column, row, writes, &opened);
+    OpenBlob blob(opened);
+    if (result != SQLITE_OK) return failure(handle, result, name_of_row(row));
+    if (bytes_min > static_cast<std::uint64_t>(sqlite3_blob_bytes(opened)))
+        return failure(handle, SQLITE_CORRUPT, name_of_row(row) + " is too short");
+    return blob;
+}
+
 }  // namespace
 
 void Database::Close::operator()(sqlite3* handle) const { sqlite3_close_v2(handle); }
@@ -194,27 +215,34 @@ Status Database::keep_wal_on_close() {
 
 Result<std::string> Database::read_blob(const char* table, const char* column, std::int64_t row,
                                         std::uint64_t offset, std::size_t count) {
-    struct CloseBlob {
-        void operator()(sqlite3_blob* open) const { sqlite3_blob_close(open); }
-    };
-    sqlite3_blob* opened = nullptr;
-    const int result = sqlite3_blob_open(handle(), "main", table, column, row, 0, &opened);
-    const std::unique_ptr<sqlite3_blob, CloseBlob> blob(opened);
-    const auto what = "row " + std::to_string(row);
-    if (result == SQLITE_ERROR) {  // no such row
-        auto error = failure(handle(), result, what);
-        error.value().code = Code::corrupt;
-        return error;
-    }
-    if (result != SQLITE_OK) return failure(handle(), result, what);
-    if (offset + count > static_cast<std::uint64_t>(sqlite3_blob_bytes(opened)))
-        return failure(handle(), SQLITE_CORRUPT, what + " is too short");
+    const auto blob =
+        CMQ_TRY(open_blob(handle(), table, column, row, BlobAccess::read, offset + count));
     std::string bytes(count, '\0');
-    const int read =
-        sqlite3_blob_read(opened, bytes.data(), static_cast<int>(count), static_cast<int>(offset));
-    if (read != SQLITE_OK) return failure(handle(), read, what);
+    const int read = sqlite3_blob_read(blob.get(), bytes.data(), static_cast<int>(count),
+                                       static_cast<int>(offset));
+    if (read != SQLITE_OK) return failure(handle(), read, name_of_row(row));
     return bytes;
 }
+
+/// Outside a transaction, closing the blob would commit, and its result would be lost.
+Status Database::write_blob(const char* table, const char* column, std::int64_t row,
+                            std::span<const std::string_view> pieces) {
+    CMQ_CHECK(in_transaction());
+    std::uint64_t total = 0;
+    for (const auto piece : pieces) total += piece.size();
+    const auto blob = CMQ_TRY(open_blob(handle(), table, column, row, BlobAccess::write, total));
+    int offset = 0;
+    for (const auto piece : pieces) {
+        if (piece.empty()) continue;
+        const auto count = static_cast<int>(piece.size());
+        const int written = sqlite3_blob_write(blob.get(), piece.data(), count, offset);
+        if (written != SQLITE_OK) return failure(handle(), written, name_of_row(row));
+        offset += count;
+    }
+    return {};
+}
+
+bool Database::in_transaction() const { return sqlite3_get_autocommit(handle()) == 0; }
 
 Result<std::string> Database::image() {
     struct Free {
@@ -254,6 +282,11 @@ Statement& Statement::bind_bytes(int position, std::string_view bytes) {
     const char* data = bytes.data() ? bytes.data() : "";
     CMQ_CHECK(sqlite3_bind_blob64(handle_.get(), position, data, bytes.size(), SQLITE_STATIC) ==
               SQLITE_OK);
+    return *this;
+}
+
+Statement& Statement::bind_zeros(int position, std::uint64_t count) {
+    CMQ_CHECK(sqlite3_bind_zeroblob64(handle_.get(), position, count) == SQLITE_OK);
     return *this;
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -55,6 +56,11 @@ public:
     /// `count` bytes of a blob from `offset`. errors  corrupt: the row or these bytes are missing.
     Result<std::string> read_blob(const char* table, const char* column, std::int64_t row,
                                   std::uint64_t offset, std::size_t count);
+    /// Overwrites a blob from its start with `pieces`, back to back. It must be long enough
+    /// (Statement::bind_zeros), and a transaction must be open. errors  as read_blob.
+    Status write_blob(const char* table, const char* column, std::int64_t row,
+                      std::span<const std::string_view> pieces);
+    bool in_transaction() const;
     /// The database as the bytes of a file.
     Result<std::string> image();
 
@@ -85,6 +91,7 @@ public:
     Statement& bind(int position, std::int64_t number);           // positions count from 1
     Statement& bind_text(int position, std::string_view text);    // copies
     Statement& bind_bytes(int position, std::string_view bytes);  // not copied: keep it until reset
+    Statement& bind_zeros(int position, std::uint64_t count);     // a blob, for write_blob
 
     Result<bool> step();  // true: a row is ready
     Status run();         // steps to the end and resets; for statements without rows

@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "log/rows.h"
 #include "tests/unit/log/model.h"
 
 using namespace cmq;
@@ -136,6 +137,41 @@ Problem killed_before_fsync(Planted planted) {
     return "the append never came to its end";
 }
 
+/// Returns `size` bytes in which no two pages are alike.
+std::string numbered_text(std::size_t size, std::uint64_t first) {
+    std::string text;
+    for (auto number = first; text.size() < size; ++number) text += std::to_string(number) + ' ';
+    return text.substr(0, size);
+}
+
+/// Returns a commit of two entries that is large enough for Rows::append_in_place.
+Commit large_commit(const Model& model, std::uint64_t round) {
+    auto commit = next(model, one, numbered_text(90'001, round));
+    commit.entries.push_back(next(model, two, numbered_text(50'003, 1'000 + round)).entries.at(0));
+    return commit;
+}
+
+/// Writes two large commits into one segment. The first shares its transaction with the opening.
+Problem large_commits_to_fault(std::uint64_t call, bool& reached) {
+    Disk disk;
+    auto options = small_segments();
+    options.segment_bytes = 512U << 10;
+    Node node(disk, options);
+    if (!node.open()) return "cannot be opened";
+    disk.fail_after(call, call % 2 == 0 ? Fault::io : Fault::short_write);
+    reached = !node.append(large_commit(node.model, 0));
+    reached = reached || !node.append(large_commit(node.model, 1));
+    disk.clear_faults();
+    disk.kill();
+    node.close();
+    if (const auto found = compare(*disk.copy(), options, node.model, node.in_doubt); !found)
+        return "call " + std::to_string(call) + " fails, killed: " + text_of(found);
+    disk.power_cut(Survive::random, call);
+    if (const auto found = compare(disk, options, node.model, node.in_doubt); !found)
+        return "call " + std::to_string(call) + " fails, power cut: " + text_of(found);
+    return std::nullopt;
+}
+
 Problem run_recycling(Planted planted) {
     Disk disk;
     Script script(5);
@@ -171,6 +207,35 @@ TEST_SUITE("unit/log") {
         bool reached = true;
         for (std::uint64_t call = 0; reached; call += 3)
             CHECK(run_to_fault(call, Fault::disk_full, reached).value_or("") == "");
+    }
+
+    TEST_CASE("a large commit is whole or absent, whichever call fails") {
+        bool reached = true;
+        std::uint64_t call = 0;
+        for (; reached; ++call) CHECK(large_commits_to_fault(call, reached).value_or("") == "");
+        CHECK(call > 70);
+    }
+
+    SCENARIO("a row that is filled in place has the same pages as one that is inserted whole") {
+        Disk disk;
+        {
+            auto whole = Rows::make_body(disk, "whole").value();
+            auto in_place = Rows::make_body(disk, "in-place").value();
+            for (std::uint64_t row = 1; row <= 8; ++row) {
+                const auto text = numbered_text(1'500 * row * row, row);
+                const std::string_view body = text;
+                const std::array payloads{body.substr(0, 77), std::string_view(), body.substr(77)};
+                REQUIRE(whole.append({row, RowKind::commit, "toc", body}));
+                REQUIRE(in_place.append_in_place(row, "toc", payloads));
+                CHECK(in_place.body(row).value() == text);
+            }
+        }
+        const auto bytes_of = [&disk](const char* path) {
+            const auto file = disk.open(path, store::Open::existing).value();
+            return file->read(0, file->size().value()).value();
+        };
+        const bool are_equal = bytes_of("whole") == bytes_of("in-place");
+        CHECK(are_equal);
     }
 
     SCENARIO("killed between write and fsync, restarted, acknowledged, then the power is cut") {
