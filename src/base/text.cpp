@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/byte_search.h"
 #include "base/userinfo.h"
 
 namespace cmq {
@@ -19,20 +20,6 @@ constexpr std::array<const char*, 12> month_names{"Jan", "Feb", "Mar", "Apr", "M
 
 constexpr std::string_view alphabet =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-/// Eight bytes at a time: most bodies are ASCII and need no further check.
-bool is_ascii(std::string_view bytes) {
-    constexpr std::uint64_t high_bits = 0x8080'8080'8080'8080;
-    std::uint64_t seen = 0;
-    std::uint64_t word = 0;
-    for (; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
-        std::memcpy(&word, bytes.data(), sizeof word);
-        seen |= word;
-    }
-    word = 0;
-    if (!bytes.empty()) std::memcpy(&word, bytes.data(), bytes.size());
-    return ((seen | word) & high_bits) == 0;
-}
 
 unsigned byte_at(std::string_view text, std::size_t at) {
     return static_cast<unsigned char>(text[at]);
@@ -147,9 +134,10 @@ std::string_view read_authority(std::string_view text, Url& url) {
 }  // namespace
 
 bool is_utf8(std::string_view bytes) {
-    if (is_ascii(bytes)) return true;
     while (!bytes.empty()) {
-        const auto length = sequence_length(bytes);
+        const auto length = byte_at(bytes, 0) < 0x80
+                                ? bytes_before(bytes, [](auto byte) { return byte > 0x7f; })
+                                : sequence_length(bytes);
         if (length == 0) return false;
         bytes.remove_prefix(length);
     }
@@ -361,7 +349,8 @@ std::string lower(std::string_view text) {
 }
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) {
-    return a.size() == b.size() && lower(a) == lower(b);
+    const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+    return std::ranges::equal(a, b, {}, small, small);
 }
 
 std::string shell_quoted(std::string_view text) {
@@ -378,9 +367,9 @@ std::string shell_word(std::string_view text) {
 }
 
 std::string_view trimmed(std::string_view text) {
-    const auto first = text.find_first_not_of(" \t");
-    if (first == std::string_view::npos) return {};
-    return text.substr(first, text.find_last_not_of(" \t") - first + 1);
+    while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
+    while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
+    return text;
 }
 
 bool has_control_characters(std::string_view text) {
