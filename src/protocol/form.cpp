@@ -1,8 +1,10 @@
 #include "protocol/form.h"
 
 #include <algorithm>
-#include <map>
+#include <array>
+#include <cstring>
 
+#include "base/byte_search.h"
 #include "base/text.h"
 #include "protocol/decoding.h"
 
@@ -18,16 +20,89 @@ std::size_t room_for(std::string_view form) {
     return static_cast<std::size_t>(std::ranges::count(form, '&')) + 1;
 }
 
-int hex_value(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
+/// Escapes come in clusters, as in JSON or in text that is not ASCII. So this many bytes after an
+/// escape are handled one by one, before the search for a long run begins again.
+constexpr std::size_t cluster_bytes = 64;
+
+constexpr std::string_view upper_hex_digits = "0123456789ABCDEF";
+constexpr unsigned char no_hex_digit = 16;
+
+constexpr auto hex_values = [] {
+    std::array<unsigned char, 256> values{};
+    values.fill(no_hex_digit);
+    for (const auto digits : {upper_hex_digits, std::string_view("0123456789abcdef")})
+        for (unsigned char value = 0; value < 16; ++value)
+            values[static_cast<unsigned char>(digits[value])] = value;
+    return values;
+}();
+
+constexpr auto is_reserved = [](auto byte) {
+    return (((byte >= 'a') & (byte <= 'z')) | ((byte >= 'A') & (byte <= 'Z')) |
+            ((byte >= '0') & (byte <= '9')) | (byte == '-') | (byte == '.') | (byte == '_') |
+            (byte == '~')) == 0;
+};
+
+struct EncodedByte {
+    std::array<char, 3> text;
+    unsigned char size;
+};
+
+constexpr auto byte_encodings = [] {
+    std::array<EncodedByte, 256> all{};
+    for (std::size_t byte = 0; byte < all.size(); ++byte)
+        all[byte] =
+            is_reserved(static_cast<unsigned char>(byte))
+                ? EncodedByte{{'%', upper_hex_digits[byte / 16], upper_hex_digits[byte % 16]}, 3}
+                : EncodedByte{{static_cast<char>(byte), 0, 0}, 1};
+    return all;
+}();
+
+void append_form_encoded(std::string& encoded, std::string_view text) {
+    while (true) {
+        const auto plain = bytes_before(text, is_reserved);
+        encoded.append(text.substr(0, plain));
+        if (plain == text.size()) return;
+        const auto cluster = text.substr(plain, cluster_bytes);
+        std::array<char, cluster_bytes * sizeof(EncodedByte)> buffer;
+        std::size_t size = 0;
+        for (const char c : cluster) {
+            const auto& byte = byte_encodings[static_cast<unsigned char>(c)];
+            std::memcpy(buffer.data() + size, &byte, sizeof byte);  // The surplus is overwritten.
+            size += byte.size;
+        }
+        encoded.append(buffer.data(), size);
+        text.remove_prefix(plain + cluster.size());
+    }
 }
 
-bool is_unreserved(char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '.' || c == '_' || c == '~';
+/// Returns false if an escape is malformed. Nothing moves before the first escape.
+bool decode_in_place(std::string& text) {
+    char* out = text.data();
+    const char* in = out;
+    const char* const end = in + text.size();
+    while (in < end) {
+        const auto plain =
+            bytes_before({in, end}, [](auto byte) { return (byte == '%') | (byte == '+'); });
+        if (out != in) std::memmove(out, in, plain);
+        out += plain;
+        in += plain;
+        const char* const cluster_end =
+            in + std::min(cluster_bytes, static_cast<std::size_t>(end - in));
+        while (in < cluster_end) {
+            const char c = *in++;
+            if (c != '%') {
+                *out++ = c == '+' ? ' ' : c;
+                continue;
+            }
+            if (end - in < 2) return false;
+            const auto high = hex_values[static_cast<unsigned char>(*in++)];
+            const auto low = hex_values[static_cast<unsigned char>(*in++)];
+            if (high == no_hex_digit || low == no_hex_digit) return false;
+            *out++ = static_cast<char>(high * 16 + low);
+        }
+    }
+    text.resize(static_cast<std::size_t>(out - text.data()));
+    return true;
 }
 
 bool is_blank(char c) { return c == ' ' || c == '\t'; }
@@ -58,47 +133,15 @@ std::optional<std::string_view> element_of(std::string_view given, std::string_v
 }  // namespace
 
 std::string form_encode(std::string_view text) {
-    constexpr std::string_view digits = "0123456789ABCDEF";
     std::string encoded;
     encoded.reserve(text.size() + text.size() / 8);
-    for (const char c : text) {
-        if (is_unreserved(c)) {
-            encoded += c;
-        } else {
-            const auto byte = static_cast<unsigned char>(c);
-            encoded += '%';
-            encoded += digits[byte >> 4];
-            encoded += digits[byte & 15];
-        }
-    }
+    append_form_encoded(encoded, text);
     return encoded;
 }
 
 Decoded<std::string> form_decode(std::string_view text) {
-    std::string decoded;
-    decoded.reserve(text.size());
-    auto escape = text.find('%');
-    auto plus = text.find('+');
-    std::size_t at = 0;
-    // Whole runs between escapes are copied at once: most of a body is such runs.
-    while (at < text.size()) {
-        const auto special = std::min({escape, plus, text.size()});
-        decoded.append(text.substr(at, special - at));
-        at = special;
-        if (special == plus) {
-            decoded += ' ';
-            plus = text.find('+', ++at);
-        } else if (special == escape) {
-            // Text that is not ASCII is one escape after the other.
-            for (; at < text.size() && text[at] == '%'; at += 3) {
-                const int high = at + 2 < text.size() ? hex_value(text[at + 1]) : -1;
-                const int low = at + 2 < text.size() ? hex_value(text[at + 2]) : -1;
-                if (high < 0 || low < 0) return refuse(Row::cannot_parse, "request");
-                decoded += static_cast<char>(high * 16 + low);
-            }
-            escape = text.find('%', at);
-        }
-    }
+    std::string decoded(text);
+    if (!decode_in_place(decoded)) return refuse(Row::cannot_parse, "request");
     return decoded;
 }
 
@@ -114,21 +157,25 @@ Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_by
         const auto equals = std::min(pair.find('='), pair.size());
         if (equals > parameter_name_bytes_max)
             return refuse(Row::parameter_format, pair.substr(0, equals));
-        auto name = form_decode(pair.substr(0, equals));
         const auto encoded = pair.substr(std::min(equals + 1, pair.size()));
-        auto value = form_decode(beginning_of(encoded, value_bytes_max));
-        if (!name) return tl::unexpected(name.error());
-        if (!value) return refuse(Row::cannot_parse, trimmed(*name));
-        parameters.emplace_back(*std::move(name), *std::move(value));
+        auto& [name, value] =
+            parameters.emplace_back(pair.substr(0, equals), beginning_of(encoded, value_bytes_max));
+        if (!decode_in_place(name)) return refuse(Row::cannot_parse, "request");
+        if (!decode_in_place(value)) return refuse(Row::cannot_parse, trimmed(name));
     }
     return parameters;
 }
 
 std::string to_form(const auth::Parameters& parameters) {
+    std::size_t bytes = 0;
+    for (const auto& [name, value] : parameters) bytes += name.size() + value.size() + 2;
     std::string text;
+    text.reserve(bytes + bytes / 8);
     for (const auto& [name, value] : parameters) {
         if (!text.empty()) text += '&';
-        text.append(form_encode(name)).append("=").append(form_encode(value));
+        append_form_encoded(text, name);
+        text += '=';
+        append_form_encoded(text, value);
     }
     return text;
 }
@@ -172,20 +219,26 @@ Decoded<std::optional<std::int64_t>> Fields::number(std::string_view name) const
 }
 
 Decoded<std::vector<std::string_view>> Fields::list(std::string_view name) const {
-    std::map<std::uint64_t, std::string_view> elements;
+    using Element = std::pair<std::uint64_t, std::string_view>;
+    std::vector<Element> elements;  // ordered by number
     for (const auto& [given, value] : *parameters_) {
         const auto element = element_of(trimmed(given), name);
         if (!element) continue;
         const auto number = parse_digits(*element);
         if (!number) return refuse(Row::parameter_format, trimmed(given));
-        if (!elements.emplace(*number, value).second) return refuse(Row::not_repeatable, name);
+        if (elements.empty()) elements.reserve(parameters_->size());
+        const auto place = std::ranges::lower_bound(elements, *number, {}, &Element::first);
+        if (place != elements.end() && place->first == *number)
+            return refuse(Row::not_repeatable, name);
+        elements.emplace(place, *number, value);
     }
     std::vector<std::string_view> values;
     if (elements.empty()) {
         if (const auto bare = find(name)) values.push_back(*bare);
         return values;
     }
-    auto expected = elements.begin()->first;
+    values.reserve(elements.size());
+    auto expected = elements.front().first;
     if (expected > 1) return refuse(Row::not_consequent, name);
     for (const auto& [number, value] : elements) {
         if (number != expected++) return refuse(Row::not_consequent, name);

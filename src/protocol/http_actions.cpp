@@ -17,6 +17,8 @@ namespace in = decoders;
 
 /// Limited because every answer repeats it, even to clients that are not authenticated.
 constexpr std::size_t client_request_id_bytes_max = 256;
+/// How much of each value is decoded in a large request whose key may be unknown.
+constexpr std::size_t outline_value_bytes = 1 << 10;
 
 Decoded<std::string> client_request_id_of(const Fields& fields) {
     const auto id = fields.find("clientRequestId").value_or("");
@@ -51,6 +53,20 @@ Decoded<auth::Parameters> parameters_of(const HttpRequest& request) {
     if (text.size() > form_bytes_max)
         return tl::unexpected(wire_error(Row::cannot_parse, "request"));
     return signed_form(request, text);
+}
+
+/// Returns whether the first SecretId of `form` is that of a known key. Decodes nothing else, so it
+/// misses a name that has escapes or blanks.
+bool names_known_key(std::string_view form, const auth::Credentials& credentials) {
+    constexpr std::string_view name = "SecretId=";
+    for (std::size_t count = 0; count < parameters_max && !form.empty(); ++count) {
+        const auto pair = form.substr(0, form.find('&'));
+        if (pair.starts_with(name))
+            return pair.size() <= outline_value_bytes &&
+                   credentials.find(form_decode(pair.substr(name.size())).value_or("")) != nullptr;
+        form.remove_prefix(std::min(pair.size() + 1, form.size()));
+    }
+    return false;
 }
 
 Decoded<const ActionRow*> action_of(const Fields& fields) {
@@ -172,9 +188,11 @@ void read_trace(Parsed& parsed, const HttpRequest& request) {
 }  // namespace
 
 Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_view text) {
-    constexpr std::size_t large = 16 << 10, long_value = 1 << 10;
+    constexpr std::size_t large = 16 << 10;
     if (request.credentials && text.size() > large) {
-        auto outline = parse_form(text, long_value);
+        if (names_known_key(text, *request.credentials))
+            if (auto whole = parse_form(text)) return whole;
+        auto outline = parse_form(text, outline_value_bytes);
         if (!outline) return outline;
         const std::string id(Fields(*outline).find("SecretId").value_or(""));
         if (!request.credentials->find(id)) return outline;

@@ -9,26 +9,19 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_search.h"
+
 namespace rapidjson {
 
-/// Copies what needs no escape, eight bytes at a time. RapidJSON has a fast version of its own
+/// Copies what needs no escape in runs. RapidJSON has a fast version of its own
 /// (RAPIDJSON_SSE2), but in release 1.1 that does not escape 0x1a to 0x1f.
 template <>
 inline bool Writer<StringBuffer>::ScanWriteUnescapedString(StringStream& text, std::size_t length) {
-    constexpr std::uint64_t ones = 0x0101010101010101, tops = ones << 7;
-    const auto has_zero = [](std::uint64_t word) { return (word - ones) & ~word & tops; };
     const char* const end = text.head_ + length;
-    const char* at = text.src_;
-    for (; end - at >= 8; at += 8) {
-        std::uint64_t word = 0;
-        std::memcpy(&word, at, sizeof word);
-        const auto below_blank = (word - ones * ' ') & ~word & tops;
-        if (below_blank | has_zero(word ^ (ones * '"')) | has_zero(word ^ (ones * '\\'))) break;
-    }
-    const auto count = static_cast<std::size_t>(at - text.src_);
+    const auto count = cmq::plain_json_bytes({text.src_, end});
     if (count > 0) std::memcpy(os_->stack_.template PushUnsafe<char>(count), text.src_, count);
-    text.src_ = at;
-    return at < end;
+    text.src_ += count;
+    return text.src_ < end;
 }
 
 }  // namespace rapidjson

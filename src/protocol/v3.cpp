@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "protocol/decoding.h"
+#include "protocol/json_input.h"
 
 namespace cmq::protocol::v3 {
 namespace {
@@ -126,7 +127,8 @@ private:
 
 Decoded<auth::Parameters> json_parameters(std::string_view body) {
     rapidjson::Document document;
-    document.Parse<rapidjson::kParseIterativeFlag>(body.data(), body.size());
+    JsonInput input(body);
+    document.ParseStream<rapidjson::kParseIterativeFlag>(input);
     if (document.HasParseError() || !document.IsObject())
         return protocol::refuse(Row::cannot_parse, "request");
     Flattened parameters;

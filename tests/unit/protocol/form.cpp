@@ -2,6 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include "base/text.h"
+#include "protocol/http_actions.h"
+
 namespace cmq::protocol {
 namespace {
 
@@ -11,6 +14,21 @@ auth::Parameters parsed(std::string_view text) {
     auto parameters = parse_form(text);
     REQUIRE(parameters);
     return *std::move(parameters);
+}
+
+std::string decoded_byte_by_byte(std::string_view text) {
+    std::string bytes;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (text[at] != '%') {
+            bytes += text[at] == '+' ? ' ' : text[at];
+            continue;
+        }
+        const auto byte = parse_hex(text.substr(at + 1, 2));
+        if (!byte || at + 2 >= text.size()) return "<error>";
+        bytes += static_cast<char>(*byte);
+        at += 2;
+    }
+    return bytes;
 }
 
 }  // namespace
@@ -99,6 +117,64 @@ TEST_SUITE("unit/protocol") {
         for (const auto value : *values) joined += value;
         CHECK(joined == "abcdefghij");
         CHECK(Fields(parameters).list("n")->empty());
+    }
+
+    SCENARIO("an escape is decoded wherever it is, also behind another") {
+        for (const auto* start : {"", "%41"})
+            for (const auto* special : {"+", "%2b", "%C3%a4+", "%", "%4", "%z1"})
+                for (std::size_t before = 0; before < 100; ++before)
+                    for (const std::size_t after : {0U, 1U, 2U, 15U, 16U, 17U, 90U}) {
+                        const auto text = std::string(start)
+                                              .append(before, 'x')
+                                              .append(special)
+                                              .append(after, 'a');
+                        REQUIRE(decoded(text) == decoded_byte_by_byte(text));
+                    }
+    }
+
+    SCENARIO("an escape is decoded at any distance from the one before") {
+        for (std::size_t between = 0; between < 150; ++between)
+            for (const auto* last : {"%42", "%4", "%", "+"}) {
+                const auto text = std::string("%41").append(between, 'x').append(last);
+                REQUIRE(decoded(text) == decoded_byte_by_byte(text));
+                REQUIRE(decoded(form_encode(text)) == text);
+            }
+    }
+
+    SCENARIO("each byte is encoded in a long text as it is alone") {
+        for (int byte = 0; byte < 256; ++byte) {
+            const std::string alone(1, static_cast<char>(byte));
+            const auto encoded = form_encode(alone);
+            const auto small = lower(alone);
+            const bool is_unreserved =
+                small.find_first_of("abcdefghijklmnopqrstuvwxyz0123456789-._~") == 0;
+            REQUIRE(lower(encoded) == (is_unreserved ? small : '%' + hex_encode(alone)));
+            for (const std::size_t before : {0U, 7U, 8U, 15U, 16U, 79U, 80U}) {
+                const std::string head(before, 'x'), tail(70, 'Z');
+                REQUIRE(form_encode(std::string(head).append(alone).append(tail)) ==
+                        std::string(head).append(encoded).append(tail));
+            }
+        }
+    }
+
+    SCENARIO("a large form is decoded whole only if it names a known key") {
+        auth::Credentials credentials;
+        credentials.add({"AKID+1", "secret"});
+        const std::string body(20'000, 'x');
+        const auto read_body = [&](std::string_view rest) {
+            const auto form =
+                std::string("Action=SendMessage&Timestamp=1&Nonce=1&Signature=s&msgBody=")
+                    .append(body)
+                    .append(rest);
+            const auto request = parse({"POST", "/", "", "h", form, nullptr, true, &credentials});
+            if (!request) return request.error().error.text;
+            return std::string(Fields(*request->parameters).find("msgBody").value_or(""));
+        };
+        CHECK(read_body("&SecretId=AKID%2B1") == body);
+        CHECK(read_body("&Secret%49d+=AKID%2B1") == body);
+        CHECK(read_body("&SecretId=AKID2") == body.substr(0, 1'024));
+        CHECK(read_body("&xSecretId=AKID%2B1&SecretId=AKID2") == body.substr(0, 1'024));
+        CHECK(read_body("%&SecretId=AKID%2B1").starts_with("cannot parse msgBody"));
     }
 }
 

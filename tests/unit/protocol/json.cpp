@@ -1,8 +1,11 @@
 #include "protocol/json.h"
 
 #include <doctest/doctest.h>
+#include <rapidjson/document.h>
 
 #include <nlohmann/json.hpp>
+
+#include "protocol/json_input.h"
 
 TEST_SUITE("unit/protocol") {
     SCENARIO("whatever character a text has, and wherever, it is read as it was written") {
@@ -19,5 +22,25 @@ TEST_SUITE("unit/protocol") {
                     REQUIRE_FALSE(read.is_discarded());
                     CHECK(read["key"] == text);
                 }
+    }
+
+    SCENARIO("strings that are read in runs give the same values and errors as byte by byte") {
+        for (const auto* mark : {"", "\xef\xbb\xbf"})
+            for (const auto* special : {"\\n", "\\\"", "\\u00e4", "\\x", "\x1f", "\"", "\xc3\xa4"})
+                for (std::size_t before = 0; before < 100; ++before)
+                    for (const auto* end : {"", "\"]", "0123456789abcdefg\"]"}) {
+                        const auto text = std::string(mark)
+                                              .append("[\"")
+                                              .append(before, 'x')
+                                              .append(special)
+                                              .append(end);
+                        rapidjson::Document plain, in_runs;
+                        plain.Parse(text.data(), text.size());
+                        cmq::protocol::JsonInput input(text);
+                        in_runs.ParseStream(input);
+                        REQUIRE(in_runs.GetParseError() == plain.GetParseError());
+                        if (plain.HasParseError()) continue;
+                        REQUIRE(std::string_view(in_runs[0].GetString()) == plain[0].GetString());
+                    }
     }
 }
