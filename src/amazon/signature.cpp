@@ -94,12 +94,9 @@ std::string canonical_request(const Claim& claim, const Request& request,
 
 bool is_signed(const Claim& claim, const Request& request, const auth::Parameters& query,
                const auth::HmacKey& secret) {
-    auto key = secret.mac({claim.date});
-    for (const auto part : {std::string_view(claim.region), {claim.service}, scope_end})
-        key = auth::HmacKey(key, auth::Digest::sha256).mac({part});
+    const auto key = secret.derived({claim.date, claim.region, claim.service, scope_end});
     const auto digest = hex_sha256(canonical_request(claim, request, query));
-    const auto mac = auth::HmacKey(key, auth::Digest::sha256)
-                         .mac({signing_algorithm, "\n", claim.time, "\n", claim.date, "/",
+    const auto mac = key->mac({signing_algorithm, "\n", claim.time, "\n", claim.date, "/",
                                claim.region, "/", claim.service, "/", scope_end, "\n", digest});
     return auth::equal_in_constant_time(hex_encode(mac), claim.signature);
 }

@@ -23,8 +23,10 @@ Secret::Secret(std::string secret_key, std::string token)
 
 const HmacKey& Secret::keyed(std::size_t form, std::string_view prefix, Digest digest) const {
     auto& key = keyed_[form];
-    std::call_once(made_[form], [&] { key.emplace(std::string(prefix) + secret_key_, digest); });
-    CMQ_CHECK(key.has_value());
+    std::call_once(made_[form], [&] {
+        key = std::make_unique<const HmacKey>(std::string(prefix) + secret_key_, digest);
+    });
+    CMQ_CHECK(key != nullptr);
     return *key;
 }
 

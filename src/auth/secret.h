@@ -55,7 +55,7 @@ private:
     std::string secret_key_, token_;
     std::unique_ptr<Secret> verbatim_;  // with the bytes around them; null: there are none
     mutable std::array<std::once_flag, 4> made_;
-    mutable std::array<std::optional<HmacKey>, 4> keyed_;
+    mutable std::array<std::unique_ptr<const HmacKey>, 4> keyed_;
     mutable std::atomic<std::int64_t> used_second_ = 0;
 };
 

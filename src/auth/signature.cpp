@@ -19,6 +19,17 @@ const unsigned char* bytes_of(std::string_view text) {
     return reinterpret_cast<const unsigned char*>(text.data());
 }
 
+void add_to(EVP_MAC_CTX* context, std::string_view piece) {
+    CMQ_CHECK(EVP_MAC_update(context, bytes_of(piece), piece.size()) == 1);
+}
+
+std::string finished_mac(EVP_MAC_CTX* context) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
+    std::size_t size = 0;
+    CMQ_CHECK(EVP_MAC_final(context, digest.data(), &size, digest.size()) == 1);
+    return {reinterpret_cast<const char*>(digest.data()), size};
+}
+
 using Sorted = std::vector<const Parameters::value_type*>;
 
 Sorted sorted(const Parameters& parameters, AtValues at_values) {
@@ -112,35 +123,84 @@ HmacKey::HmacKey(std::string_view secret_key, Digest digest) {
     CMQ_CHECK(EVP_MAC_init(keyed_.get(), bytes_of(key), key.size(), parameters.data()) == 1);
 }
 
-std::string HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
-    const Context context(EVP_MAC_CTX_dup(keyed_.get()));
+HmacKey::Context HmacKey::begin(std::initializer_list<std::string_view> pieces) const {
+    Context context(EVP_MAC_CTX_dup(keyed_.get()));
     CMQ_CHECK(context != nullptr);
-    for (const auto piece : pieces)
-        CMQ_CHECK(EVP_MAC_update(context.get(), bytes_of(piece), piece.size()) == 1);
-    std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-    std::size_t size = 0;
-    CMQ_CHECK(EVP_MAC_final(context.get(), digest.data(), &size, digest.size()) == 1);
-    return {reinterpret_cast<const char*>(digest.data()), size};
+    for (const auto piece : pieces) add_to(context.get(), piece);
+    return context;
+}
+
+std::string HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
+    return finished_mac(begin(pieces).get());
 }
 
 std::string HmacKey::sign(std::initializer_list<std::string_view> pieces) const {
     return base64_encode(mac(pieces));
 }
 
-std::string query_to_sign(const Parameters& parameters, AtValues at_values) {
-    const auto chosen = sorted(parameters, at_values);
-    std::size_t size = 0;
-    for (const auto* parameter : chosen)
-        size += parameter->first.size() + parameter->second.size() + 2;
-    std::string text;
-    text.reserve(size + 1);
-    for (const auto* parameter : chosen) {
-        text += text.empty() ? '?' : '&';
-        for (const char c : parameter->first) text += c == '_' ? '.' : c;
-        text += '=';
-        text += parameter->second;
+std::string HmacKey::sign(std::initializer_list<std::string_view> head,
+                          const QueryToSign& query) const {
+    const auto context = begin(head);
+    for (const auto piece : query.pieces()) add_to(context.get(), piece);
+    return base64_encode(finished_mac(context.get()));
+}
+
+std::shared_ptr<const HmacKey> HmacKey::derived(
+    std::initializer_list<std::string_view> scope) const {
+    CMQ_CHECK(scope.size() > 0);
+    {
+        const std::scoped_lock lock(latest_mutex_);
+        if (std::ranges::equal(scope, latest_scope_)) return latest_derived_;
     }
-    return text.empty() ? "?" : text;
+    std::shared_ptr<const HmacKey> key;
+    for (const auto part : scope)
+        key = std::make_shared<const HmacKey>((key ? *key : *this).mac({part}), Digest::sha256);
+    // The scope comes from a request that is not authenticated yet.
+    constexpr std::size_t kept_part_bytes_max = 64;
+    if (std::ranges::any_of(scope, [](auto part) { return part.size() > kept_part_bytes_max; }))
+        return key;
+    std::vector<std::string> parts(scope.begin(), scope.end());
+    const std::scoped_lock lock(latest_mutex_);
+    latest_scope_ = std::move(parts);
+    latest_derived_ = key;
+    return key;
+}
+
+QueryToSign::QueryToSign(const Parameters& parameters, AtValues at_values) {
+    constexpr std::size_t copied_bytes_max = 4'096;  // a short value is hashed faster with its name
+    const auto chosen = sorted(parameters, at_values);
+    std::size_t long_bytes = 0;
+    for (const auto* parameter : chosen) {
+        size_ += parameter->first.size() + parameter->second.size() + 2;
+        if (parameter->second.size() > copied_bytes_max) long_bytes += parameter->second.size();
+    }
+    size_ = std::max<std::size_t>(size_, 1);
+    copied_.reserve(size_ - long_bytes);  // It must not move, because pieces point into it.
+    std::size_t listed = 0;
+    for (const auto* parameter : chosen) {
+        const auto& [name, value] = *parameter;
+        copied_ += copied_.empty() ? '?' : '&';
+        copied_ += name;
+        std::replace(copied_.end() - std::ssize(name), copied_.end(), '_', '.');
+        copied_ += '=';
+        if (value.size() <= copied_bytes_max) {
+            copied_ += value;
+            continue;
+        }
+        pieces_.push_back(std::string_view(copied_).substr(listed));
+        pieces_.emplace_back(value);
+        listed = copied_.size();
+    }
+    if (chosen.empty()) copied_ = "?";
+    pieces_.push_back(std::string_view(copied_).substr(listed));
+}
+
+std::string query_to_sign(const Parameters& parameters, AtValues at_values) {
+    const QueryToSign query(parameters, at_values);
+    std::string text;
+    text.reserve(query.size());
+    for (const auto piece : query.pieces()) text += piece;
+    return text;
 }
 
 std::string text_to_sign(std::string_view method, std::string_view host, std::string_view path,
@@ -171,9 +231,7 @@ bool matches(const Tc3Claim& claim, const HmacKey& key) {
     if (!is_day_of(header.date, request.timestamp) ||
         std::ranges::count(header.signed_headers, ';') >= signed_headers_max)
         return false;
-    const HmacKey of_date(key.mac({header.date}), Digest::sha256);
-    const HmacKey of_service(of_date.mac({header.service}), Digest::sha256);
-    const HmacKey signing(of_service.mac({terminator}), Digest::sha256);
+    const auto signing = key.derived({header.date, header.service, terminator});
     const auto scope = std::string(header.date).append("/").append(header.service).append("/");
     const auto payload = payload_hash(request);
     const std::array variants{Variant{}, Variant{true, false}, Variant{false, true},
@@ -181,7 +239,7 @@ bool matches(const Tc3Claim& claim, const HmacKey& key) {
     return std::ranges::any_of(variants, [&](Variant variant) {
         const auto hash = hex_sha256(request_text(header, request, variant, payload));
         const auto mac =
-            signing.mac({algorithm, "\n", request.timestamp, "\n", scope, terminator, "\n", hash});
+            signing->mac({algorithm, "\n", request.timestamp, "\n", scope, terminator, "\n", hash});
         return equal_in_constant_time(hex_encode(mac), header.signature);
     });
 }

@@ -18,6 +18,7 @@
 #include <functional>
 #include <initializer_list>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -31,6 +32,8 @@ enum class Digest { sha1, sha256 };
 /// Takes as long for a wrong secret of the right length as for the right one.
 bool equal_in_constant_time(std::string_view a, std::string_view b);
 
+class QueryToSign;
+
 /// HMAC (RFC 2104) with one key, which is hashed once: doing so for every request would double the
 /// cost of a check (D16). Keeps only the hashed key. Any thread.
 class HmacKey {
@@ -40,13 +43,23 @@ public:
     /// The HMAC of the concatenated `pieces`: raw bytes, or base64.
     std::string mac(std::initializer_list<std::string_view> pieces) const;
     std::string sign(std::initializer_list<std::string_view> pieces) const;
+    std::string sign(std::initializer_list<std::string_view> head, const QueryToSign& query) const;
+
+    /// Returns the signing key of TC3 and of Signature Version 4: the HMAC of each part of `scope`
+    /// is the key, with SHA-256, for the next. Remembers the latest, as a scope lasts for a day.
+    std::shared_ptr<const HmacKey> derived(std::initializer_list<std::string_view> scope) const;
 
 private:
     struct Free {
         void operator()(EVP_MAC_CTX* context) const;
     };
     using Context = std::unique_ptr<EVP_MAC_CTX, Free>;
+    Context begin(std::initializer_list<std::string_view> pieces) const;
+
     Context keyed_;  // only ever duplicated
+    mutable std::mutex latest_mutex_;
+    mutable std::vector<std::string> latest_scope_;
+    mutable std::shared_ptr<const HmacKey> latest_derived_;
 };
 
 using Parameters = std::vector<std::pair<std::string, std::string>>;  // decoded; names untrimmed
@@ -55,7 +68,23 @@ using Parameters = std::vector<std::pair<std::string, std::string>>;  // decoded
 enum class AtValues { kept, left_out };
 
 /// "?k1=v1&k2=v2&...": the part of the text that follows the path. A parameter named "Signature" is
-/// left out.
+/// left out. Points into the long values of the parameters, so that bodies are not copied.
+class QueryToSign {
+public:
+    explicit QueryToSign(const Parameters& parameters, AtValues at_values = AtValues::kept);
+    QueryToSign(const QueryToSign&) = delete;
+    QueryToSign& operator=(const QueryToSign&) = delete;
+
+    const std::vector<std::string_view>& pieces() const { return pieces_; }
+    std::size_t size() const { return size_; }
+
+private:
+    std::string copied_;  // all but the long values
+    std::vector<std::string_view> pieces_;
+    std::size_t size_ = 0;
+};
+
+/// Returns a QueryToSign in one piece.
 std::string query_to_sign(const Parameters& parameters, AtValues at_values = AtValues::kept);
 
 /// `parameters` may be in any order.

@@ -66,12 +66,12 @@ bool signature_matches(const Claim& claim, const Known& known, const Secret& sec
     const auto paths = paths_of(claim.path);
     std::size_t hashed = 0;
     const auto matches = [&](AtValues at_values) {
-        const auto query = query_to_sign(*claim.signed_parameters, at_values);
+        const QueryToSign query(*claim.signed_parameters, at_values);
         for (const auto path : paths)
             for (const auto& host : hosts) {
                 hashed += host.size() + path.size() + query.size();
                 if (hashed > hashed_bytes_max) return false;
-                if (equal_in_constant_time(key->sign({claim.method, host, path, query}), given))
+                if (equal_in_constant_time(key->sign({claim.method, host, path}, query), given))
                     return true;
             }
         return false;

@@ -97,8 +97,9 @@ std::string signed_form(std::string_view action, auth::Parameters parameters, co
     parameters.emplace_back("SecretId", signer.secret_id);
     parameters.emplace_back("SignatureMethod", "HmacSHA256");
     parameters.emplace_back("Timestamp", std::to_string(seconds.time_since_epoch().count()));
-    const auto text = auth::text_to_sign("POST", host, path, parameters);
-    parameters.emplace_back("Signature", auth::sign(signer.secret_key, auth::Digest::sha256, text));
+    auto signature = auth::HmacKey(signer.secret_key, auth::Digest::sha256)
+                         .sign({"POST", host, path}, auth::QueryToSign(parameters));
+    parameters.emplace_back("Signature", std::move(signature));
     return protocol::to_form(parameters);
 }
 

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/text.h"
 #include "tests/unit/auth/examples.h"
@@ -68,6 +69,38 @@ TEST_SUITE("unit/auth") {
         CHECK(key.sign({"a", "", "bc"}) == whole);
         CHECK(key.sign({"abd"}) != whole);
         CHECK(key.sign({"abc"}) == whole);
+    }
+
+    SCENARIO("a query is signed in pieces as it would be whole, however long its values are") {
+        const HmacKey key(example_key, Digest::sha256);
+        CHECK(key.sign({"GET"}, QueryToSign({})) == key.sign({"GET?"}));
+        const std::array<std::size_t, 7> sizes{0, 1, 256, 257, 4'096, 4'097, 70'000};
+        for (const auto first : sizes)
+            for (const auto second : sizes) {
+                const std::string one(first, '_'), other(second, 'y');
+                const Parameters parameters{{"b", other}, {"Signature", one}, {"a_1", one}};
+                const auto whole = std::string("?a.1=").append(one).append("&b=").append(other);
+                const QueryToSign query(parameters);
+                CHECK(query.size() == whole.size());
+                CHECK(query_to_sign(parameters) == whole);
+                CHECK(key.sign({"POST", "h/"}, query) == key.sign({"POSTh/", whole}));
+            }
+    }
+
+    SCENARIO("a derived key is remembered for its own scope only") {
+        const HmacKey key(example_key, Digest::sha256);
+        const std::string long_part(65, 'x');
+        const std::vector<std::pair<std::string_view, std::string_view>> scopes{
+            {"ab", "c"}, {"ab", "c"}, {"a", "bc"}, {"a", long_part}, {"a", "bc"}, {"ab", "c"}};
+        for (const auto& [first, second] : scopes) {
+            const auto secret = HmacKey(key.mac({first}), Digest::sha256).mac({second});
+            CHECK(key.derived({first, second})->sign({"text"}) ==
+                  sign(secret, Digest::sha256, "text"));
+        }
+        const auto latest = key.derived({"ab", "c"});
+        CHECK(key.derived({long_part}) != latest);
+        CHECK(key.derived({"ab", "c"}) == latest);
+        CHECK(key.derived({"ab"})->sign({"text"}) != latest->sign({"text"}));
     }
 }
 
