@@ -9,6 +9,7 @@
 #include "amazon/kept.h"
 #include "amazon/link_token.h"
 #include "amazon/signature.h"
+#include "base/byte_search.h"
 #include "base/text.h"
 #include "protocol/form.h"
 
@@ -94,6 +95,8 @@ bool has_too_many_values(std::string_view json) {
     int values = 0;
     bool is_quoted = false;
     for (std::size_t at = 0; at < json.size() && values <= values_max; ++at) {
+        if (is_quoted) at += plain_json_bytes(json.substr(at));
+        if (at == json.size()) break;
         const char c = json[at];
         if (c == '\\') ++at;
         if (c == '"') is_quoted = !is_quoted;
@@ -209,8 +212,7 @@ struct Conversation::Parts {
         if (talk.dialect == Dialect::sqs_json) {
             if (has_too_many_values(request.body))
                 return refuse(errors::malformed, "The body may have 10000 JSON values.");
-            talk.parameters =
-                request.body.empty() ? Json::object() : Json::parse(request.body, nullptr, false);
+            talk.parameters = request.body.empty() ? Json::object() : from_text(request.body);
             if (!talk.parameters.is_object())
                 return refuse(errors::malformed, "The body must be a JSON object in UTF-8.");
             const auto target = request.header("X-Amz-Target");

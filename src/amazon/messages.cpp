@@ -171,14 +171,16 @@ Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery
     const auto notification = properties.find(notification_note);
     const bool is_envelope = !notification.empty() && body.starts_with(envelope_head(notification));
     const bool is_text = is_xml_text(body);
-    const auto text = !is_text      ? base64_encode(body)
-                      : is_envelope ? addressed_to_queue(body, properties, queue, delivery)
-                                    : std::string(body);
+    auto text = !is_text      ? base64_encode(body)
+                : is_envelope ? addressed_to_queue(body, properties, queue, delivery)
+                              : std::string(body);
     Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
                  {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
-                 {"MD5OfBody", hex_md5(text)},
-                 {"Body", text}};
-    const auto system = system_attributes_of(talk, queue, delivery, properties);
+                 {"MD5OfBody", hex_md5(text)}};
+    message["Body"] = std::move(text);
+    const auto system = wanted.system.empty()
+                            ? Json::object()
+                            : system_attributes_of(talk, queue, delivery, properties);
     for (const auto& [name, value] : system.items())
         if (wanted.has_system(name)) message["Attributes"][name] = value;
     auto attributes = is_envelope ? MessageAttributes() : attributes_in(properties);

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "amazon/action.h"
+#include "base/byte_search.h"
 #include "base/text.h"
 
 namespace cmq::amazon {
@@ -157,14 +158,17 @@ private:
     }
 
     void escaped(std::string_view value) {
-        for (const char c : value)
-            if (c == '<' || c == '>' || c == '&') {
-                out_ += c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&amp;";
-            } else if (c == '\r') {
-                out_ += "&#xD;";  // a parser would turn it into a line feed
-            } else {
-                out_ += c;
-            }
+        while (true) {
+            // A parser would turn a carriage return into a line feed.
+            const auto plain = bytes_before(value, [](auto byte) {
+                return (byte == '<') | (byte == '>') | (byte == '&') | (byte == '\r');
+            });
+            out_.append(value.substr(0, plain));
+            if (plain == value.size()) return;
+            const char c = value[plain];
+            out_ += c == '<' ? "&lt;" : c == '>' ? "&gt;" : c == '&' ? "&amp;" : "&#xD;";
+            value.remove_prefix(plain + 1);
+        }
     }
 
     const Dialect dialect_;
@@ -233,15 +237,11 @@ std::string_view code_of(const Kind& kind, Dialect dialect) {
 }
 
 bool is_xml_text(std::string_view text) {
-    const auto is_control = [](unsigned char c) {
-        return c < ' ' && c != '\t' && c != '\n' && c != '\r';
+    const auto is_control = [](auto byte) {
+        return (byte < ' ') & (byte != '\t') & (byte != '\n') & (byte != '\r');
     };
-    return is_utf8(text) && std::ranges::none_of(text, is_control) &&
+    return is_utf8(text) && bytes_before(text, is_control) == text.size() &&
            text.find("\xef\xbf\xbe") == text.npos && text.find("\xef\xbf\xbf") == text.npos;
-}
-
-std::string to_text(const Json& value) {
-    return value.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 }  // namespace cmq::amazon

@@ -2,15 +2,13 @@
 // of SQS, in which the Query protocol's "AttributeName.1=All" is {"AttributeNames": ["All"]}.
 #pragma once
 
-#include <nlohmann/json.hpp>
 #include <string_view>
 
 #include "amazon/conversation.h"
 #include "amazon/failure.h"
+#include "amazon/json_text.h"
 
 namespace cmq::amazon {
-
-using Json = nlohmann::json;
 
 enum class Dialect { sqs_json, sqs_query, sns_query, sts_query };
 
@@ -28,6 +26,5 @@ std::string_view code_of(const Kind& kind, Dialect dialect);
 /// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
 /// protocols.
 bool is_xml_text(std::string_view text);
-std::string to_text(const Json& value);  // with U+FFFD for what is not UTF-8
 
 }  // namespace cmq::amazon
