@@ -84,6 +84,15 @@ Decoded<Call> receive(const Fields& fields, broker::Namespace space, std::uint32
     return call;
 }
 
+/// Ours: with nextNumOfMsg a delete also receives (server/next_receive.h).
+Decoded<Call> deletion(const Fields& fields, broker::Namespace space,
+                       broker::DeleteMessages command) {
+    const auto next = CMQ_TRY(within(fields, "nextNumOfMsg", broker::batch));
+    auto call = call_of(space, broker::Action{std::move(command)});
+    call.next_count = static_cast<std::uint32_t>(next.value_or(0));
+    return call;
+}
+
 Decoded<std::optional<broker::Phase>> phase_of(const Fields& fields) {
     using broker::Phase;
     const auto name = fields.find("phase");
@@ -164,7 +173,7 @@ Decoded<Call> batch_receive_message(const Fields& fields, broker::Namespace spac
 Decoded<Call> delete_message(const Fields& fields, broker::Namespace space) {
     const auto place = CMQ_TRY(place_of(fields, space));
     const auto handle = handle_of(CMQ_TRY(fields.required("receiptHandle")));
-    return call_of(place.space, broker::Action{broker::DeleteMessages{place.queue, {handle}}});
+    return deletion(fields, place.space, {place.queue, {handle}});
 }
 
 Decoded<Call> batch_delete_message(const Fields& fields, broker::Namespace space) {
@@ -175,7 +184,7 @@ Decoded<Call> batch_delete_message(const Fields& fields, broker::Namespace space
     if (texts.size() > static_cast<std::size_t>(broker::batch.most))
         return refuse(broker::Reason::batch_size, "receiptHandle");
     std::ranges::transform(texts, std::back_inserter(command.handles), handle_of);
-    return call_of(place.space, broker::Action{std::move(command)});
+    return deletion(fields, place.space, std::move(command));
 }
 
 Decoded<Call> change_message_visibility(const Fields& fields, broker::Namespace space) {

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "broker/attributes.h"
 #include "net/http_client.h"
+#include "server/next_receive.h"
 
 namespace cmq::server {
 namespace {
@@ -193,6 +194,7 @@ void Exchange::answered(const broker::Answer& answer) {
             service.note_forbidden(call()->remote, call()->key, action, detail);
         }
     }
+    if (request && request->answers) return request->answers->add(*this, answer);
     if (loses_answer) return cut();
     std::function<void(bool)> written;
     if (auto leases = leases_in(answer)) written = service.giving_back(*std::move(leases), action);
@@ -291,6 +293,9 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
         {routed(what), call.polling_wait, request.remote, request.client->id, request.client});
     if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
         return options_.on_tenants(*exchange->call(), done);
+    // An older leader gets the request as it came, and only deletes.
+    if (call.next_count > 0 && router.format() >= broker::call_format)
+        return delete_and_receive(exchange, call.next_count);
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
             return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));
@@ -299,6 +304,18 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
         });
     }
     router.ask(exchange, exchange->session.get());
+}
+
+/// The delete goes first: if it is refused at once, nothing is received.
+void Service::delete_and_receive(const Shared& deletion, std::uint32_t count) {
+    const auto call = deletion->call();
+    const auto& command = std::get<broker::Command>(call->what);
+    const broker::Receive receive{std::get<broker::DeleteMessages>(command.action).queue, count};
+    const auto answers = std::make_shared<AnswerPair>();
+    deletion->request->answers = answers;
+    router.ask(deletion, deletion->session.get());
+    if (answers->is_refused()) return answers->add(*deletion, AnswerPair::Received{});
+    begin(next_receive(deletion), {broker::Command{command.space, receive}, 0s});
 }
 
 /// Returns true if it has answered the call, or will.

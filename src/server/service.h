@@ -29,6 +29,7 @@ namespace cmq::server {
 using OwnCall = std::variant<broker::CreateJoinToken, broker::QueryTrack, broker::RotateSecrets,
                              broker::DescribeCluster, broker::SurveyCluster>;
 
+class AnswerPair;
 class Exchange;
 class Service;
 
@@ -52,6 +53,7 @@ struct Incoming : net::Request {
     /// Serve the receives that came after this send, once it is answered.
     std::vector<std::function<void()>> followers{};
     std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds
+    std::shared_ptr<AnswerPair> answers{};         // of a delete that also receives
 };
 
 /// One request, until its answer is written. An API derives from it.
@@ -138,6 +140,7 @@ private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
     void begin(const Shared& exchange, protocol::Call call);
     void submit(const Shared& exchange, protocol::Call call);
+    void delete_and_receive(const Shared& deletion, std::uint32_t count);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 

@@ -86,6 +86,13 @@ TEST_SUITE("api") {
         CHECK(outcome.out.find("ok    a queue in a chain") != std::string::npos);
     }
 
+    SCENARIO("a delete can receive the next messages") {
+        const Broker broker;
+        const auto outcome = run_python(broker, "tests/api/next_receive.py");
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+        CHECK(outcome.out.find("ok    a FIFO group stays blocked") != std::string::npos);
+    }
+
     SCENARIO("a disabled key, another customer's, a rate and a private endpoint are refused") {
         run_configured("tests/api/limits.py", {"AKIDown", "secret"},
                        "  - {id: AKIDown, secret_key: secret}\n"
