@@ -667,6 +667,13 @@ Result<std::vector<NotDeleted>> decode_deleted(std::string_view answer) {
     return of_change(all_of(envelope.fields, "errorList", not_deleted_of));
 }
 
+std::vector<Message> decode_next_messages(std::string_view answer) {
+    const auto envelope = open_envelope(answer);
+    const auto* next = envelope ? member(envelope->fields, "next") : nullptr;
+    if (!next) return {};
+    return all_of(*next, "msgInfoList", message_of).value_or(std::vector<Message>{});
+}
+
 Result<Stamp> decode_next_visible(std::string_view answer) {
     return of_change(time(CMQ_TRY(fields_of_change(answer)), "nextVisibleTime"));
 }

@@ -161,15 +161,20 @@ Result<std::vector<Message>> Client::receive(std::string_view queue,
         CMQ_TRY(session_->receive("BatchReceiveMessage", parameters, options.wait)));
 }
 
+/// After a lost answer only the delete is repeated, so that no more messages can be lost with it.
 Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
-                                                        std::span<const std::string> handles) {
-    const auto call = deleting(queue, handles);
-    const auto ask = [&]() -> Result<std::vector<NotDeleted>> {
-        return decode_deleted(CMQ_TRY(session_->settle(call.action, call.parameters)));
+                                                        std::span<const std::string> handles,
+                                                        const NextMessages& next) {
+    const auto ask = [&](std::uint32_t wanted) -> Result<std::vector<NotDeleted>> {
+        auto call = deleting(queue, handles);
+        if (wanted > 0) call.parameters.emplace_back("nextNumOfMsg", std::to_string(wanted));
+        const auto answer = CMQ_TRY(session_->settle(call.action, call.parameters));
+        if (wanted > 0) next.take(decode_next_messages(answer));
+        return decode_deleted(answer);
     };
-    auto failed = ask();
+    auto failed = ask(next.count);
     const bool is_repeated = !failed && failed.error().code == Code::unknown_outcome;
-    if (is_repeated) failed = ask();
+    if (is_repeated) failed = ask(0);
     if (failed && is_repeated)
         std::erase_if(*failed, [](const auto& one) { return one.error.code == Code::not_found; });
     return failed;

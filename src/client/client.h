@@ -11,6 +11,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -65,6 +66,14 @@ struct Selected {
     std::string id{};
 };
 
+/// Makes a delete also receive, without waiting. If nothing comes, the queue may still have
+/// messages: Client::receive finds out, and reports any error. Messages in an answer that is lost
+/// stay hidden until their visibility timeout ends.
+struct NextMessages {
+    std::uint32_t count = 0;                           // 0 to 16
+    std::function<void(std::vector<Message>)> take{};  // called at most once
+};
+
 class Client {
 public:
     /// Does not connect yet.
@@ -112,7 +121,8 @@ public:
     Result<std::vector<Message>> receive(std::string_view queue, const ReceiveOptions& options);
     /// 1 to 16 handles. Returns those that were not deleted, and why.
     Result<std::vector<NotDeleted>> delete_messages(std::string_view queue,
-                                                    std::span<const std::string> handles);
+                                                    std::span<const std::string> handles,
+                                                    const NextMessages& next = {});
     /// Hides a received message for `hide_for` from now; 0 makes it visible at once.
     Result<Stamp> change_visibility(std::string_view queue, std::string_view handle,
                                     std::chrono::seconds hide_for);

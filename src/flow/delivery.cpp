@@ -108,10 +108,11 @@ bool Delivery::is_late() const {
     return options_.deadline && clock_.steady() >= *options_.deadline;
 }
 
-Status Delivery::take(const std::vector<client::Message>& messages) {
+Status Delivery::take(const std::vector<client::Message>& messages, const LastDelete& last) {
     received_at_ = clock_.steady();
     renews_left_ = false;
     left_ = messages;
+    last_ = last;
     if (printed_ == 0) before_us_ = output_.unread_bytes();
     output_.while_write_waits([this] { keep_hidden(); });
     Status delivered;
@@ -131,6 +132,7 @@ Status Delivery::take(const std::vector<client::Message>& messages) {
         }
     }
     output_.while_write_waits({});
+    last_ = {};
     if (delivered && !left_.empty() && is_late()) delivered = fail(Code::timed_out, too_slow);
     give_back(std::exchange(left_, {}));
     return delivered;
@@ -183,7 +185,8 @@ void Delivery::delete_taken(std::uint64_t up_to) {
             in_pipe_.pop_front();
             if (renewed_in_pipe_ > 0) --renewed_in_pipe_;
         }
-        deletes_.add(handles, pace);
+        const bool is_last = in_pipe_.empty() && left_.empty();
+        deletes_.add(handles, pace, is_last ? std::exchange(last_, {}) : LastDelete{});
         if (leases_)
             for (const auto& handle : handles) leases_->let_go(handle);
     }

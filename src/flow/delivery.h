@@ -63,7 +63,7 @@ public:
 
     std::uint32_t most() const override;
     /// errors  io: the output is closed; what was not printed is released.
-    Status take(const std::vector<client::Message>& messages) override;
+    Status take(const std::vector<client::Message>& messages, const LastDelete& last) override;
     std::uint64_t taken() const override { return printed_; }
     std::uint64_t held() const override { return in_pipe_.size(); }
     void settle() override;
@@ -104,6 +104,7 @@ private:
     bool waits_for_end_ = false;   // the reader seems to read only when this command has ended
     bool releases_ = true;         // false: the broker did not answer to a release
     std::span<const client::Message> left_;  // to be printed
+    LastDelete last_;                        // during `take`
     Time received_at_;                       // those
     bool renews_left_ = false;               // their leases
     std::deque<Printed> in_pipe_;            // oldest first

@@ -69,7 +69,7 @@ bool ExecutionAccount::forget_failure(const std::string& id) {
     return failed_ids_.erase(id) > 0;
 }
 
-Status Execution::take(const std::vector<client::Message>& messages) {
+Status Execution::take(const std::vector<client::Message>& messages, const LastDelete& last) {
     CMQ_CHECK(messages.size() <= most());
     if (messages.empty()) return {};
     for (const auto& message : messages) leases_.hold(message);
@@ -80,10 +80,13 @@ Status Execution::take(const std::vector<client::Message>& messages) {
                              &leases_);
         return tl::unexpected(failures.error());
     }
+    const bool has_failures =
+        std::ranges::any_of(*failures, [](const auto& failure) { return failure.has_value(); });
     // Deletes come first: a release could bring the rest of a FIFO group to another consumer.
     for (std::size_t at = 0; at < messages.size(); ++at) {
         count_run(messages[at]);
-        if (!(*failures)[at]) remove(messages[at]);
+        const bool is_last = !has_failures && at + 1 == messages.size();
+        if (!(*failures)[at]) remove(messages[at], is_last ? last : LastDelete{});
     }
     for (std::size_t at = 0; at < messages.size(); ++at)
         if (const auto& failure = (*failures)[at]) {
@@ -179,9 +182,10 @@ void Execution::count_failure(const client::Message& message, const client::Fail
 }
 
 /// A program may delete or release its message itself.
-void Execution::remove(const client::Message& message) {
+void Execution::remove(const client::Message& message, const LastDelete& last) {
     const bool was_held = leases_.let_go(message.handle);
-    const auto failed = client_.delete_messages(options_.queue, {&message.handle, 1});
+    const std::span handles{&message.handle, 1};
+    const auto failed = last ? last(handles) : client_.delete_messages(options_.queue, handles);
     if (failed && failed->empty()) return;
     const auto& error = failed ? failed->front().error : failed.error();
     if (error.code == Code::not_found && was_held && !comes_again(message)) return;

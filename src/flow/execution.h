@@ -89,7 +89,7 @@ public:
     std::uint32_t most() const override {
         return options_.rules.lambda ? options_.rules.lambda->batch_size : 1;
     }
-    Status take(const std::vector<client::Message>& messages) override;
+    Status take(const std::vector<client::Message>& messages, const LastDelete& last) override;
     std::uint64_t taken() const override { return account_.taken; }
     Status finish() override;
 
@@ -112,7 +112,7 @@ private:
     Failure stop(Child& child) const;
     void count_run(const client::Message& message);
     void count_failure(const client::Message& message, const client::Failure& failure);
-    void remove(const client::Message& message);
+    void remove(const client::Message& message, const LastDelete& last);
     std::vector<client::PeekedMessage> head() const;
     bool comes_again(const client::Message& message) const;
     void count_dead();

@@ -53,6 +53,10 @@ bool is_rate_limited(const Error& error) {
     return error.code == Code::throttled && error.message.ends_with("(10250)");
 }
 
+std::uint32_t batch_for(const Sink& sink) {
+    return std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
+}
+
 /// Why a drain has ended early while messages are in flight.
 std::string where_the_rest_is(const client::QueueDetails& queue) {
     if (queue.attributes.fifo && queue.ready > 0)
@@ -96,7 +100,7 @@ std::vector<std::string> handles_of(std::span<const client::Message> messages) {
     return handles;
 }
 
-void Deletes::add(std::vector<std::string> handles, Pace pace) {
+void Deletes::add(std::vector<std::string> handles, Pace pace, const LastDelete& last) {
     constexpr std::size_t window = 8;
     if (is_cut_off_) {  // the next pipeline goes to the endpoint that the client found
         while (!under_way_.empty()) settle_oldest();
@@ -105,14 +109,14 @@ void Deletes::add(std::vector<std::string> handles, Pace pace) {
     }
     if (pace == Pace::ahead && !pipeline_)
         if (auto made = client_.pipeline(client::Calls::settling)) pipeline_ = *std::move(made);
-    if (!pipeline_) return send(handles);
+    if (!pipeline_) return send(handles, last);
     pipeline_->ask(client::deleting(queue_, handles));
     under_way_.push_back({std::move(handles), clock_.steady()});
     if (under_way_.size() > window) settle_oldest();
 }
 
-void Deletes::send(const std::vector<std::string>& handles) {
-    const auto failed = client_.delete_messages(queue_, handles);
+void Deletes::send(const std::vector<std::string>& handles, const LastDelete& last) {
+    const auto failed = last ? last(handles) : client_.delete_messages(queue_, handles);
     is_silent_ = !failed && is_silence(failed.error().code);
     if (!failed) {
         note_failure(handles.size(), failed.error());
@@ -184,7 +188,7 @@ bool Quota::claim_check() {
 }
 
 Status Receiving::run(Sink& sink) {
-    const auto most = std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());
+    const auto most = batch_for(sink);
     starts_ahead_ = options_.target > most;
     while (!is_over()) {
         if (options_.ahead && std::exchange(starts_ahead_, false)) CMQ_TRY(run_ahead(sink, most));
@@ -302,7 +306,7 @@ Result<bool> Receiving::take_some(Sink& sink, std::uint32_t wanted) {
         return false;
     }
     if (messages) {
-        CMQ_TRY(hand_over(sink, *messages));
+        CMQ_TRY(hand_over_all(sink, *messages));
         if (options_.takes_one_batch && !messages->empty()) options_.quota->complete();
         return true;
     }
@@ -338,11 +342,40 @@ bool Receiving::is_left_empty(const client::QueueDetails& queue, std::uint64_t h
     return blocked_ == before;
 }
 
-Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages) {
+/// Hands over `messages`, and then those that come with the answers to deletes. Only a command that
+/// waits for messages in flight receives in this way: a lost answer to a delete would make any
+/// other end short. One that asks ahead has its deletes and receives under way together anyway.
+Status Receiving::hand_over_all(Sink& sink, std::vector<client::Message>& messages) {
+    const bool stays = options_.until == Until::interrupted || options_.until == Until::empty;
+    if (!stays || options_.ahead || options_.takes_one_batch) return hand_over(sink, messages);
+    std::vector<client::Message> next;
+    const auto keep = [&next](std::vector<client::Message> came) { next = std::move(came); };
+    const LastDelete last = [&](std::span<const std::string> handles) {
+        const bool goes_on = !is_over() && !options_.is_reader_gone() && check_time(sink);
+        const auto wanted = goes_on ? options_.quota->take(batch_for(sink)) : 0;
+        auto undeleted = client_.delete_messages(options_.queue, handles, {wanted, keep});
+        const auto count = static_cast<std::uint32_t>(next.size());
+        options_.quota->give_back(wanted - std::min(wanted, count));
+        return undeleted;
+    };
+    while (true) {
+        auto taken = hand_over(sink, messages, last);
+        if (next.empty()) return taken;
+        if (!taken || is_over()) {
+            give_back(next);
+            return taken;
+        }
+        messages = std::exchange(next, {});
+        options_.each_round();
+    }
+}
+
+Status Receiving::hand_over(Sink& sink, std::vector<client::Message>& messages,
+                            const LastDelete& last) {
     options_.quota->begin_work();
     blocked_.reset();
     hide(messages);
-    auto taken = sink.take(messages);
+    auto taken = sink.take(messages, last);
     options_.quota->end_work();
     show(sink);
     return taken;

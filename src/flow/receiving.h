@@ -25,6 +25,11 @@ enum class Coding { none, base64 };
 /// The reason that a dead letter shows if its body could not be decoded.
 inline constexpr std::string_view not_base64 = "the body is not base64";
 
+/// Takes the place of Client::delete_messages for the last delete of a batch, and may receive the
+/// next batch in that request. So the caller must not wait for anything afterwards.
+using LastDelete =
+    std::function<Result<std::vector<client::NotDeleted>>(std::span<const std::string> handles)>;
+
 /// Where received messages go.
 class Sink {
 public:
@@ -32,8 +37,9 @@ public:
 
     /// How many messages it takes at once; more would wait while their leases run.
     virtual std::uint32_t most() const = 0;
+    /// last    may be empty, and need not be used; at most once, and only during this call.
     /// errors  what ends the command: the others are released.
-    virtual Status take(const std::vector<client::Message>& messages) = 0;
+    virtual Status take(const std::vector<client::Message>& messages, const LastDelete& last) = 0;
     /// Called before a request that may wait: nothing may need attention meanwhile.
     virtual void settle() {}
     /// Messages taken so far, whatever their outcome.
@@ -109,15 +115,16 @@ public:
           progress_(environment.progress),
           done_(std::move(done)) {}
 
-    void add(std::vector<std::string> handles, Pace pace);  // 1 to 16
-    bool is_silent() const { return is_silent_; }           // no answer to the last delete
+    /// 1 to 16 handles.
+    void add(std::vector<std::string> handles, Pace pace, const LastDelete& last = {});
+    bool is_silent() const { return is_silent_; }  // no answer to the last delete
     /// Repeats deletes that have had no answer for a while. Call it before more is received: their
     /// leases may end, and the messages would come a second time.
     void settle_overdue();
     std::uint64_t finish();  // how many failed
 
 private:
-    void send(const std::vector<std::string>& handles);
+    void send(const std::vector<std::string>& handles, const LastDelete& last);
     void settle_oldest();
     void note_failure(std::uint64_t count, const Error& why);
 
@@ -182,7 +189,9 @@ private:
     Result<bool> take_some(Sink& sink, std::uint32_t wanted);
     Status run_ahead(Sink& sink, std::uint32_t most);
     std::vector<client::Message> next_of(client::Pipeline& polls, std::uint32_t wanted);
-    Status hand_over(Sink& sink, std::vector<client::Message>& messages);
+    Status hand_over_all(Sink& sink, std::vector<client::Message>& messages);
+    Status hand_over(Sink& sink, std::vector<client::Message>& messages,
+                     const LastDelete& last = {});
     void hide(std::vector<client::Message>& messages);
     void give_back(const std::vector<client::Message>& messages);
     bool is_over() const {

@@ -75,7 +75,7 @@ public:
 
     std::uint32_t most() const override { return rate_.at_once(broker::batch.most); }
 
-    Status take(const std::vector<client::Message>& messages) override {
+    Status take(const std::vector<client::Message>& messages, const LastDelete&) override {
         std::vector<OutgoingMessage> all;
         std::set<MessageKey> received;
         for (const auto& message : messages) {

@@ -508,6 +508,36 @@ TEST_SUITE("unit/flow") {
               "cmq: the broker is back\n");
     }
 
+    SCENARIO("a worker receives its next message with the delete of the previous one") {
+        ConsumerRun it({.messages = 20});
+        it.options.until = Until::empty;
+        it.execute(1, 1s);
+        WHEN("the broker can do that") {
+            CHECK(!it.run());
+            CHECK(it.broker.received_with_deletes == 19);
+        }
+        WHEN("the broker is of an earlier release") {
+            it.broker.knows_next = false;
+            CHECK(!it.run());
+        }
+        WHEN("such an answer is lost") {
+            it.broker.fail_over_after("BatchDeleteMessage", 1s);
+            CHECK(!it.run());
+        }
+        CHECK(sorted(it.started) == sorted(it.broker.stored));
+        CHECK(it.broker.deleted == it.started);
+    }
+
+    SCENARIO("a signal during a delete gives back the messages that come with its answer") {
+        ConsumerRun it({.messages = 20});
+        it.options.until = Until::interrupted;
+        it.broker.on_delete = [&](const std::string&) { it.stop.raise_after(0s); };
+        CHECK(!it.run());
+        CHECK(it.broker.received_with_deletes == 4);
+        CHECK(it.taken().size() == 16);
+        CHECK(it.broker.view().ready == 4);
+    }
+
     SCENARIO("a drain outlives a failover") {
         ConsumerRun it({.messages = 20, .lease = 30});
         it.options.until = Until::drained;

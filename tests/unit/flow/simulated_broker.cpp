@@ -314,8 +314,13 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
             errors.emplace_back(Json::parse(bad_handle))["receiptHandle"] = handle;
         }
     }
-    if (errors.empty()) return done();
-    return Json{{"code", 6010}, {"message", ""}, {"errorList", errors}}.dump();
+    Json answer{{"code", errors.empty() ? 0 : 6010}, {"message", ""}};
+    if (!errors.empty()) answer["errorList"] = errors;
+    if (const auto count = value_of(parameters, "nextNumOfMsg"); !count.empty() && knows_next) {
+        answer["next"] = Json::parse(receive({{"numOfMsg", count}}));
+        received_with_deletes += answer["next"].value("msgInfoList", Json::array()).size();
+    }
+    return answer.dump();
 }
 
 std::string SimulatedBroker::change_visibility(const auth::Parameters& parameters) {

@@ -50,6 +50,8 @@ public:
     std::string history() const;
 
     Bodies stored, deleted;  // in the order in which it happened
+    bool knows_next = true;  // false: it ignores nextNumOfMsg, as earlier releases do
+    std::size_t received_with_deletes = 0;
     std::function<void(const std::string& body)> on_delete = [](const std::string&) {};
 
 private:
