@@ -265,34 +265,53 @@ void LoadReceiver::poll() {
     });
 }
 
+void LoadReceiver::unknown_receive(check::Moment asked) {
+    course_.received_unknown();
+    course_.record(check::ReceiveUnknown{{asked, course_.now()}});
+}
+
 void LoadReceiver::polled(check::Moment asked, Response response) {
-    const auto unknown_receive = [&] {
-        course_.received_unknown();
-        course_.record(check::ReceiveUnknown{{asked, course_.now()}});
-    };
     if (!response) {
         course_.unanswered(response.error());
-        if (response.error().code == Code::unknown_outcome) unknown_receive();
+        if (response.error().code == Code::unknown_outcome) unknown_receive(asked);
         return failed("receive", response.error().message);
     }
     course_.answered();
     const auto answer = answer_in(*response);
     if (!answer) {
-        unknown_receive();
+        unknown_receive(asked);
         failed("receive", answer.error().message);
         return course_.receive_failed(answer.error());
     }
-    if (answer->code == no_message) {
-        course_.record(check::ReceivedNothing{{asked, course_.now()}, poll_wait});
+    judge(asked, poll_wait, *answer);
+}
+
+/// `answer` is that of a receive, which the broker could hold for `wait`.
+void LoadReceiver::judge(check::Moment asked, std::chrono::milliseconds wait,
+                         const LoadAnswer& answer) {
+    if (answer.code == no_message) {
+        course_.record(check::ReceivedNothing{{asked, course_.now()}, wait});
         return course_.received_nothing(asked);
     }
-    const auto outcome = outcome_of(*answer);
-    if (outcome == LoadOutcome::done) return take(asked, *answer);
-    const auto error = client::error_of(answer->code, answer->message);
+    const auto outcome = outcome_of(answer);
+    if (outcome == LoadOutcome::done) return take(asked, answer);
+    const auto error = client::error_of(answer.code, answer.message);
     if (outcome == LoadOutcome::hopeless) return course_.give_up(error);
-    if (outcome == LoadOutcome::unknown) unknown_receive();
-    failed("receive", answer->message);
+    if (outcome == LoadOutcome::unknown) unknown_receive(asked);
+    failed("receive", answer.message);
     course_.receive_failed(error);
+}
+
+/// `answer` is that of a delete that also receives. Beside a delete that it refuses, the broker may
+/// have leased messages and given them back.
+void LoadReceiver::take_next(const Leased& leased, LoadAnswer answer) {
+    const bool has_next = answer.next_code >= 0;
+    if (!has_next && answer.code == 0) combines_ = false;
+    if (leased.attempts > 1 || (!has_next && answer.code != 0)) unknown_receive(leased.asked);
+    if (!has_next) return;
+    answer.code = answer.next_code;
+    answer.message = answer.next_message;
+    judge(leased.asked, 0s, answer);
 }
 
 void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {
@@ -301,35 +320,42 @@ void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {
     counts_.received += answer.messages.size();
     counts_.receive.add(span.answered - asked);
     Leased leased;
-    for (const auto& item : answer.messages) {
-        leased.handles.push_back(item.handle);
-        leased.names.push_back(take_one(span, item));
-    }
+    leased.has_backlog = answer.messages.size() == shape_.batch;
+    for (const auto& item : answer.messages) take_one(span, item, leased);
     course_.received_some();
     if (!leased.handles.empty()) remove(std::move(leased));
 }
 
-check::Name LoadReceiver::take_one(check::Span span, const LoadAnswer::Item& item) {
+void LoadReceiver::take_one(check::Span span, const LoadAnswer::Item& item, Leased& leased) {
+    leased.handles.push_back(item.handle);
     const auto body = read_load_body(item.body);
     if (!body || body->run != course_.run()) {
         course_.record(check::ReceivedForeign{xxh3(item.body), span.answered});
-        return foreign;
+        return leased.names.push_back(foreign);
     }
     const check::Name name{body->sender, body->sequence};
     counts_.delivery.add(span.answered - body->started);
     course_.received(check::Received{name, xxh3(item.body), xxh3(item.handle), item.receives,
                                      answers_, span, course_.lease()});
-    return name;
+    leased.names.push_back(name);
+    if (body->started > span.asked) leased.has_backlog = false;
 }
 
 void LoadReceiver::remove(Leased leased) {
     ++deleting_;
     leased.asked = course_.now();
-    const auto shared = std::make_shared<const Leased>(std::move(leased));
+    leased.receives =
+        combines_ && leased.has_backlog && polling_ < shape_.window && course_.receiving();
+    if (leased.receives) ++polling_;
+    const auto shared = std::make_shared<Leased>(std::move(leased));
     deletes_.send(
-        [shared](const LoadRequests& requests) { return requests.remove(shared->handles); },
+        [this, shared](const LoadRequests& requests) {
+            ++shared->attempts;
+            return requests.remove(shared->handles, shared->receives ? shape_.batch : 0);
+        },
         [this, shared](Response response) {
             --deleting_;
+            if (shared->receives) --polling_;
             removed(*shared, std::move(response));
             fill();
         });
@@ -344,9 +370,10 @@ void LoadReceiver::removed(const Leased& leased, Response response) {
         return failed("delete", response.error().message);
     }
     course_.answered();
-    const auto answer = answer_in(*response);
+    auto answer = answer_in(*response);
     if (!answer) return unknown(leased, answer.error().message);
     settle(leased, *answer);
+    if (leased.receives) take_next(leased, *std::move(answer));
 }
 
 void LoadReceiver::settle(const Leased& leased, const LoadAnswer& answer) {
@@ -386,6 +413,7 @@ void LoadReceiver::failed(std::string_view what, std::string_view why) {
 void LoadReceiver::unknown(const Leased& leased, std::string_view why) {
     failed("delete", why);
     counts_.remove.add(course_.now() - leased.asked);
+    if (leased.receives) unknown_receive(leased.asked);
     for (std::size_t at = 0; at < leased.handles.size(); ++at)
         course_.record(check::DeleteUnknown{leased.names[at], xxh3(leased.handles[at])});
 }

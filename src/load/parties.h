@@ -129,7 +129,8 @@ private:
 };
 
 /// One consumer. Long polls and deletes have a line each, so that a parked poll never holds up a
-/// delete.
+/// delete. While the queue has a backlog, a delete over HTTP also receives the next messages, and
+/// takes the place of a poll.
 class LoadReceiver {
 public:
     struct Counts {
@@ -150,14 +151,20 @@ private:
         std::vector<std::string> handles;
         std::vector<check::Name> names;  // of the same length; empty where nothing is recorded
         check::Moment asked{};
+        bool has_backlog = true;  // the batch is full, and was sent before it was asked for
+        bool receives = false;    // its delete asks for the next messages
+        unsigned attempts = 0;    // of its delete
     };
     using Response = Result<net::HttpClient::Response>;
 
     void fill();
     void poll();
     void polled(check::Moment asked, Response response);
+    void judge(check::Moment asked, std::chrono::milliseconds wait, const LoadAnswer& answer);
+    void unknown_receive(check::Moment asked);
     void take(check::Moment asked, const LoadAnswer& answer);
-    check::Name take_one(check::Span span, const LoadAnswer::Item& item);
+    void take_one(check::Span span, const LoadAnswer::Item& item, Leased& leased);
+    void take_next(const Leased& leased, LoadAnswer answer);
     void remove(Leased leased);
     void removed(const Leased& leased, Response response);
     void settle(const Leased& leased, const LoadAnswer& answer);
@@ -168,7 +175,8 @@ private:
     LoadCourse& course_;
     LoadLine polls_, deletes_;
     std::uint64_t answers_;  // number of the latest answer, unique among all receivers
-    unsigned polling_ = 0, deleting_ = 0;
+    unsigned polling_ = 0, deleting_ = 0;  // a delete that receives counts in both
+    bool combines_ = true;                 // until a broker has ignored that
     bool over_ = false;
     Counts counts_;
 };

@@ -84,7 +84,7 @@ public:
     explicit Collector(LoadAnswer& answer) : answer_(answer) {}
 
     bool StartObject() {
-        ++depth_;
+        if (++depth_ == 2) is_in_next_ = key_ == "next";
         return true;
     }
     bool EndObject(rapidjson::SizeType) {
@@ -106,19 +106,24 @@ public:
         if (key_ == "msgBody") item_.body = value;
         if (key_ == "receiptHandle") item_.handle = value;
         if (key_ == "message" && depth_ == 1) answer_.message = value;
+        if (key_ == "message" && is_at_next()) answer_.next_message = value;
         return true;
     }
     bool Uint(unsigned value) {
         if (key_ == "code" && depth_ == 1) answer_.code = static_cast<int>(value);
+        if (key_ == "code" && is_at_next()) answer_.next_code = static_cast<int>(value);
         if (key_ == "dequeueCount") item_.receives = value;
         return true;
     }
 
 private:
+    bool is_at_next() const { return depth_ == 2 && is_in_next_; }
+
     LoadAnswer& answer_;
     LoadAnswer::Item item_;
     std::string_view key_;
     int depth_ = 0;
+    bool is_in_next_ = false;
 };
 
 net::HttpClient::Request packed(std::string packet) {
@@ -209,13 +214,11 @@ net::HttpClient::Request LoadRequests::finish(std::string text) const {
     return request;
 }
 
-net::HttpClient::Request LoadRequests::with_list(std::string_view action, std::string_view list,
+net::HttpClient::Request LoadRequests::with_list(std::string text, std::string_view list,
                                                  std::span<const std::string> values) const {
-    std::size_t bytes = 256;
+    std::size_t bytes = text.size() + 256;
     for (const auto& value : values) bytes += value.size() + 24;
-    std::string text;
     text.reserve(bytes);
-    text = begin(action);
     const bool queue_first = list > "queueName";  // receiptHandle comes after queueName
     if (queue_first) text.append("&queueName=").append(queue_);
     if (values.size() == 1) {
@@ -232,17 +235,20 @@ net::HttpClient::Request LoadRequests::with_list(std::string_view action, std::s
 
 net::HttpClient::Request LoadRequests::send(std::span<const std::string> bodies) const {
     if (!has_forms_) return packed(tcp::ask_send(queue_, bodies));
-    return with_list(bodies.size() == 1 ? "SendMessage" : "BatchSendMessage", "msgBody", bodies);
+    return with_list(begin(bodies.size() == 1 ? "SendMessage" : "BatchSendMessage"), "msgBody",
+                     bodies);
 }
 
-net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handles) const {
+net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handles,
+                                              std::size_t next) const {
     if (!has_forms_) {
         std::vector<std::uint64_t> numbers;
         for (const auto& handle : handles) numbers.push_back(parse_digits(handle).value_or(0));
         return packed(tcp::ask_remove(queue_, numbers));
     }
-    return with_list(handles.size() == 1 ? "DeleteMessage" : "BatchDeleteMessage", "receiptHandle",
-                     handles);
+    auto text = begin(handles.size() == 1 ? "DeleteMessage" : "BatchDeleteMessage");
+    if (next > 0) text.append("&nextNumOfMsg=").append(std::to_string(next));
+    return with_list(std::move(text), "receiptHandle", handles);
 }
 
 net::HttpClient::Request LoadRequests::receive(std::size_t count, std::chrono::seconds wait) const {

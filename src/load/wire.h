@@ -51,13 +51,16 @@ public:
 
     /// One body or handle takes the plain action; 2 to 16 take the batch action.
     net::HttpClient::Request send(std::span<const std::string> bodies) const;
-    net::HttpClient::Request remove(std::span<const std::string> handles) const;
+    /// next  it also receives up to so many messages; over HTTP only.
+    net::HttpClient::Request remove(std::span<const std::string> handles,
+                                    std::size_t next = 0) const;
     net::HttpClient::Request receive(std::size_t count, std::chrono::seconds wait) const;
 
 private:
     std::string begin(std::string_view action) const;
     net::HttpClient::Request finish(std::string text) const;
-    net::HttpClient::Request with_list(std::string_view action, std::string_view list,
+    /// `text` is from `begin`, perhaps with parameters that sort before the queue and the list.
+    net::HttpClient::Request with_list(std::string text, std::string_view list,
                                        std::span<const std::string> values) const;
 
     const bool has_forms_;  // over HTTP
@@ -80,6 +83,9 @@ struct LoadAnswer {
     };
     std::vector<Item> messages;        // of a receive
     std::vector<std::string> refused;  // handles, of a delete
+    /// The code and text of the receive that went with a delete; -1: there was none.
+    int next_code = -1;
+    std::string_view next_message{};
 };
 
 /// JSON, which is rewritten while it is read (escapes), or a packet of the TCP protocol.

@@ -76,7 +76,8 @@ TEST_SUITE("unit/load") {
         const std::vector<std::string> one{"alone"};
         for (const auto& request :
              {requests.send(one), requests.send(sixteen), requests.remove(one),
-              requests.remove(sixteen), requests.receive(1, 1s), requests.receive(16, 30s)}) {
+              requests.remove(sixteen), requests.remove(one, 1), requests.remove(sixteen, 16),
+              requests.receive(1, 1s), requests.receive(16, 30s)}) {
             CHECK(given_signature(request) == expected_signature(request, endpoint));
             CHECK(request.target == "/v2/index.php");
         }
@@ -109,6 +110,16 @@ TEST_SUITE("unit/load") {
         CHECK(deleted.code == 6010);
         CHECK(deleted.messages.empty());
         CHECK(deleted.refused == std::vector<std::string>{"77"});
+        CHECK(deleted.next_code == -1);
+
+        std::string both =
+            R"({"code":6010,"message":"","errorList":[{"code":4430,"receiptHandle":"77"}],)"
+            R"("next":{"code":0,"msgInfoList":[{"msgBody":"x","receiptHandle":"1"}]}})";
+        const auto combined = read(both);
+        CHECK(combined.code == 6010);
+        CHECK(combined.refused == std::vector<std::string>{"77"});
+        CHECK(combined.next_code == 0);
+        CHECK(combined.messages.size() == 1);
 
         for (std::string wrong : {"", "{", "[]", R"({"message":""})"})
             CHECK_FALSE(read_load_answer(wrong));
