@@ -1,5 +1,6 @@
 #include "load/load.h"
 
+#include <algorithm>
 #include <memory>
 #include <vector>
 
@@ -169,25 +170,32 @@ private:
         return targets;
     }
     /// Parties are spread over the endpoints.
-    Result<LoadLine> connect(std::size_t party) {
+    Result<LoadLine> connect(std::size_t party, std::size_t window) {
         net::HttpClient::Options options;
         options.ca_file = options_.broker.ca_file;
-        options.window = options_.window;
+        options.window = window;
         return LoadLine::open(*lanes_[party % lanes_.size()], targets_, party,
                               options_.broker.signer, options);
     }
     Status add_senders() {
         for (std::uint16_t number = 0; number < options_.senders; ++number) {
-            auto line = CMQ_TRY(connect(number));
+            auto line = CMQ_TRY(connect(number, options_.window));
             senders_.push_back(
                 std::make_unique<LoadSender>(number, shape(), course_, std::move(line)));
         }
         return {};
     }
     Status add_receivers(std::size_t count) {
+        // Packets are answered in any order, so one line takes the polls and the deletes. The
+        // latter can fill two windows: their own, and one for the polls that were under way.
+        const bool has_one_line = std::ranges::all_of(targets_, [](const LoadTarget& target) {
+            return target.endpoint.speaks == net::Speaks::packets;
+        });
+        const std::size_t window = options_.window;
         for (std::size_t number = 0; number < count; ++number) {
-            auto polls = CMQ_TRY(connect(number));
-            auto deletes = CMQ_TRY(connect(number));
+            auto polls = CMQ_TRY(connect(number, has_one_line ? 3 * window : window));
+            std::optional<LoadLine> deletes;
+            if (!has_one_line) deletes = CMQ_TRY(connect(number, window));
             receivers_.push_back(std::make_unique<LoadReceiver>(
                 number + 1, shape(), course_, std::move(polls), std::move(deletes)));
         }

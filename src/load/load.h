@@ -1,7 +1,7 @@
 // load/load.h: load on one queue from this process, with latencies, and a verdict if asked for.
 //
 //     senders:    window requests outstanding each, pipelined on a connection of their own
-//     receivers:  window long polls outstanding each; what comes is deleted over a second one
+//     receivers:  window long polls outstanding each; over HTTP they delete on a second connection
 //
 // Senders and receivers are spread over the broker's endpoints. When an endpoint is gone, silent or
 // without a leader, they continue at the next one and repeat there what was certainly not executed.

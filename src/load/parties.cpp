@@ -231,7 +231,7 @@ void LoadSender::record_each(const Sent& sent, Event event) {
 }
 
 LoadReceiver::LoadReceiver(std::uint64_t number, LoadShape shape, LoadCourse& course,
-                           LoadLine polls, LoadLine deletes)
+                           LoadLine polls, std::optional<LoadLine> deletes)
     : shape_(shape),
       course_(course),
       polls_(std::move(polls)),
@@ -348,7 +348,8 @@ void LoadReceiver::remove(Leased leased) {
         combines_ && leased.has_backlog && polling_ < shape_.window && course_.receiving();
     if (leased.receives) ++polling_;
     const auto shared = std::make_shared<Leased>(std::move(leased));
-    deletes_.send(
+    auto& line = deletes_ ? *deletes_ : polls_;
+    line.send(
         [this, shared](const LoadRequests& requests) {
             ++shared->attempts;
             return requests.remove(shared->handles, shared->receives ? shape_.batch : 0);

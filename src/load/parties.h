@@ -128,9 +128,9 @@ private:
     net::Alarm alarm_;  // for the next request that is due
 };
 
-/// One consumer. Long polls and deletes have a line each, so that a parked poll never holds up a
-/// delete. While the queue has a backlog, a delete over HTTP also receives the next messages, and
-/// takes the place of a poll.
+/// One consumer. Over HTTP long polls and deletes have a line each, so that a parked poll never
+/// holds up a delete. While the queue has a backlog, a delete over HTTP also receives the next
+/// messages, and takes the place of a poll.
 class LoadReceiver {
 public:
     struct Counts {
@@ -140,8 +140,9 @@ public:
         Latency receive, remove, delivery;
     };
 
+    /// Without `deletes` they share the line of the polls, and go out in one write with them.
     LoadReceiver(std::uint64_t number, LoadShape shape, LoadCourse& course, LoadLine polls,
-                 LoadLine deletes);
+                 std::optional<LoadLine> deletes);
 
     void start();
     const Counts& counts() const { return counts_; }  // once it has left the course
@@ -173,10 +174,11 @@ private:
 
     const LoadShape shape_;
     LoadCourse& course_;
-    LoadLine polls_, deletes_;
+    LoadLine polls_;
+    std::optional<LoadLine> deletes_;
     std::uint64_t answers_;  // number of the latest answer, unique among all receivers
-    unsigned polling_ = 0, deleting_ = 0;  // a delete that receives counts in both
-    bool combines_ = true;                 // until a broker has ignored that
+    unsigned polling_ = 0, deleting_ = 0;   // a delete that receives counts in both
+    bool combines_ = deletes_.has_value();  // until a broker has ignored that
     bool over_ = false;
     Counts counts_;
 };
