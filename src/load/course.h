@@ -28,6 +28,8 @@ public:
     std::uint32_t run() const { return run_; }
     std::chrono::milliseconds lease() const { return lease_; }
 
+    bool verifies() const { return verify_; }  // false: events are dropped, and need not be made
+
     bool sending() const;  // false: it is over
     /// How many messages may be sent now, up to `wanted`; 0: sending is over.
     std::uint64_t take(std::uint64_t wanted);

@@ -28,9 +28,9 @@ bool did_nothing(const LoadLine::Response& response) {
     return response->status == http_unavailable || says_no_leader(response->body);
 }
 
-/// Whether to go on at another endpoint.
+/// Whether the endpoint is gone or silent.
 bool is_gone(const LoadLine::Response& response) {
-    return did_nothing(response) || (!response && response.error().code != Code::throttled);
+    return !response && response.error().code != Code::throttled;
 }
 
 constexpr int http_ok = 200;
@@ -101,8 +101,9 @@ void LoadLine::write(Question question) {
 
 void LoadLine::on_answered(Question question, Response response) {
     --under_way_;
-    if (has_others() && is_gone(response)) turning_ = true;
-    if (has_others() && did_nothing(response) && Clock::now() < question.give_up) {
+    const bool may_repeat = has_others() && did_nothing(response);
+    if (may_repeat || (has_others() && is_gone(response))) turning_ = true;
+    if (may_repeat && Clock::now() < question.give_up) {
         next_.push_back(std::move(question));
     } else {
         question.answered(std::move(response));
@@ -155,9 +156,11 @@ check::Moment LoadSender::next_due() const {
 void LoadSender::send(std::uint64_t count, check::Moment due) {
     const Sent sent{next_, count, due};
     next_ += count;
-    auto sequence = sent.first;
-    for (const auto& body : bodies_of(sent))
-        course_.record(check::SendStarted{{number_, sequence++}, xxh3(body), sent.at, {}});
+    if (course_.verifies()) {
+        auto sequence = sent.first;
+        for (const auto& body : bodies_of(sent))
+            course_.record(check::SendStarted{{number_, sequence++}, xxh3(body), sent.at, {}});
+    }
     ++outstanding_;
     line_.send(
         [this, sent](const LoadRequests& requests) { return requests.send(bodies_of(sent)); },
@@ -320,6 +323,8 @@ void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {
     counts_.received += answer.messages.size();
     counts_.receive.add(span.answered - asked);
     Leased leased;
+    leased.handles.reserve(answer.messages.size());
+    leased.names.reserve(answer.messages.size());
     leased.has_backlog = answer.messages.size() == shape_.batch;
     for (const auto& item : answer.messages) take_one(span, item, leased);
     course_.received_some();
@@ -330,13 +335,15 @@ void LoadReceiver::take_one(check::Span span, const LoadAnswer::Item& item, Leas
     leased.handles.push_back(item.handle);
     const auto body = read_load_body(item.body);
     if (!body || body->run != course_.run()) {
-        course_.record(check::ReceivedForeign{xxh3(item.body), span.answered});
+        if (course_.verifies())
+            course_.record(check::ReceivedForeign{xxh3(item.body), span.answered});
         return leased.names.push_back(foreign);
     }
     const check::Name name{body->sender, body->sequence};
     counts_.delivery.add(span.answered - body->started);
-    course_.received(check::Received{name, xxh3(item.body), xxh3(item.handle), item.receives,
-                                     answers_, span, course_.lease()});
+    if (course_.verifies())
+        course_.received(check::Received{name, xxh3(item.body), xxh3(item.handle), item.receives,
+                                         answers_, span, course_.lease()});
     leased.names.push_back(name);
     if (body->started > span.asked) leased.has_backlog = false;
 }
@@ -393,7 +400,7 @@ void LoadReceiver::settle(const Leased& leased, const LoadAnswer& answer) {
     };
     std::uint64_t gone = 0;
     for (std::size_t at = 0; at < leased.handles.size(); ++at) {
-        const auto handle = xxh3(leased.handles[at]);
+        const auto handle = course_.verifies() ? xxh3(leased.handles[at]) : 0;
         if (was_refused(leased.handles[at])) {
             course_.record(check::DeleteRefused{leased.names[at], handle});
         } else {

@@ -45,9 +45,10 @@ void put_hex(char* at, std::size_t digits, std::uint64_t value) {
 std::optional<std::uint64_t> get_hex(std::string_view text, std::size_t at, std::size_t digits) {
     std::uint64_t value = 0;
     for (const char digit : text.substr(at, digits)) {
-        const auto found = hex_digits.find(digit);
-        if (found == hex_digits.npos) return {};
-        value = value << 4 | found;
+        const bool is_decimal = digit >= '0' && digit <= '9';
+        if (!is_decimal && (digit < 'a' || digit > 'f')) return {};
+        value =
+            value << 4 | static_cast<std::uint64_t>(is_decimal ? digit - '0' : digit - 'a' + 10);
     }
     if (text[at + digits] != '-') return {};
     return value;
@@ -139,15 +140,19 @@ Result<LoadAnswer> read_packet(std::string_view packet) {
     const auto reply = tcp::read_reply(packet);
     if (!reply) return fail(Code::internal, "an answer without a number");
     LoadAnswer answer{reply->result, reply->error, {}, {}};
-    for (const auto& one : tcp::received_in(packet))
-        answer.messages.push_back(
-            {one.body, std::to_string(one.handle), static_cast<std::uint32_t>(one.receives)});
+    if (reply->command == tcp::command::receive || reply->command == tcp::command::batch_receive) {
+        const auto received = tcp::received_in(packet);
+        answer.messages.reserve(received.size());
+        for (const auto& one : received)
+            answer.messages.push_back(
+                {one.body, std::to_string(one.handle), static_cast<std::uint32_t>(one.receives)});
+    }
+    if (reply->result == 0) return answer;
     for (const auto handle : tcp::not_deleted_in(packet))
         answer.refused.push_back(std::to_string(handle));
     if (!answer.refused.empty()) {
         answer.code = deleted_in_part;
-    } else if (const auto known = protocol::known_error(reply->result);
-               reply->result != 0 && known) {
+    } else if (const auto known = protocol::known_error(reply->result)) {
         answer.code = known->code;
     }
     return answer;
@@ -157,13 +162,14 @@ Result<LoadAnswer> read_packet(std::string_view packet) {
 
 std::string write_load_body(const LoadBody& body, std::size_t bytes) {
     CMQ_CHECK(bytes >= load_body_bytes_min);
-    std::string text(load_body_bytes_min, '-');
+    std::string text;
+    text.reserve(bytes);
+    text.assign(load_body_bytes_min, '-');
     magic.copy(text.data(), magic.size());
     put_hex(text.data() + 4, 8, body.run);
     put_hex(text.data() + 13, 4, body.sender);
     put_hex(text.data() + 18, 12, body.sequence);
     put_hex(text.data() + 31, 12, static_cast<std::uint64_t>(body.started.count()));
-    text.reserve(bytes);
     // The filler begins with another letter in each message, so that bytes of two bodies cannot be
     // mixed up unnoticed.
     const auto begin = body.sequence % alphabet.size();
@@ -243,6 +249,7 @@ net::HttpClient::Request LoadRequests::remove(std::span<const std::string> handl
                                               std::size_t next) const {
     if (!has_forms_) {
         std::vector<std::uint64_t> numbers;
+        numbers.reserve(handles.size());
         for (const auto& handle : handles) numbers.push_back(parse_digits(handle).value_or(0));
         return packed(tcp::ask_remove(queue_, numbers));
     }
