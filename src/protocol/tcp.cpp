@@ -193,52 +193,60 @@ std::uint64_t seconds_of(Stamp stamp) {
     return static_cast<std::uint64_t>(milliseconds_of(stamp) / 1'000);
 }
 
-/// A delivery as a Protocol Buffers message. Its body is copied only once.
-struct Received {
-    std::string before, after;  // the body
-    std::string_view body;
+/// Writes the fields of a delivery that surround its body, and returns where the body belongs.
+std::size_t write_around_body(Writer& out, const broker::Delivery& delivery, std::size_t bytes) {
+    out.number(1, delivery.id.value).number(3, delivery.handle.value).begin(4, bytes);
+    const auto gap = out.size();
+    out.number(5, seconds_of(delivery.enqueued))
+        .number(6, seconds_of(delivery.next_visible))
+        .number(7, seconds_of(delivery.first_received))
+        .number(8, delivery.receives);
+    if (const auto& origin = delivery.origin)
+        out.bytes(9, origin->queue)
+            .number(10, seconds_of(origin->born))
+            .number(11, origin->receives);
+    return gap;
+}
 
-    Received(const broker::Delivery& delivery, const broker::Body& its_body) : body(its_body.text) {
-        Writer head, rest;
-        head.number(1, delivery.id.value).number(3, delivery.handle.value).begin(4, body.size());
-        rest.number(5, seconds_of(delivery.enqueued))
-            .number(6, seconds_of(delivery.next_visible))
-            .number(7, seconds_of(delivery.first_received))
-            .number(8, delivery.receives);
-        if (const auto& origin = delivery.origin)
-            rest.bytes(9, origin->queue)
-                .number(10, seconds_of(origin->born))
-                .number(11, origin->receives);
-        before = head.take();
-        after = rest.take();
-    }
-    std::size_t size() const { return before.size() + body.size() + after.size(); }
-    void write(Writer& out, std::uint32_t field) const {
-        out.begin(field, size()).fields(before).fields(body).fields(after);
-    }
-};
-
+/// Each body is copied only once. The other fields are written first, to learn their size.
 std::string encode(const Packet& asked, const broker::Received& received,
                    const std::vector<broker::Body>& bodies) {
     constexpr std::uint32_t in_list = 1;
-    std::vector<Received> all;
+    constexpr std::size_t fields_bytes = 64;  // of a usual delivery, or of the packet itself
+    struct Extent {
+        std::size_t begin, gap, end;  // in `around`
+    };
+    const bool is_batch = asked.command != command::receive;
+    const auto count = is_batch ? received.deliveries.size() : 1;
+    Writer around;
+    around.reserve(count * fields_bytes);
+    std::vector<Extent> extents;
+    extents.reserve(count);
     std::size_t bytes = 0;
-    for (std::size_t at = 0; at < received.deliveries.size(); ++at)
-        bytes +=
-            protobuf_size(in_list, all.emplace_back(received.deliveries[at], bodies[at]).size());
+    for (std::size_t at = 0; at < count; ++at) {
+        const auto begin = around.size(), body_bytes = bodies[at].text.size();
+        const auto gap = write_around_body(around, received.deliveries[at], body_bytes);
+        extents.push_back({begin, gap, around.size()});
+        bytes += protobuf_size(in_list, around.size() - begin + body_bytes);
+    }
     auto reply = reply_to(asked, 0);
-    reply.reserve(bytes + 64);
-    if (asked.command == command::receive) {
-        all.front().write(reply, field::received);
-    } else {
-        reply.begin(field::all_received, bytes);
-        for (const auto& each : all) each.write(reply, in_list);
+    reply.reserve(bytes + fields_bytes);
+    if (is_batch) reply.begin(field::all_received, bytes);
+    for (std::size_t at = 0; at < count; ++at) {
+        const auto [begin, gap, end] = extents[at];
+        const std::string_view body = bodies[at].text;
+        reply.begin(is_batch ? in_list : field::received, end - begin + body.size())
+            .fields(around.written().substr(begin, gap - begin))
+            .fields(body)
+            .fields(around.written().substr(gap, end - gap));
     }
     return reply.take();
 }
 
 std::string encode(const Packet& asked, const broker::Sent& sent) {
+    constexpr std::size_t id_bytes_max = 12;
     auto reply = reply_to(asked, 0);
+    reply.reserve(reply.size() + sent.count * id_bytes_max);
     for (std::uint64_t id = sent.first.value; id < sent.first.value + sent.count; ++id)
         reply.number(field::ids, id);
     return reply.take();
@@ -279,15 +287,19 @@ std::string encode(const Packet& asked, const broker::Deleted& deleted) {
     return reply.take();
 }
 
-/// The rest of a packet, after its number.
-std::string rest_of(std::int32_t command, std::string_view body) {
+/// Begins the rest of a packet, after its number. The caller adds a body of `bytes`.
+Writer begin_rest(std::int32_t command, std::size_t bytes) {
     Writer out;
-    out.reserve(body.size() + 32);
+    out.reserve(bytes + 32);
     const auto* row = row_of(command);
     const auto place = row ? row->field : std::uint64_t{field::action};
-    return out.number(field::command, static_cast<std::uint64_t>(command))
-        .bytes(static_cast<std::uint32_t>(place), body)
-        .take();
+    out.number(field::command, static_cast<std::uint64_t>(command))
+        .begin(static_cast<std::uint32_t>(place), bytes);
+    return out;
+}
+
+std::string rest_of(std::int32_t command, std::string_view body) {
+    return begin_rest(command, body.size()).fields(body).take();
 }
 
 }  // namespace
@@ -414,10 +426,12 @@ std::string ask_heartbeat() {
 std::string ask_action(std::string_view form) { return rest_of(command::action, form); }
 
 std::string ask_send(std::string_view queue, std::span<const std::string> bodies) {
-    Writer out;
+    auto bytes = protobuf_size(1, queue.size());
+    for (const auto& body : bodies) bytes += protobuf_size(2, body.size());
+    auto out = begin_rest(bodies.size() == 1 ? command::send : command::batch_send, bytes);
     out.bytes(1, queue);
     for (const auto& body : bodies) out.bytes(2, body);
-    return rest_of(bodies.size() == 1 ? command::send : command::batch_send, out.take());
+    return out.take();
 }
 
 std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles) {
@@ -436,26 +450,41 @@ std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono
 }
 
 std::optional<Reply> read_reply(std::string_view bytes) {
-    const Message message(bytes);
-    const auto number = message.number(field::number);
-    if (!message.is_whole() || !number || message.bytes(field::check_back)) return std::nullopt;
-    return Reply{static_cast<std::int64_t>(*number),
-                 static_cast<std::int32_t>(message.number(field::command).value_or(0)),
-                 static_cast<std::int32_t>(message.number(field::result).value_or(0)),
-                 message.bytes(field::error).value_or(""),
-                 message.bytes(field::action).value_or("")};
+    Reply reply;
+    bool has_number = false, is_question = false;
+    const bool is_whole = visit_fields(bytes, [&](const ProtobufField& each) {
+        if (each.has_bytes) {
+            if (each.number == field::error) reply.error = each.bytes;
+            if (each.number == field::action) reply.json = each.bytes;
+            if (each.number == field::check_back) is_question = true;
+            return;
+        }
+        if (each.number == field::number) {
+            reply.number = static_cast<std::int64_t>(each.value);
+            has_number = true;
+        }
+        if (each.number == field::command) reply.command = static_cast<std::int32_t>(each.value);
+        if (each.number == field::result) reply.result = static_cast<std::int32_t>(each.value);
+    });
+    if (!is_whole || !has_number || is_question) return std::nullopt;
+    return reply;
 }
 
 std::vector<ReceivedMessage> received_in(std::string_view reply) {
-    const Message message(reply);
-    auto all = Message(message.bytes(field::all_received).value_or("")).all_bytes(1);
-    if (const auto one = message.bytes(field::received)) all.push_back(*one);
     std::vector<ReceivedMessage> received;
-    for (const auto each : all) {
-        const Message delivery(each);
+    const auto add = [&received](std::string_view bytes) {
+        const Message delivery(bytes);
         received.push_back({delivery.bytes(4).value_or(""), delivery.number(3).value_or(0),
                             delivery.number(8).value_or(0)});
-    }
+    };
+    visit_fields(reply, [&](const ProtobufField& each) {
+        if (each.number == field::received && each.has_bytes) add(each.bytes);
+        if (each.number != field::all_received) return;
+        received.reserve(static_cast<std::size_t>(broker::batch.most));
+        visit_fields(each.bytes, [&](const ProtobufField& item) {
+            if (item.number == 1 && item.has_bytes) add(item.bytes);
+        });
+    });
     return received;
 }
 
