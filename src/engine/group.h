@@ -18,6 +18,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 
 #include "engine/members/administration.h"
 #include "engine/serve/receives.h"
@@ -77,7 +78,8 @@ private:
 
     Consensus::Outcomes outcomes();
     void apply(const raft::Entry& entry);
-    void settle(raft::Index index, Origin origin, broker::Outcome outcome);
+    void settle(raft::Index index, const broker::Command& command, std::span<Origin> origins,
+                broker::Outcome outcome);
     void notice_role();
     void lose_lead();
 
