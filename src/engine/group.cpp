@@ -68,6 +68,7 @@ Group::Group(GroupOptions options, const Clock& clock, NodeContext& node, broker
       bodies_(context_, consensus_, bodies_lack),
       commands_(context_, consensus_, bodies_),
       receives_(context_, consensus_, commands_, bodies_),
+      backpressure_(state),
       watches_(context_, consensus_, commands_, bodies_),
       snapshots_(context_, consensus_),
       administration_(context_, consensus_, commands_, snapshots_),
@@ -163,10 +164,12 @@ void Group::advance() {
     administration_.advance();
     splits_.advance();
     founder_.advance();
+    commands_.release_overdue();
     commands_.give_up_hopeless();
     receives_.expire();
     watches_.expire();
     bodies_.fetch();
+    if (commands_.has_pending()) backpressure_.advance(context_.now());
     receives_.join_commit();
     commands_.propose();
     flush();
@@ -337,11 +340,19 @@ void Group::apply(const raft::Entry& entry) {
 /// Passes the outcome of a command to the requests that wait for it. Followers have none.
 void Group::settle(raft::Index index, const broker::Command& command, std::span<Origin> origins,
                    broker::Outcome outcome) {
+    const auto* send = outcome ? std::get_if<broker::Send>(&command.action) : nullptr;
+    const bool is_deferred = send && backpressure_.sent(command.space, *send);
+    const auto now = origins[0].waiter ? context_.now() : Steady{};
     const auto pass = [&](Origin& origin, broker::Outcome&& own) {
-        if (origin.waiter)
+        if (origin.waiter) {
+            if (const auto* received = own ? std::get_if<broker::Received>(&*own) : nullptr)
+                backpressure_.received(*origin.waiter, received->deliveries.size(), now);
             return receives_.settle(index, *std::move(origin.waiter), std::move(own));
-        if (origin.done)
-            commands_.answer_once_secured(index, std::move(own), std::move(origin.done));
+        }
+        if (!origin.done) return;
+        if (is_deferred)
+            return commands_.defer_answer(index, std::move(own), std::move(origin.done));
+        commands_.answer_once_secured(index, std::move(own), std::move(origin.done));
     };
     if (origins.size() == 1) return pass(origins[0], std::move(outcome));
     for (std::size_t at = 0; at < origins.size(); ++at) {

@@ -21,6 +21,7 @@
 #include <span>
 
 #include "engine/members/administration.h"
+#include "engine/serve/backpressure.h"
 #include "engine/serve/receives.h"
 #include "engine/serve/watches.h"
 #include "engine/split/shard_watch.h"
@@ -109,6 +110,7 @@ private:
     Bodies bodies_;
     Commands commands_;
     Receives receives_;
+    Backpressure backpressure_;
     Watches watches_;
     Snapshots snapshots_;
     Administration administration_;

@@ -183,9 +183,10 @@ void Commands::found() {
 
 std::optional<Steady> Commands::next_wake() const {
     auto wake = held_.next_wake();
+    const auto sooner = [&wake](Steady at) { wake = std::min(wake.value_or(at), at); };
+    if (const auto at = proposals_.defers_until()) sooner(*at);
     if (!consensus_.leads()) return wake;
     const auto now = group_.now();
-    const auto sooner = [&wake](Steady at) { wake = std::min(wake.value_or(at), at); };
     if (proposals_.has_pending()) {
         if (may_propose()) return now;
         if (const auto at = proposals_.gathers_until(now)) sooner(*at);
@@ -207,6 +208,15 @@ void Commands::release_secured() {
         bodies_.answer(std::move(ready->outcome), std::move(ready->done));
 }
 
+void Commands::release_overdue() {
+    if (proposals_.defers_until()) group_.stops ? release_deferred() : release_secured();
+}
+
+void Commands::release_deferred() {
+    for (auto& ready : proposals_.take_deferred())
+        bodies_.answer(std::move(ready.outcome), std::move(ready.done));
+}
+
 void Commands::give_up_hopeless() {
     const auto hopeless = proposals_.take_hopeless(raft::lacks_copies(consensus_.raft()),
                                                    group_.disk.stops_log(), group_.now());
@@ -219,13 +229,14 @@ void Commands::lose_lead() {
     const auto reason = group_.options.planted == Planted::lost_lead_refuses
                             ? broker::Reason::not_leader
                             : broker::Reason::unknown_outcome;
+    release_deferred();  // These are secured, whichever node leads next.
     auto left = proposals_.take_all();
     auto later = held_.take_all();  // they came during a hand-over, and stay behind the others
     for (auto& origin : left.in_log) {
         refuse(origin.done, reason);
         if (origin.waiter) hold(*std::move(origin.waiter));
     }
-    for (auto& [index, outcome, done] : left.applied) {
+    for (auto& [index, outcome, done, is_deferred] : left.applied) {
         // A lease that is committed stays, so its client may have it.
         const bool gives = outcome && std::holds_alternative<broker::Received>(*outcome);
         if (!gives) refuse(done, reason);

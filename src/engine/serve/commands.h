@@ -67,7 +67,13 @@ public:
     void answer_once_secured(raft::Index index, broker::Outcome outcome, Continuation done) {
         proposals_.answer_once_secured({index, std::move(outcome), std::move(done)});
     }
+    /// The same, but one commit later (engine/serve/backpressure.h).
+    void defer_answer(raft::Index index, broker::Outcome outcome, Continuation done) {
+        proposals_.answer_once_secured({index, std::move(outcome), std::move(done), true});
+    }
     void release_secured();
+    /// Gives the deferred answers that have waited long enough.
+    void release_overdue();
     void give_up_hopeless();
 
     void lose_lead();
@@ -77,6 +83,7 @@ private:
     void hold(Proposals::Pending pending);
     void propose_one_commit();
     void found();
+    void release_deferred();
 
     GroupContext& group_;
     Consensus& consensus_;

@@ -60,6 +60,7 @@ Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter write
     pending_.erase(pending_.begin(), pending_.begin() + std::ssize(commands));
     pending_bytes_ -= weight;
     batches_.push_back(std::move(batch));
+    last_proposed_ = index;
     return make_blob(std::move(writer).take());
 }
 
@@ -74,11 +75,33 @@ std::vector<Origin> Proposals::take_origins(const raft::Entry& entry) {
 }
 
 std::optional<Proposals::Applied> Proposals::next_secured(raft::Index secured, Steady now) {
-    if (applied_.empty() || applied_.front().index > secured) return {};
-    commits_.answered(now);
-    auto next = std::move(applied_.front());
-    applied_.pop_front();
+    while (!applied_.empty() && applied_.front().index <= secured) {
+        auto next = std::move(applied_.front());
+        applied_.pop_front();
+        if (!next.is_deferred) {
+            commits_.answered(now);
+            return next;
+        }
+        deferred_.push_back({std::move(next), last_proposed_, now + deferral_max});
+    }
+    if (deferred_.empty()) return {};
+    const bool has_commit = deferred_.front().behind < secured;
+    if (!has_commit && now < deferred_.front().until) return {};
+    if (has_commit) commits_.answered(now);
+    auto next = std::move(deferred_.front().applied);
+    deferred_.pop_front();
     return next;
+}
+
+std::optional<Steady> Proposals::defers_until() const {
+    if (deferred_.empty()) return {};
+    return deferred_.front().until;
+}
+
+std::vector<Proposals::Applied> Proposals::take_deferred() {
+    std::vector<Applied> all;
+    for (auto& each : std::exchange(deferred_, {})) all.push_back(std::move(each.applied));
+    return all;
 }
 
 std::vector<Continuation> Proposals::take_hopeless(bool lacks_copies, bool log_waits, Steady now) {

@@ -37,6 +37,7 @@ public:
         raft::Index index;
         broker::Outcome outcome;
         Continuation done;
+        bool is_deferred = false;  // until the next commit (engine/serve/backpressure.h)
     };
 
     /// `fan_out`: how many messages the command puts into queues of subscriptions.
@@ -64,6 +65,11 @@ public:
     std::vector<Origin> take_origins(const raft::Entry& entry);
     void answer_once_secured(Applied applied) { applied_.push_back(std::move(applied)); }
     std::optional<Applied> next_secured(raft::Index secured, Steady now);
+    /// Returns when `next_secured` gives a deferred answer even without another commit.
+    std::optional<Steady> defers_until() const;
+    /// Takes the deferred answers that are secured.
+    std::vector<Applied> take_deferred();
+    static constexpr std::chrono::milliseconds deferral_max{25};
     /// Takes the answers of clients that have waited too long for a missing copy (Copies::all), or
     /// for room on the disk. Their commands are still carried out.
     std::vector<Continuation> take_hopeless(bool lacks_copies, bool log_waits, Steady now);
@@ -84,6 +90,13 @@ private:
         std::vector<Origin> origins;
     };
 
+    /// A secured answer that waits until an entry after `behind` is secured, too.
+    struct Deferred {
+        Applied applied;
+        raft::Index behind;
+        Steady until;
+    };
+
     bool is_idle() const { return batches_.empty() && applied_.empty(); }
 
     GroupCommit commits_;
@@ -92,6 +105,8 @@ private:
     std::uint64_t bytes_in_flight_ = 0;
     std::deque<Batch> batches_;
     std::deque<Applied> applied_;
+    std::deque<Deferred> deferred_;
+    raft::Index last_proposed_{};
     Steady held_up_since_ = Steady::max();
 };
 
