@@ -204,7 +204,8 @@ std::optional<Steady> Commands::next_wake() const {
 /// goes out at once.
 void Commands::release_secured() {
     const auto secured = raft::secured(consensus_.raft());
-    while (auto ready = proposals_.next_secured(secured, group_.now()))
+    const auto now = group_.now();
+    while (auto ready = proposals_.next_secured(secured, now))
         bodies_.answer(std::move(ready->outcome), std::move(ready->done));
 }
 

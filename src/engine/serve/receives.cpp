@@ -39,21 +39,23 @@ void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
     if (const auto objection = objection_to(state, poll)) return done(*objection);
     const auto queue = state.find(poll.space, poll.queue);
     if (!queue) return refuse(broker::Reason::queue_missing);
-    const auto wait = poll.wait.value_or(
-        std::chrono::seconds{state.attributes(*queue).value_or(broker::Attributes{}).polling_wait});
+    const auto wait =
+        poll.wait ? *poll.wait
+                  : std::chrono::seconds{
+                        state.attributes(*queue).value_or(broker::Attributes{}).polling_wait};
     const bool begins_anew = group_.options.planted == Planted::polls_begin_anew;
     const auto deadline = (begins_anew ? group_.now() : *poll.asked) + wait;
-    const bool is_over = deadline <= group_.now();
     Waiter waiter{ticket, std::move(poll), *queue, deadline, std::move(done)};
     const auto due = state.next_due();
-    // In any queue: a delay or a lease is over, but it takes a log entry to end it.
-    const bool is_due = due && *due <= group_.time.now();
-    const bool may_get_one = is_due || state.ready(*queue) > waiting_.promised(*queue);
+    // Or, in any queue, a delay or a lease is over, but it takes a log entry to end it.
+    const bool may_get_one =
+        state.ready(*queue) > waiting_.promised(*queue) || (due && *due <= group_.time.now());
     // Receives that are parked already come first. One that keeps a temporary subscription alive
     // goes through the log even without a message, and so does one that is repeated.
     if ((may_get_one && !waiting_.has(*queue)) ||
         state.must_log_receive(*queue, waiter.poll.attempt))
         return enqueue(std::move(waiter));
+    const bool is_over = deadline <= group_.now();
     // Promised messages may be left over: a receive may get another one, or leadership may be lost.
     // So only the log can say "no message" then.
     const bool all_promised = is_over && state.ready(*queue) > 0;
