@@ -24,6 +24,16 @@ std::optional<broker::Reason> reason_of(const broker::Answer& answer) {
     return answer.outcome.error().reason;
 }
 
+/// Whether `answer` is the usual one to a send, receive or delete: it has no secrets, and the rate
+/// limit has counted all that it did.
+bool is_routine(const broker::Answer& answer) {
+    if (!answer.outcome) return false;
+    if (const auto* sent = std::get_if<broker::Sent>(&*answer.outcome)) return sent->copies == 0;
+    if (const auto* received = std::get_if<broker::Received>(&*answer.outcome))
+        return received->deliveries.size() == 1;
+    return std::holds_alternative<broker::Deleted>(*answer.outcome);
+}
+
 Routing::Twice twice(const Call& call) {
     using enum broker::Repetition;
     if (const auto* request = std::get_if<engine::ClusterRequest>(&call.what)) {
@@ -240,7 +250,10 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
     const auto call = errand->call();
     if (const auto refusal = refuses(*errand, *call))
         return end(errand, {tl::unexpected(*refusal), {}});
-    auto done = [this, errand](const broker::Answer& answer) { on_answered_here(errand, answer); };
+    // A plain capture would be const, and so be copied whenever the function is moved.
+    auto done = [this, errand = errand](const broker::Answer& answer) {
+        on_answered_here(errand, answer);
+    };
     const auto& what = call->what;
     if (const auto* command = std::get_if<broker::Command>(&what)) {
         if (auth::may_have_secrets(command->action))
@@ -339,6 +352,8 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
             if (const auto leases = errand->leases_in(answer)) give_back(*leases);
             return end(errand, refused(*objection));
         }
+    if (is_routine(answer) && errand->routing_.other_shard() == ShardId{})
+        return end(errand, answer);
     const auto call = errand->call();
     const auto reason = reason_of(answer);
     if (reason == broker::Reason::moved || reason == broker::Reason::moving)
