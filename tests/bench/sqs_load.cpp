@@ -58,7 +58,7 @@ public:
         text_.append("\nx-amz-target:AmazonSQS.").append(action).append("\n\n").append(names);
         text_.append("\n").append(cmq::hex_sha256(body));
         const auto signature =
-            key_.mac({"AWS4-HMAC-SHA256\n", time_, "\n", scope_, "\n", cmq::hex_sha256(text_)});
+            key_->mac({"AWS4-HMAC-SHA256\n", time_, "\n", scope_, "\n", cmq::hex_sha256(text_)});
         auto& out = link.out;
         out.append("POST / HTTP/1.1\r\nHost: ").append(host_);
         out.append("\r\nContent-Type: application/x-amz-json-1.0\r\nX-Amz-Date: ").append(time_);
@@ -80,15 +80,14 @@ private:
         const auto date = time_.substr(0, 8);
         if (scope_.starts_with(date)) return;
         scope_ = date + "/us-east-1/sqs/aws4_request";
-        key_ = HmacKey("AWS4" + secret_, Digest::sha256);
-        for (const char* part : {date.c_str(), "us-east-1", "sqs", "aws4_request"})
-            key_ = HmacKey(key_.mac({part}), Digest::sha256);
+        key_ = HmacKey("AWS4" + secret_, Digest::sha256)
+                   .derived({date, "us-east-1", "sqs", "aws4_request"});
     }
 
     std::string host_, key_id_, secret_;
     std::time_t second_ = 0;
     std::string time_, scope_, text_;
-    HmacKey key_{"AWS4", Digest::sha256};
+    std::shared_ptr<const HmacKey> key_;
 };
 
 /// Returns the decimal number that `text` begins with.
