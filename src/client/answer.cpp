@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "broker/attributes.h"
 #include "broker/shards/scale_rows.h"
+#include "protocol/json_input.h"
 
 namespace cmq::client {
 namespace {
@@ -101,8 +102,13 @@ struct Envelope {
 Result<Envelope> open_envelope(std::string_view answer) {
     Envelope envelope;
     // Iterative: what answers may be anything, nested however deep.
-    constexpr auto flags = rapidjson::kParseValidateEncodingFlag | rapidjson::kParseIterativeFlag;
-    envelope.fields.Parse<flags>(answer.data(), answer.size());
+    constexpr auto flags = rapidjson::kParseIterativeFlag;
+    protocol::JsonInput input(answer);
+    if (is_utf8(answer)) {
+        envelope.fields.ParseStream<flags>(input);
+    } else {
+        envelope.fields.ParseStream<flags | rapidjson::kParseValidateEncodingFlag>(input);
+    }
     if (envelope.fields.HasParseError() || !envelope.fields.IsObject())
         return odd("not a JSON object");
     envelope.code = static_cast<int>(CMQ_TRY(number(envelope.fields, "code")));
