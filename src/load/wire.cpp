@@ -192,6 +192,7 @@ std::optional<LoadBody> read_load_body(std::string_view text) {
 LoadRequests::LoadRequests(client::Signer signer, client::Endpoint endpoint, std::string queue)
     : has_forms_(endpoint.speaks == net::Speaks::http),
       signer_(std::move(signer)),
+      key_(std::make_shared<const auth::HmacKey>(signer_.secret_key, auth::Digest::sha256)),
       escaped_id_(protocol::form_encode(signer_.secret_id)),
       target_(endpoint.path),
       prefix_("POST" + endpoint.authority() + endpoint.path + "?"),
@@ -208,7 +209,7 @@ std::string LoadRequests::begin(std::string_view action) const {
 }
 
 net::HttpClient::Request LoadRequests::finish(std::string text) const {
-    const auto signature = auth::sign(signer_.secret_key, auth::Digest::sha256, text);
+    const auto signature = key_->sign({text});
     text.erase(0, prefix_.size());
     if (escaped_id_ != signer_.secret_id)
         text.replace(text.find("&SecretId=") + 10, signer_.secret_id.size(), escaped_id_);

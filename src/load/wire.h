@@ -66,6 +66,7 @@ private:
     const bool has_forms_;  // over HTTP
     SystemClock clock_;
     client::Signer signer_;
+    std::shared_ptr<const auth::HmacKey> key_;
     std::string escaped_id_;
     std::string target_;
     std::string prefix_;  // of every signed text: method, host, path
