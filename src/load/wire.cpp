@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 
 #include "auth/signature.h"
+#include "base/byte_search.h"
 #include "base/hash.h"
 #include "base/result.h"
 #include "base/text.h"
@@ -14,6 +16,28 @@
 #include "protocol/error_codes.h"
 #include "protocol/form.h"
 #include "protocol/tcp.h"
+
+namespace cmq::load {
+
+/// An answer that RapidJSON decodes in place, with strings in runs (see protocol/json_input.h).
+struct LoadAnswerStream : rapidjson::InsituStringStream {
+    explicit LoadAnswerStream(std::string& text)
+        : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}
+    const char* end;
+};
+
+}  // namespace cmq::load
+
+template <>
+template <>
+inline void rapidjson::Reader::ScanCopyUnescapedString(cmq::load::LoadAnswerStream& from,
+                                                       cmq::load::LoadAnswerStream& to) {
+    const auto count =
+        cmq::plain_json_bytes({from.src_, static_cast<std::size_t>(from.end - from.src_)});
+    char* const place = to.Push(count);
+    if (place != from.src_) std::memmove(place, from.src_, count);
+    from.src_ += count;
+}
 
 namespace cmq::load {
 namespace {
@@ -274,7 +298,7 @@ Result<LoadAnswer> read_load_answer(std::string& text) {
     if (!is_json(text)) return read_packet(text);
     Collector collector(answer);
     rapidjson::Reader reader;
-    rapidjson::InsituStringStream stream(text.data());
+    LoadAnswerStream stream(text);
     const auto parsed = reader.Parse<rapidjson::kParseInsituFlag>(stream, collector);
     if (parsed.IsError() || answer.code < 0)
         return fail(Code::internal, parsed.IsError() ? rapidjson::GetParseError_En(parsed.Code())

@@ -103,6 +103,12 @@ TEST_SUITE("unit/load") {
             R"({"msgBody":"x","receiptHandle":"1"},{"msgBody":"y","receiptHandle":"2"}]})";
         CHECK(read(many).messages.size() == 2);
 
+        const std::string run(100, 'x');
+        auto escaped = R"({"code":0,"msgBody":")" + run + "\\n" + run + R"(\u00e4"})";
+        CHECK(read(escaped).messages.at(0).body == run + '\n' + run + "\xc3\xa4");
+        auto unfinished = R"({"code":0,"msgBody":")" + run;
+        CHECK_FALSE(read_load_answer(unfinished));
+
         std::string partly =
             R"j({"code":6010,"message":"(10150)delete message partially failed","requestId":"5",)j"
             R"j("errorList":[{"code":4430,"message":"(10260)","receiptHandle":"77"}]})j";
