@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 
+#include "log/kept.h"
 #include "log/rows.h"
 #include "log/segment.h"
 
@@ -28,17 +29,37 @@ const Located* find(const FileIndex& all, raft::Group group, raft::Index index) 
 constexpr std::uint64_t slice_bytes = 4 << 20;
 /// A body file is rewritten if less than this percentage of it is live.
 constexpr std::uint64_t live_percent_min = 30;
+/// A sealed segment is kept, not copied, if live entries are this percentage of its file.
+constexpr std::uint64_t kept_percent_min = 80;
 
-/// A sealed segment or a body file.
+std::uint64_t entry_bytes(const Ranges& ranges) {
+    std::uint64_t sum = 0;
+    for (const auto& [group, range] : ranges) sum += range.bytes();
+    return sum;
+}
+
+/// Whether a newer file has replaced some of the entries.
+bool is_cut(const Ranges& ranges) {
+    return std::ranges::any_of(ranges, [](const auto& one) {
+        return !one.second.empty() && one.second.last < one.second.stripes.back().last;
+    });
+}
+
+/// A sealed segment, a kept one, or a body file.
 struct ArchiveFile {
-    bool is_body = false;
-    std::optional<Rows> rows;  // a body file's is opened when it is needed
-    Ranges ranges;             // each ends before the entries that a newer file replaces
+    enum class Kind { sealed, kept, body };
+    Kind kind = Kind::sealed;
+    // One of these two reads the file. Only a sealed segment is always open.
+    std::optional<Rows> rows;
+    std::optional<KeptSegment> kept;
+    WalLayout layout;  // of a sealed segment
+    Ranges ranges;     // each ends before the entries that a newer file replaces
     std::uint64_t bytes = 0;
     std::optional<FileIndex> index;  // loaded when it is needed
     std::uint64_t used_at = 0;       // in Parts::uses
     bool lacks_index = false;        // the index cannot be read, so the file is not settled
 
+    bool is_sealed() const { return kind == Kind::sealed; }
     bool holds(raft::Group group, raft::Index wanted) const {
         const auto range = ranges.find(group);
         return range != ranges.end() && range->second.first <= wanted &&
@@ -82,7 +103,9 @@ struct Archive::Parts {
     void insert(std::uint64_t number, ArchiveFile file);
     Result<std::optional<raft::Entry>> read(raft::Group group, raft::Index index);
     Status open_body(std::uint64_t number);
-    Result<Rows*> rows_of(std::uint64_t number, ArchiveFile& file);
+    Status open_file(std::uint64_t number, ArchiveFile& file);
+    Result<raft::Entry> entry_in(std::uint64_t number, ArchiveFile& file, raft::Group group,
+                                 const Located& located);
     Result<const FileIndex*> index_of(std::uint64_t number, ArchiveFile& file);
     void close_least_used(std::uint64_t but);
 
@@ -96,6 +119,7 @@ struct Archive::Parts {
     bool is_settled(const ArchiveFile& file) const;
     std::uint64_t live_bytes(const ArchiveFile& file, const Wanted& wanted) const;
     Result<bool> tidy_file(std::uint64_t number, ArchiveFile& file, const Wanted& wanted);
+    Result<bool> keep(std::uint64_t number, ArchiveFile& file, std::uint64_t alive);
     Status begin_settling(std::uint64_t number, ArchiveFile& file);
     Status settle_slice(const Wanted& wanted);
     Status keep_remainder(raft::Group group, const Located& located, const raft::Entry& entry);
@@ -142,9 +166,9 @@ Status Archive::Parts::open_body(std::uint64_t number) {
     auto sealing = decode_sealing(last->toc, {number, last->number});
     if (!sealing) return tl::unexpected(in_file(path.string(), sealing.error()));
     ArchiveFile file;
-    file.is_body = true;
+    file.kind = ArchiveFile::Kind::body;
     file.ranges = std::move(sealing->ranges);
-    for (const auto& [group, range] : file.ranges) file.bytes += range.bytes();
+    file.bytes = entry_bytes(file.ranges);
     file.rows = std::move(rows);
     file.used_at = ++uses;
     insert(number, std::move(file));
@@ -152,11 +176,20 @@ Status Archive::Parts::open_body(std::uint64_t number) {
     return {};
 }
 
+void Archive::adopt_kept(std::uint64_t number, Ranges ranges, std::uint64_t file_bytes) {
+    ArchiveFile file;
+    file.kind = ArchiveFile::Kind::kept;
+    file.ranges = std::move(ranges);
+    file.bytes = file_bytes;
+    parts_->insert(number, std::move(file));
+}
+
 void Archive::adopt(SealedSegment sealed) {
     ArchiveFile file;
     file.rows = std::move(sealed->rows);
     file.ranges = std::move(sealed->sealing.ranges);
     file.bytes = sealed->wal_bytes;
+    file.layout = std::move(sealed->layout);
     parts_->listed = std::move(sealed->listed_by_next);
     parts_->insert(sealed->number, std::move(file));
 }
@@ -219,25 +252,37 @@ Result<std::optional<Archive::Parts::Place>> Archive::Parts::locate(raft::Group 
 Result<std::optional<raft::Entry>> Archive::Parts::read(raft::Group group, raft::Index index) {
     const auto place = CMQ_TRY(locate(group, index));
     if (!place) return std::nullopt;
-    auto* rows = CMQ_TRY(rows_of(place->number, *place->file));
-    if (options.planted == Planted::body_crc_ignored)
-        return CMQ_TRY(rows->unchecked(place->located));
-    return CMQ_TRY(rows->entry(place->number, group, place->located));
+    auto& file = *place->file;
+    CMQ_TRY(open_file(place->number, file));
+    if (options.planted == Planted::body_crc_ignored && file.rows)
+        return CMQ_TRY(file.rows->unchecked(place->located));
+    return CMQ_TRY(entry_in(place->number, file, group, place->located));
 }
 
-Result<Rows*> Archive::Parts::rows_of(std::uint64_t number, ArchiveFile& file) {
+/// If `N.kept` was damaged while the log was open, SQLite reads that segment.
+Status Archive::Parts::open_file(std::uint64_t number, ArchiveFile& file) {
     file.used_at = ++uses;
-    if (!file.rows) {
+    if (file.rows || file.kept) return {};
+    if (file.kind == ArchiveFile::Kind::body) {
         file.rows = CMQ_TRY(Rows::open_body(files, directory.body(number)));
-        close_least_used(number);
+    } else {
+        file.kept = CMQ_TRY(KeptSegment::open(files, directory, number));
+        if (!file.kept) file.rows = CMQ_TRY(Rows::open_segment(files, directory.segment(number)));
     }
-    return &*file.rows;
+    close_least_used(number);
+    return {};
+}
+
+Result<raft::Entry> Archive::Parts::entry_in(std::uint64_t number, ArchiveFile& file,
+                                             raft::Group group, const Located& located) {
+    CMQ_TRY(open_file(number, file));
+    return file.kept ? file.kept->entry(group, located) : file.rows->entry(number, group, located);
 }
 
 Result<const FileIndex*> Archive::Parts::index_of(std::uint64_t number, ArchiveFile& file) {
-    auto* rows = CMQ_TRY(rows_of(number, file));
+    CMQ_TRY(open_file(number, file));
     if (!file.index) {
-        file.index = CMQ_TRY(load_index(*rows, number));
+        file.index = CMQ_TRY(file.kept ? file.kept->index() : load_index(*file.rows, number));
         close_least_used(number);
     }
     return &*file.index;
@@ -248,13 +293,15 @@ void Archive::Parts::close_least_used(std::uint64_t but) {
     std::vector<std::pair<std::uint64_t, ArchiveFile*>> open, indexed;
     for (auto& [number, file] : all) {
         if (number == but) continue;
-        if (file.is_body && file.rows) open.emplace_back(file.used_at, &file);
+        if (!file.is_sealed() && (file.rows || file.kept)) open.emplace_back(file.used_at, &file);
         if (file.index) indexed.emplace_back(file.used_at, &file);
     }
     std::sort(open.begin(), open.end());
     std::sort(indexed.begin(), indexed.end());
-    for (std::size_t at = 0; at + open_files_max <= open.size(); ++at)
+    for (std::size_t at = 0; at + open_files_max <= open.size(); ++at) {
         open[at].second->rows.reset();
+        open[at].second->kept.reset();
+    }
     for (std::size_t at = 0; at + indexes_max <= indexed.size(); ++at)
         indexed[at].second->index.reset();
 }
@@ -272,16 +319,21 @@ void Archive::each_body_file(raft::Group group,
                              const std::function<void(std::uint64_t, const Range&)>& take) const {
     for (const auto& [number, file] : parts_->all) {
         const auto range = file.ranges.find(group);
-        if (file.is_body && range != file.ranges.end() && parts_->is_settled(file))
+        if (!file.is_sealed() && range != file.ranges.end() && parts_->is_settled(file))
             take(number, range->second);
     }
+}
+
+std::uint64_t Archive::overhead_bytes(std::uint64_t number) const {
+    const auto& file = parts_->all.at(number);
+    return file.kind == ArchiveFile::Kind::kept ? file.bytes - entry_bytes(file.ranges) : 0;
 }
 
 raft::Index Archive::behind(raft::Group group, std::uint64_t bytes) const {
     std::uint64_t sum = 0;
     for (auto file = parts_->all.rbegin(); file != parts_->all.rend(); ++file) {
         const auto range = file->second.ranges.find(group);
-        if (file->second.is_body || range == file->second.ranges.end()) continue;
+        if (!file->second.is_sealed() || range == file->second.ranges.end()) continue;
         sum += file->second.bytes;
         if (sum > bytes) return range->second.last;
     }
@@ -305,7 +357,7 @@ Status Archive::keep_extra_files(std::uint64_t files) { return parts_->pool.keep
 Result<Archive::Usage> Archive::usage() {
     Usage usage;
     for (const auto& [number, file] : parts_->all) {
-        ++(file.is_body ? usage.body_files : usage.sealed_segments);
+        ++(file.is_sealed() ? usage.sealed_segments : usage.body_files);
         usage.bytes += file.bytes;
     }
     usage.pool_files = CMQ_TRY(parts_->pool.count());
@@ -361,9 +413,11 @@ Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
         return true;
     }
     const bool is_thinned =
-        file.is_body && wanted.thinned && wanted.thinned->files.contains(number);
-    if (file.is_body && !is_thinned && alive * 100 >= file.bytes * live_percent_min) return false;
+        !file.is_sealed() && wanted.thinned && wanted.thinned->files.contains(number);
+    if (!file.is_sealed() && !is_thinned && alive * 100 >= file.bytes * live_percent_min)
+        return false;
     if (file.lacks_index) return false;
+    if (file.is_sealed() && CMQ_TRY(keep(number, file, alive))) return true;
     const auto begun = begin_settling(number, file);
     file.lacks_index = !begun && begun.error().code == Code::corrupt;
     if (file.lacks_index) return false;  // it stays; its bodies are read from other nodes
@@ -373,6 +427,22 @@ Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
         settling->thinned_for = wanted.group;
     }
     CMQ_TRY(whole_or_none(settle_slice(wanted)));
+    return true;
+}
+
+/// Returns whether the segment stays in place. One with replaced entries never does: they would
+/// count again once the file that replaced them is dropped. Nor does one whose first or last row is
+/// not where the layout says; the copy then finds out whether that is damage.
+Result<bool> Archive::Parts::keep(std::uint64_t number, ArchiveFile& file, std::uint64_t alive) {
+    if (alive * 100 < file.bytes * kept_percent_min || is_cut(file.ranges)) return false;
+    auto kept = CMQ_TRY(KeptSegment::of_sealed(files, directory, number, file.layout, file.ranges));
+    if (alive * 100 < kept.file_bytes() * kept_percent_min) return false;
+    if (!CMQ_TRY(kept.is_readable())) return false;
+    CMQ_TRY(kept.save(files, directory));
+    file.kind = ArchiveFile::Kind::kept;
+    file.bytes = kept.file_bytes();
+    file.rows.reset();
+    file.layout = {};
     return true;
 }
 
@@ -399,7 +469,8 @@ Status Archive::Parts::begin_settling(std::uint64_t number, ArchiveFile& file) {
 
 Status Archive::Parts::settle_slice(const Wanted& wanted) {
     auto& work = *settling;
-    auto* rows = CMQ_TRY(rows_of(work.number, all.at(work.number)));
+    auto& file = all.at(work.number);
+    CMQ_TRY(open_file(work.number, file));
     for (std::uint64_t read_bytes = 0; work.group != work.index.end();) {
         if (read_bytes >= slice_bytes) return {};
         const auto& [group, entries] = *work.group;
@@ -413,7 +484,7 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
         if (known && !wanted.live(wanted.group, located.index, located.index)) continue;
         const bool is_thinned = work.thinned.lives && group_of(group) == work.thinned_for;
         if (is_thinned && !work.thinned.lives(located.index)) continue;
-        const auto entry = rows->entry(work.number, group, located);
+        const auto entry = entry_in(work.number, file, group, located);
         if (!entry && is_thinned && entry.error().code == Code::corrupt) {
             leave_whole(wanted);
             return {};
@@ -472,12 +543,12 @@ Status Archive::Parts::finish_settling() {
         if (range.replaced_from != raft::Index{}) replaced_from[group] = range.replaced_from;
     auto ranges = CMQ_TRY(std::move(settling->writer).finish(replaced_from));
     settling.reset();
-    const bool was_body = all.at(number).is_body;
+    const bool was_body = all.at(number).kind == ArchiveFile::Kind::body;
     all.erase(number);
     ArchiveFile file;
-    file.is_body = true;
+    file.kind = ArchiveFile::Kind::body;
     file.ranges = std::move(ranges);
-    for (const auto& [group, range] : file.ranges) file.bytes += range.bytes();
+    file.bytes = entry_bytes(file.ranges);
     insert(number, std::move(file));
     if (was_body) return {};
     return remove_files_of_segment(number);
@@ -485,7 +556,7 @@ Status Archive::Parts::finish_settling() {
 
 Status Archive::Parts::drop(std::uint64_t number) {
     CMQ_TRY(mark_gone(files, directory, number));
-    const bool was_body = all.at(number).is_body;
+    const bool was_body = all.at(number).kind == ArchiveFile::Kind::body;
     all.erase(number);
     if (!was_body) return remove_files_of_segment(number);
     CMQ_TRY(files.remove(directory.body(number)));
@@ -501,6 +572,8 @@ Status Archive::Parts::remove_files_of_segment(std::uint64_t number) {
     if (!recycled && recycled.error().code == Code::disk_full) recycled = files.remove(wal);
     CMQ_TRY(std::move(recycled));
     CMQ_TRY(files.remove(directory.segment(number)));
+    if (CMQ_TRY(files.exists(directory.kept(number))))
+        CMQ_TRY(files.remove(directory.kept(number)));
     return files.sync_directory(directory.root);
 }
 
@@ -564,8 +637,8 @@ Status Archive::Parts::scrub_file(std::uint64_t number, ArchiveFile& file,
             bytes_left -= std::min<std::uint64_t>(bytes_left, located.length + 1);
             scrubbed.group = group;
             scrubbed.index = located.index;
-            auto* rows = CMQ_TRY(rows_of(number, file));
-            const auto entry = rows->entry(number, group, located);
+            CMQ_TRY(open_file(number, file));
+            const auto entry = entry_in(number, file, group, located);
             if (entry) continue;
             if (entry.error().code != Code::corrupt) return tl::unexpected(entry.error());
             damaged.emplace_back(group, located.index);

@@ -1,7 +1,9 @@
 // log/archive.h: the files of the log that take no more commits: sealed segments and body files.
 //
 // Reads them, settles segments (copies what is still needed into a body file), drops files without
-// live entries, and recycles WAL files. Used only by the background worker's thread.
+// live entries, and recycles WAL files. A segment that is mostly live is not copied but kept
+// (log/kept.h), and from then on counts as a body file. Used only by the background worker's
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +26,9 @@ public:
 
     /// Opens the body files that Log::open found. errors  corrupt, io.
     Status open_bodies(const std::vector<std::uint64_t>& numbers);
+
+    /// Takes over a kept segment that Log::open found.
+    void adopt_kept(std::uint64_t number, Ranges ranges, std::uint64_t file_bytes);
 
     /// Takes over a sealed segment. Call once the first transaction of the next one is durable.
     void adopt(SealedSegment sealed);
@@ -67,6 +72,9 @@ public:
     /// use bodies_of(group).
     void each_body_file(raft::Group group,
                         const std::function<void(std::uint64_t number, const Range&)>& take) const;
+
+    /// Returns the bytes of a kept segment that are no part of any entry; 0 for other files.
+    std::uint64_t overhead_bytes(std::uint64_t number) const;
 
     /// Reads about `bytes_max` bytes, from where the last call stopped, to find damaged entries.
     /// The round ends with the file `last_file`.

@@ -53,6 +53,8 @@ Result<Listing> list(store::Files& files, const Directory& directory) {
             listing.new_bodies.insert(*number);
         } else if (number && suffix == ".gone") {
             listing.gone.insert(*number);
+        } else if (number && suffix == ".kept") {
+            listing.kept.insert(*number);
         } else if (name != "mark" && name != "pool" && name != "damaged") {
             listing.others.push_back(name);
         }

@@ -5,6 +5,7 @@
 //     7.body             its entries still needed    mark           see log/mark.h
 //     7.body-new         the same, unfinished        damaged/       copies of damaged files
 //     7.gone             dropped on purpose
+//     7.kept             the segment stays in place of a body file (log/kept.h)
 #pragma once
 
 #include <cstdint>
@@ -27,6 +28,7 @@ struct Directory {
     Path body(std::uint64_t number) const { return named(number, ".body"); }
     Path new_body(std::uint64_t number) const { return named(number, ".body-new"); }
     Path gone(std::uint64_t number) const { return named(number, ".gone"); }
+    Path kept(std::uint64_t number) const { return named(number, ".kept"); }
     Path mark() const { return root / "mark"; }
     Path pool() const { return root / "pool"; }
     Path damaged() const { return root / "damaged"; }
@@ -38,7 +40,7 @@ private:
 };
 
 struct Listing {
-    std::set<std::uint64_t> segments, wals, bodies, new_bodies, gone;
+    std::set<std::uint64_t> segments, wals, bodies, new_bodies, gone, kept;
     std::vector<std::string> others;  // neither these nor mark, pool, damaged
 
     bool has(std::uint64_t number) const {

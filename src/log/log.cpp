@@ -121,6 +121,8 @@ Status Log::Parts::open() {
     describe();
     mark = CMQ_TRY(Mark::make(files, directory, {options.incarnation, recovered.journal}));
     CMQ_TRY(archive.open_bodies(found.bodies));
+    for (auto& kept : found.kept)
+        archive.adopt_kept(kept.number, std::move(kept.ranges), kept.file_bytes);
     for (auto& sealed : found.sealed) archive.adopt(std::move(sealed));
     if (!active) return {};
     CMQ_TRY(claim.begin(directory.wal(active->number)));
@@ -274,8 +276,12 @@ Result<SealedSegment> Log::Parts::begin_next(const Commit& commit, const Opening
     if (active) {
         fold = Fold(active->fold.states());
         end = active->end;
-        sealed = sealed_segment({active->number, std::move(active->rows), active->fold.seal(),
-                                 active->wal_bytes, older});
+        sealed = sealed_segment({active->number,
+                                 std::move(active->rows),
+                                 active->fold.seal(),
+                                 active->wal_bytes,
+                                 older,
+                                 {end, std::move(active->transaction_ends)}});
     }
     active = Active{next_number, std::move(rows), std::move(fold), older, end, 0};
     frames = 0;
@@ -349,6 +355,7 @@ void Log::Parts::count_writes(std::uint64_t frames_before) {
     frames = active->rows.wal_frames();
     cost.bytes_written += (frames - frames_before) * frame_bytes;
     active->wal_bytes = store::wal_header_bytes + frames * frame_bytes;
+    active->transaction_ends.push_back(active->wal_bytes);
     ++cost.fsyncs;
 }
 

@@ -50,6 +50,7 @@ private:
     std::vector<std::uint64_t> left_;    // left-over segments, whose files clean() removes
     std::optional<store::WalScan> last_scan_;
     std::vector<Segment> segments_;
+    std::vector<FoundKept> kept_;
 };
 
 /// Copies the damaged WAL to damaged/, so that it can still be examined after a repair.
@@ -132,6 +133,10 @@ Status Recovery::read_older() {
         if (number == last) break;
         if (!listing_.wals.contains(number))
             return fail(Code::corrupt, directory_.wal(number).string() + ": is missing");
+        if (const auto kept = CMQ_TRY(KeptSegment::open(files_, directory_, number))) {
+            kept_.push_back({number, kept->ranges(), kept->file_bytes()});
+            continue;
+        }
         auto wal = CMQ_TRY(files_.open(directory_.wal(number), store::Open::existing));
         const auto scan = CMQ_TRY(store::scan_wal(*wal));
         const bool valid = scan.header == store::WalScan::Header::valid;
@@ -199,13 +204,14 @@ Status Recovery::check_list() const {
                                            ": is missing, and so is " +
                                            directory_.body(number).filename().string() + "; " +
                                            last.rows.name() + " names it");
-    for (const auto& segment : segments_) {
-        const auto& older = last.opening.older;
-        if (segment.number != last.number &&
-            !std::binary_search(older.begin(), older.end(), segment.number))
-            return fail(Code::corrupt, segment.rows.name() + ": is not among those that " +
-                                           last.rows.name() + " names");
-    }
+    const auto check_named = [&](std::uint64_t number) -> Status {
+        if (number == last.number || std::ranges::binary_search(last.opening.older, number))
+            return {};
+        return fail(Code::corrupt, directory_.segment(number).string() +
+                                       ": is not among those that " + last.rows.name() + " names");
+    };
+    for (const auto& segment : segments_) CMQ_TRY(check_named(segment.number));
+    for (const auto& kept : kept_) CMQ_TRY(check_named(kept.number));
     return {};
 }
 
@@ -249,6 +255,9 @@ Status Recovery::clean() {
     }
     for (const auto number : listing_.new_bodies)
         CMQ_TRY(files_.remove(directory_.new_body(number)));
+    for (const auto number : listing_.kept)
+        if (!std::ranges::binary_search(kept_, number, {}, &FoundKept::number))
+            CMQ_TRY(files_.remove(directory_.kept(number)));
     for (const auto number : listing_.gone) {
         if (listing_.bodies.contains(number)) CMQ_TRY(files_.remove(directory_.body(number)));
     }
@@ -257,6 +266,7 @@ Status Recovery::clean() {
 
 Result<Found> Recovery::found() {
     Found found;
+    found.kept = std::move(kept_);
     for (const auto* numbers : {&listing_.segments, &listing_.bodies, &listing_.gone})
         if (!numbers->empty())
             found.next_number = std::max(found.next_number, *numbers->rbegin() + 1);
@@ -271,15 +281,18 @@ Result<Found> Recovery::found() {
                                   std::move(older),
                                   segment.end,
                                   segment.scan.end,
-                                  segment.sealing.has_value()};
+                                  segment.sealing.has_value(),
+                                  std::move(segment.scan.transaction_ends)};
             break;
         }
         const auto& next = (&segment + 1)->opening.older;
-        found.sealed.push_back(sealed_segment({segment.number,
-                                               std::move(segment.rows),
-                                               std::move(*segment.sealing),
-                                               segment.scan.end,
-                                               {next.begin(), next.end()}}));
+        found.sealed.push_back(
+            sealed_segment({segment.number,
+                            std::move(segment.rows),
+                            std::move(*segment.sealing),
+                            segment.scan.end,
+                            {next.begin(), next.end()},
+                            {segment.end, std::move(segment.scan.transaction_ends)}}));
     }
     return found;
 }

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "log/fold.h"
+#include "log/kept.h"
 #include "log/log.h"
 #include "log/pool.h"
 #include "log/rows.h"
@@ -25,6 +26,7 @@ struct Sealed {
     Sealing sealing;
     std::uint64_t wal_bytes;
     std::set<std::uint64_t> listed_by_next;  // the older segments that the next segment names
+    WalLayout layout;
 };
 
 SealedSegment sealed_segment(Sealed sealed);
@@ -38,6 +40,7 @@ struct Active {
     Journal end;              // of its last row
     std::uint64_t wal_bytes;  // of its valid part
     bool sealed = false;      // found sealed: the next commit begins a new segment
+    std::vector<std::uint64_t> transaction_ends{};  // byte positions in the WAL
 };
 
 /// Makes the files of segment `number`, durably. Replaces left-overs of an earlier attempt.

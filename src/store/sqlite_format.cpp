@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <map>
 
 namespace cmq::store {
 namespace {
@@ -119,6 +120,7 @@ private:
         scan_.frames = seen_;
         scan_.end = end;
         ++scan_.transactions;
+        scan_.transaction_ends.push_back(end);
     }
 
     void take_behind(bool ours, bool commits, std::uint64_t end) {
@@ -316,7 +318,9 @@ std::vector<Cell> cells_in(std::string_view page) {
 }
 
 std::string payload_of(const Cell& cell, const PageAt& page_at) {
-    std::string payload(cell.begin);
+    std::string payload;
+    payload.reserve(cell.bytes);
+    payload = cell.begin;
     for (auto number = cell.next_page; payload.size() < cell.bytes && number != 0;) {
         const auto page = page_at(number);
         if (page.size() < 4) break;
@@ -325,6 +329,22 @@ std::string payload_of(const Cell& cell, const PageAt& page_at) {
     }
     payload.resize(cell.bytes);
     return payload;
+}
+
+std::string record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid) {
+    const auto frame_bytes = wal_frame_header_bytes + page_bytes;
+    std::map<std::uint64_t, std::string_view> pages;
+    for (; frames.size() >= frame_bytes; frames.remove_prefix(frame_bytes))
+        pages[big_endian(frames, 0)] = frames.substr(wal_frame_header_bytes, page_bytes);
+    pages.erase(1);  // It has the rows of the schema.
+    const auto page_at = [&pages](std::uint64_t number) {
+        const auto found = pages.find(number);
+        return found == pages.end() ? std::string_view() : found->second;
+    };
+    for (const auto& [number, page] : pages)
+        for (const auto& cell : cells_in(page))
+            if (cell.rowid == rowid) return payload_of(cell, page_at);
+    return {};
 }
 
 std::vector<Column> columns_in(std::string_view payload) {

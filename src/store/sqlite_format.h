@@ -34,6 +34,7 @@ struct WalScan {
     std::uint64_t end = 0;             // byte position where these frames end
     std::uint64_t tail_end = 0;        // where later frames that seem to be of this WAL end
     std::optional<std::uint64_t> rot;  // position of the first bad frame, unless it is a torn tail
+    std::vector<std::uint64_t> transaction_ends{};  // byte positions; the last one is `end`
 };
 
 /// Reads all of `wal`; changes nothing.
@@ -72,6 +73,10 @@ std::vector<Cell> cells_in(std::string_view page);
 
 /// The payload, with zeros in place of missing parts.
 std::string payload_of(const Cell& cell, const PageAt& page_at);
+
+/// Returns the payload of the row `rowid` in `frames`, which are those of the transaction that
+/// inserted it; "" if it is not there. Does not verify the checksums of the frames.
+std::string record_in(std::string_view frames, std::uint64_t page_bytes, std::int64_t rowid);
 
 struct Column {
     std::int64_t number = 0;

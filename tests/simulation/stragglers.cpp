@@ -47,7 +47,7 @@ public:
     std::uint64_t bytes_of_old_files() {
         std::uint64_t sum = 0;
         for (const auto& path : disk_.paths())
-            if (path.extension() == ".body") sum += disk_.size_of(path);
+            if (is_old_file(path)) sum += disk_.size_of(path);
         return sum;
     }
     std::uint64_t living_bytes() const { return staying_.size() * body_bytes; }
@@ -79,7 +79,7 @@ public:
     /// A bit of a message, in a file that lies still.
     void damage(std::uint64_t number) {
         for (const auto& path : disk_.paths()) {
-            if (path.extension() != ".body") continue;
+            if (!is_old_file(path)) continue;
             const auto at = disk_.content_of(path).find(text_of(number).substr(0, 200));
             if (at == std::string::npos) continue;
             return disk_.flip_bit(path, at + 100, 1);
@@ -100,6 +100,12 @@ public:
     support::Disk& disk() { return disk_; }
 
 private:
+    /// A body file, or the WAL of a segment that is kept in its place.
+    bool is_old_file(std::filesystem::path path) {
+        if (path.extension() != ".seg-wal") return path.extension() == ".body";
+        return disk_.exists(path.replace_extension(".kept")).value();
+    }
+
     /// False: there is nothing to receive.
     bool consume() {
         const auto received = ask(broker::Receive{"orders", batch});

@@ -136,7 +136,10 @@ void Stragglers::update(const log::Archive& archive, const Tidy& tidy, Steady no
     std::map<std::uint64_t, File> present;
     each_stripe(archive, [&](std::uint64_t number, const log::Stripe& stripe) {
         auto& file = present[number];
-        if (file.bytes == 0) file.first = stripe.first;
+        if (file.bytes == 0) {
+            file.first = stripe.first;
+            file.bytes = archive.overhead_bytes(number);  // A rewrite frees that, too.
+        }
         file.bytes += stripe.bytes;
         file.count += tidy.live.count(stripe.first);
         file.seen = now;
