@@ -190,6 +190,10 @@ void Archive::adopt(SealedSegment sealed) {
     file.ranges = std::move(sealed->sealing.ranges);
     file.bytes = sealed->wal_bytes;
     file.layout = std::move(sealed->layout);
+    // Only large commits fill their pages so well.
+    const bool is_dense = entry_bytes(file.ranges) * 100 >= file.bytes * kept_percent_min;
+    parts_->pool.set_preparation(is_dense ? Pool::Preparation::allocated
+                                          : Pool::Preparation::written);
     parts_->listed = std::move(sealed->listed_by_next);
     parts_->insert(sealed->number, std::move(file));
 }
@@ -349,6 +353,8 @@ Status Archive::sync_mark() {
 Result<bool> Archive::fill_pool(std::uint64_t bytes_max) {
     return parts_->pool.fill_piece(bytes_max);
 }
+
+void Archive::expect_small_commits() { parts_->pool.set_preparation(Pool::Preparation::written); }
 
 Result<bool> Archive::has_spare_file() const { return CMQ_TRY(parts_->pool.count()) > 0; }
 

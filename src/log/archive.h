@@ -99,6 +99,9 @@ public:
     /// Fills the pool, by about `bytes_max` per call, 256 KiB at most. Returns whether something
     /// was missing.
     Result<bool> fill_pool(std::uint64_t bytes_max = UINT64_MAX);
+    /// After a segment of large commits, the pool only allocates its files (log/pool.h). This ends
+    /// that until the next such segment.
+    void expect_small_commits();
     /// Whether the pool has a file for the next segment.
     Result<bool> has_spare_file() const;
     /// Lets the pool keep so many recycled files beside its Options::pool_files.

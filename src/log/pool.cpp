@@ -106,15 +106,27 @@ Result<bool> Pool::place_wal(const std::filesystem::path& wal) {
 Result<bool> Pool::fill_piece(std::uint64_t bytes_max) {
     if (options_.grow_first) return false;
     if (CMQ_TRY(make_blank())) return true;
-    if (CMQ_TRY(count()) >= options_.pool_files) return false;
+    if (CMQ_TRY(count()) >= options_.pool_files) return remove_allocated();
     const auto unfinished = directory_.pool() / "filling";
     if (!filling_) filling_ = Filling{CMQ_TRY(files_.open(unfinished, store::Open::create))};
     auto extended = extend(*filling_, bytes_max);
     if (!extended) filling_.reset();
     CMQ_TRY(whole_or_none(files_, unfinished, std::move(extended)));
     if (filling_->bytes < options_.segment_bytes) return true;
+    const bool is_only_allocated = filling_->is_only_allocated;
     filling_.reset();
-    CMQ_TRY(add(unfinished, no_suffix));
+    const auto number = CMQ_TRY(add(unfinished, no_suffix));
+    only_allocated_.erase(number);  // Numbers are used again.
+    if (is_only_allocated) only_allocated_.insert(number);
+    return true;
+}
+
+/// Removes a file that was only allocated, so that a written one takes its place. Returns whether
+/// there may have been one.
+Result<bool> Pool::remove_allocated() {
+    if (preparation_ == Preparation::allocated || only_allocated_.empty()) return false;
+    const auto number = only_allocated_.extract(only_allocated_.begin()).value();
+    CMQ_TRY(was_there(files_.remove(directory_.pool() / std::to_string(number))));
     return true;
 }
 
@@ -128,8 +140,15 @@ Result<bool> Pool::make_blank() {
     return true;
 }
 
-/// Writes real bytes, so that the file system has nothing to allocate when the log overwrites them.
+/// As a rule writes real bytes, so that the file system has nothing to record when the log
+/// overwrites them.
 Status Pool::extend(Filling& filling, std::uint64_t bytes_max) {
+    if (preparation_ == Preparation::allocated &&
+        CMQ_TRY(filling.file->allocate(options_.segment_bytes))) {
+        filling.bytes = options_.segment_bytes;
+        filling.is_only_allocated = true;
+        return filling.file->sync();
+    }
     const auto left = options_.segment_bytes - filling.bytes;
     const auto count = std::min(store::whole_blocks(std::min(bytes_max, piece_bytes)), left);
     CMQ_TRY(filling.file->write_zeros(filling.bytes, count));
@@ -141,12 +160,13 @@ Status Pool::extend(Filling& filling, std::uint64_t bytes_max) {
     return {};
 }
 
-Status Pool::add(const std::filesystem::path& path, const char* suffix) {
+Result<std::uint64_t> Pool::add(const std::filesystem::path& path, const char* suffix) {
     const auto numbers = CMQ_TRY(numbers_in(files_, directory_, suffix));
     const auto number = numbers.empty() ? 1 : numbers.back() + 1;
     CMQ_TRY(files_.rename(path, directory_.pool() / (std::to_string(number) + suffix)));
     CMQ_TRY(files_.sync_directory(directory_.pool()));
-    return files_.sync_directory(directory_.root);
+    CMQ_TRY(files_.sync_directory(directory_.root));
+    return number;
 }
 
 Status Pool::recycle(const std::filesystem::path& wal) {
@@ -159,7 +179,9 @@ Status Pool::recycle(const std::filesystem::path& wal) {
         CMQ_TRY(file->write(0, std::string(blank_bytes, '\0')));
         CMQ_TRY(file->sync());
     }
-    return add(wal, no_suffix);
+    const auto number = CMQ_TRY(add(wal, no_suffix));
+    only_allocated_.erase(number);
+    return {};
 }
 
 /// The directory is not synced: a file that is back after a power cut is removed again.

@@ -4,6 +4,9 @@
 // a file that grows, or to space that was only reserved, costs 1.7 times the fsyncs. Files in the
 // pool can also be used when the disk is full.
 //
+// With large commits that difference is small, while the zeros double what is written as long as
+// no files come back. Then new files are only allocated (Preparation).
+//
 // The log writer takes files, the background worker adds and removes them; each with one rename or
 // unlink, so no lock is needed. If the pool is empty, the writer takes an empty file and extends it
 // in pieces (Claim): filling it at once would delay all replies by a tenth of a second.
@@ -16,6 +19,8 @@ namespace cmq::log {
 
 class Pool {
 public:
+    enum class Preparation { written, allocated };
+
     Pool(store::Files& files, const Options& options)
         : files_(files), options_(options), directory_{options.directory} {}
 
@@ -27,6 +32,9 @@ public:
     /// Writes one piece of a missing file: `bytes_max` rounded up to a block, 256 KiB at most.
     /// Returns whether something was missing.
     Result<bool> fill_piece(std::uint64_t bytes_max);
+    /// How new files are made from now on. With `written`, fill_piece also replaces those that were
+    /// only allocated.
+    void set_preparation(Preparation preparation) { preparation_ = preparation; }
     /// Adds a WAL that is not needed any more, or removes it if the pool is full.
     Status recycle(const std::filesystem::path& wal);
     /// From now on the pool is full with so many WAL files more than Options::pool_files. Removes
@@ -39,19 +47,24 @@ private:
         std::unique_ptr<store::File> file;
         std::uint64_t bytes = 0;  // written
         std::uint64_t synced = 0;
+        bool is_only_allocated = false;
     };
 
     Result<bool> place_segment(const std::filesystem::path& segment);
     Result<bool> place_wal(const std::filesystem::path& wal);
     Result<bool> make_blank();
+    Result<bool> remove_allocated();
     Status extend(Filling& filling, std::uint64_t bytes_max);
-    Status add(const std::filesystem::path& path, const char* suffix);
+    /// Returns the number of the file in the pool.
+    Result<std::uint64_t> add(const std::filesystem::path& path, const char* suffix);
 
     store::Files& files_;
     const Options& options_;
     Directory directory_;
     std::uint64_t limit_ = options_.pool_files;
     std::optional<Filling> filling_;
+    Preparation preparation_ = Preparation::written;
+    std::set<std::uint64_t> only_allocated_;  // WAL files; the log may have taken some
 };
 
 /// The part of the active WAL that the disk has allocated already.

@@ -129,6 +129,15 @@ public:
         return {};
     }
 
+    /// Not posix_fallocate, which writes to each block where the file system cannot allocate.
+    Result<bool> allocate(std::uint64_t bytes) override {
+        const auto length = static_cast<off_t>(bytes);
+        if (uninterrupted([&] { return ::fallocate(descriptor_.get(), 0, 0, length); }) == 0)
+            return true;
+        if (errno == ENOSPC || errno == EDQUOT || errno == EIO) return failure(path_, "fallocate");
+        return false;  // File systems and sandboxes refuse it with various codes.
+    }
+
     Status sync() override {
         if (uninterrupted([&] { return ::fdatasync(descriptor_.get()); }) < 0)
             return failed_sync(path_, "fdatasync");

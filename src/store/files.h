@@ -45,6 +45,10 @@ public:
     virtual Status write_zeros(std::uint64_t offset, std::size_t count) {
         return write(offset, std::string(count, '\0'));
     }
+
+    /// Has the disk allocate the first `bytes` without writing them; new ones read as zeros.
+    /// Returns false, and changes nothing, if the file system cannot. Does not sync.
+    virtual Result<bool> allocate(std::uint64_t /*bytes*/) { return false; }
 };
 
 enum class Open {

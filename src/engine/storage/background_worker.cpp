@@ -321,6 +321,7 @@ Status BackgroundWorker::scrub_daily() {
 
 Status BackgroundWorker::look_around(std::uint64_t commits) {
     for (auto& work : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(work)));
+    if (!pace_.is_busy(clock_.steady())) archive_.expect_small_commits();
     if (fill_from_ == Steady::max()) fill_from_ = {};
     CMQ_TRY(scrub_daily());
     if (marked_commits_ != commits) {  // the mark is for power cuts; an idle log needs none

@@ -6,6 +6,7 @@ namespace cmq::engine {
 namespace {
 
 constexpr std::chrono::minutes recent_time{1};
+constexpr std::chrono::seconds busy_time{10};
 constexpr double lead_over_log = 1.5;
 constexpr double bytes_per_second_min = 20 << 20;
 /// A piece that is late makes up for this much time at most: the disk was probably busy.
@@ -21,6 +22,10 @@ void Pace::sealed(Steady now) {
 std::uint64_t Pace::recent_segments(Steady now) const {
     const auto oldest = std::ranges::upper_bound(sealed_at_, now - recent_time);
     return static_cast<std::uint64_t>(sealed_at_.end() - oldest);
+}
+
+bool Pace::is_busy(Steady now) const {
+    return !sealed_at_.empty() && now < sealed_at_.back() + busy_time;
 }
 
 std::uint64_t Pace::piece_bytes(Steady last, Steady now) const {

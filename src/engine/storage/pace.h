@@ -21,6 +21,8 @@ public:
     /// How many it has filled in the last minute, which is longer than the time between two
     /// flushes.
     std::uint64_t recent_segments(Steady now) const;
+    /// Whether it has filled one in the last ten seconds.
+    bool is_busy(Steady now) const;
     /// The size of the next piece if the one before began at `last`. Never 0.
     std::uint64_t piece_bytes(Steady last, Steady now) const;
     /// How long to rest after `bytes` of a body file were rewritten, to keep the same pace.

@@ -44,6 +44,40 @@ TEST_SUITE("unit/log") {
         CHECK(report->findings.empty());
     }
 
+    SCENARIO("the pool writes no zeros while commits are large, and makes up for that later") {
+        const Scratch scratch;
+        const auto files = store::system_files();
+        auto options = small_segments();
+        options.directory = scratch.path / "log";
+        options.segment_bytes = 2 << 20;
+        Node node(*files, options);
+        REQUIRE(node.open());
+        const bool can_allocate =
+            files->open(scratch.path / "probe", store::Open::create).value()->allocate(1).value();
+        const auto fill_segment = [&] {
+            const auto sealed = node.archive->usage()->sealed_segments;
+            while (node.archive->usage()->sealed_segments == sealed)
+                REQUIRE(node.append(next(node.model, one, std::string(400'000, 'x'))));
+        };
+        const auto writes_zeros = [&] {
+            unsigned pieces = 0;
+            while (node.archive->fill_pool().value()) ++pieces;
+            CHECK(node.archive->usage()->pool_files == options.pool_files);
+            return pieces >= 16;  // of 256 KiB, for two files
+        };
+        fill_segment();
+        CHECK(writes_zeros() == !can_allocate);
+        CHECK(std::filesystem::file_size(options.directory / "pool/1") == options.segment_bytes);
+        fill_segment();
+        fill_segment();
+        CHECK(writes_zeros() == !can_allocate);
+        node.archive->expect_small_commits();
+        CHECK(writes_zeros() == can_allocate);
+        CHECK_FALSE(node.archive->fill_pool().value());
+        node.close();
+        CHECK(text_of(compare(*files, options, node.model)) == "");
+    }
+
     SCENARIO("the log begins small, and its pool is filled piece by piece, but not with --dev") {
         const Scratch scratch;
         const auto files = store::system_files();
