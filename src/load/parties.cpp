@@ -286,16 +286,15 @@ void LoadReceiver::polled(check::Moment asked, Response response) {
         failed("receive", answer.error().message);
         return course_.receive_failed(answer.error());
     }
-    judge(asked, poll_wait, *answer);
-}
-
-/// `answer` is that of a receive, which the broker could hold for `wait`.
-void LoadReceiver::judge(check::Moment asked, std::chrono::milliseconds wait,
-                         const LoadAnswer& answer) {
-    if (answer.code == no_message) {
-        course_.record(check::ReceivedNothing{{asked, course_.now()}, wait});
+    if (answer->code == no_message) {
+        course_.record(check::ReceivedNothing{{asked, course_.now()}, poll_wait});
         return course_.received_nothing(asked);
     }
+    judge(asked, *answer);
+}
+
+/// `answer` is that of a receive, and is not "no message".
+void LoadReceiver::judge(check::Moment asked, const LoadAnswer& answer) {
     const auto outcome = outcome_of(answer);
     if (outcome == LoadOutcome::done) return take(asked, answer);
     const auto error = client::error_of(answer.code, answer.message);
@@ -311,10 +310,11 @@ void LoadReceiver::take_next(const Leased& leased, LoadAnswer answer) {
     const bool has_next = answer.next_code >= 0;
     if (!has_next && answer.code == 0) combines_ = false;
     if (leased.attempts > 1 || (!has_next && answer.code != 0)) unknown_receive(leased.asked);
-    if (!has_next) return;
+    // "No message" does not show an empty queue here: the delete may just have freed a FIFO group.
+    if (!has_next || answer.next_code == no_message) return;
     answer.code = answer.next_code;
     answer.message = answer.next_message;
-    judge(leased.asked, 0s, answer);
+    judge(leased.asked, answer);
 }
 
 void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {

@@ -161,7 +161,7 @@ private:
     void fill();
     void poll();
     void polled(check::Moment asked, Response response);
-    void judge(check::Moment asked, std::chrono::milliseconds wait, const LoadAnswer& answer);
+    void judge(check::Moment asked, const LoadAnswer& answer);
     void unknown_receive(check::Moment asked);
     void take(check::Moment asked, const LoadAnswer& answer);
     void take_one(check::Span span, const LoadAnswer::Item& item, Leased& leased);

@@ -81,6 +81,22 @@ TEST_SUITE("cli") {
         CHECK(broker.cmq({"queue", "list"}).out.find("bench-") == std::string::npos);
     }
 
+    TEST_CASE("bench drains a FIFO queue, where each delete frees the next message") {
+        const Broker broker;
+        Words words{"bench", "--queue=jobs.fifo", "--count=32", "--receivers=1", "--output=json"};
+        REQUIRE(broker.cmq({"queue", "create", "jobs.fifo", "--visibility-timeout", "1h"}).status ==
+                0);
+        const auto counted = broker.cmq(words);
+        REQUIRE_MESSAGE(counted.status == 0, counted.err);
+        CHECK(Json::parse(counted.out)["deleted"] == 32);
+
+        REQUIRE(broker.cmq({"queue", "set", "jobs.fifo", "--visibility-timeout", "1s"}).status ==
+                0);
+        words.emplace_back("--verify");
+        const auto verified = broker.cmq(words);
+        CHECK_MESSAGE(verified.status == 0, verified.out);
+    }
+
     TEST_CASE("a stall at the end of a run is in all its figures") {
         cmq::net::Loops loops{1};
         FakeQueue queue(loops, Exists::yes, 1s, {.mute = 1});
