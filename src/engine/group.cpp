@@ -312,20 +312,15 @@ void Group::apply(const raft::Entry& entry) {
     if (entry.kind != raft::Kind::command) return;
     const auto view = read_entry(*entry.payload, context_.options.newest_format);
     if (!view) return context_.ports.fatal(view.error());
-    auto origins = commands_.take_origins(entry);
-    auto next = origins.begin();
+    auto origins = commands_.take_origins(entry, view->commands.size());
     std::uint32_t slot = 0;
-    for (const auto bytes : view->commands) {
-        const auto command = broker::decode(bytes);
+    for (std::size_t at = 0; at < view->commands.size(); ++at) {
+        const auto command = broker::decode(view->commands[at]);
         if (!command) return context_.ports.fatal(command.error());
         if (std::holds_alternative<broker::Tick>(command->action)) commands_.tick_applied();
         ++context_.figures.commands;
-        auto outcome = state.apply(*command, view->stamp, entry.index, slot);
-        if (next != origins.end()) {
-            const auto first = next;
-            next = std::ranges::find(first + 1, origins.end(), false, &Origin::is_merged);
-            settle(entry.index, *command, {first, next}, std::move(outcome));
-        }
+        settle(entry.index, *command, std::move(origins[at]),
+               state.apply(*command, view->stamp, entry.index, slot));
         if (!administration_.take_format()) return;
     }
     context_.time.applied();
@@ -337,37 +332,19 @@ void Group::apply(const raft::Entry& entry) {
     receives_.wake();
 }
 
-/// Passes the outcome of a command to the requests that wait for it. Followers have none.
-void Group::settle(raft::Index index, const broker::Command& command, std::span<Origin> origins,
+/// Passes the outcome of a command to the request that waits for it. Followers have none.
+void Group::settle(raft::Index index, const broker::Command& command, Origin origin,
                    broker::Outcome outcome) {
-    const auto* send = outcome ? std::get_if<broker::Send>(&command.action) : nullptr;
-    const bool is_deferred = send && backpressure_.sent(command.space, *send);
-    const auto now = origins[0].waiter ? context_.now() : Steady{};
-    const auto pass = [&](Origin& origin, broker::Outcome&& own) {
-        if (origin.waiter) {
-            if (const auto* received = own ? std::get_if<broker::Received>(&*own) : nullptr)
-                backpressure_.received(*origin.waiter, received->deliveries.size(), now);
-            return receives_.settle(index, *std::move(origin.waiter), std::move(own));
-        }
-        if (!origin.done) return;
-        if (is_deferred)
-            return commands_.defer_answer(index, std::move(own), std::move(origin.done));
-        commands_.answer_once_secured(index, std::move(own), std::move(origin.done));
-    };
-    if (origins.size() == 1) return pass(origins[0], std::move(outcome));
-    for (std::size_t at = 0; at < origins.size(); ++at) {
-        auto& origin = origins[at];
-        if (auto own = share_of(command, outcome, at)) {
-            pass(origin, *std::move(own));
-            continue;
-        }
-        CMQ_CHECK(origin.waiter.has_value());  // Every receive comes as a Poll.
-        if (context_.state.ready(origin.waiter->queue) == 0) {
-            pass(origin, tl::unexpected(broker::Refusal{broker::Reason::no_message, {}}));
-        } else {  // Too many messages are in flight, for example.
-            receives_.retry(*std::move(origin.waiter));
-        }
+    if (origin.waiter) {
+        if (const auto* received = outcome ? std::get_if<broker::Received>(&*outcome) : nullptr)
+            backpressure_.received(*origin.waiter, received->deliveries.size(), context_.now());
+        return receives_.settle(index, *std::move(origin.waiter), std::move(outcome));
     }
+    if (!origin.done) return;
+    const auto* send = outcome ? std::get_if<broker::Send>(&command.action) : nullptr;
+    if (send && backpressure_.sent(command.space, *send))
+        return commands_.defer_answer(index, std::move(outcome), std::move(origin.done));
+    commands_.answer_once_secured(index, std::move(outcome), std::move(origin.done));
 }
 
 void Group::notice_role() {

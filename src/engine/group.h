@@ -18,7 +18,6 @@
 #pragma once
 
 #include <optional>
-#include <span>
 
 #include "engine/members/administration.h"
 #include "engine/serve/backpressure.h"
@@ -79,7 +78,7 @@ private:
 
     Consensus::Outcomes outcomes();
     void apply(const raft::Entry& entry);
-    void settle(raft::Index index, const broker::Command& command, std::span<Origin> origins,
+    void settle(raft::Index index, const broker::Command& command, Origin origin,
                 broker::Outcome outcome);
     void notice_role();
     void lose_lead();

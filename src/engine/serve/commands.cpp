@@ -166,9 +166,9 @@ void Commands::propose_one_commit() {
         if (!proposal.commands.empty() && proposals_.next_weight() > room) break;
         const auto index = raft::Index{raft.log.last().value + proposal.commands.size() + 1};
         const auto before = proposals_.pending_bytes();
-        proposal.commands.push_back(
-            proposals_.next_entry(index, raft.hard.term, EntryWriter(group_.time.now(), format),
-                                  std::min(options.entry_bytes_max, room), coalescer_));
+        proposal.commands.push_back(proposals_.next_entry(index, raft.hard.term,
+                                                          EntryWriter(group_.time.now(), format),
+                                                          std::min(options.entry_bytes_max, room)));
         room -= std::min<std::size_t>(room, before - proposals_.pending_bytes());
     }
     consensus_.step(proposal);

@@ -21,7 +21,7 @@ namespace cmq::engine {
 class Commands {
 public:
     Commands(GroupContext& group, Consensus& consensus, Bodies& bodies)
-        : group_(group), consensus_(consensus), bodies_(bodies), coalescer_(group.state) {}
+        : group_(group), consensus_(consensus), bodies_(bodies) {}
 
     /// Whether clients may be served: this node leads, the state knows what time it is, and the
     /// replicas have had time to acknowledge a new leader.
@@ -58,9 +58,9 @@ public:
     bool has_pending() const { return proposals_.has_pending(); }
     std::size_t in_log() const { return proposals_.in_log(); }  // entries that are not applied
 
-    /// An entry is about to be applied: returns the origins of its commands, if it is ours.
-    std::vector<Origin> take_origins(const raft::Entry& entry) {
-        return proposals_.take_origins(entry);
+    /// An entry is about to be applied: returns the origin of each of its commands.
+    std::vector<Origin> take_origins(const raft::Entry& entry, std::size_t commands) {
+        return proposals_.take_origins(entry, commands);
     }
     void tick_applied() { is_tick_proposed_ = false; }
     /// Answers once the entry is on as many disks as was promised (D9).
@@ -88,7 +88,6 @@ private:
     GroupContext& group_;
     Consensus& consensus_;
     Bodies& bodies_;
-    Coalescer coalescer_;
     Proposals proposals_;
     HeldRequests held_;
     bool is_tick_proposed_ = false;

@@ -38,36 +38,34 @@ void Proposals::abandon(Ticket receive) {
     for (auto& each : pending_) forget(each.origin);
 }
 
-Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter writer, std::size_t most,
-                           Coalescer& coalescer) {
-    std::vector<std::string_view> commands;
-    std::size_t weight = 0, bytes = 0;
+Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter writer,
+                           std::size_t most) {
+    std::size_t count = 0, weight = 0, bytes = 0;
     for (const auto& next : pending_) {
         const bool stands_apart = next.origin.is_alone || pending_.front().origin.is_alone;
-        if (!commands.empty() && (stands_apart || weight + next.weight > most)) break;
-        commands.emplace_back(next.command);
+        if (count > 0 && (stands_apart || weight + next.weight > most)) break;
+        ++count;
         weight += next.weight;
         bytes += next.command.size() + length_bytes;
     }
     // An entry that grew would be copied again and again, and keep up to twice its size in caches.
     writer.reserve(bytes);
     Batch batch{index, term, {}};
-    batch.origins.reserve(commands.size());
-    auto unapplied = pending_.size();
-    for (const auto& earlier : batches_) unapplied += earlier.origins.size();
-    for (const auto& [source, is_merged] : coalescer.write(commands, index, unapplied, writer))
-        batch.origins.emplace_back(std::move(pending_[source].origin)).is_merged = is_merged;
-    pending_.erase(pending_.begin(), pending_.begin() + std::ssize(commands));
+    batch.origins.reserve(count);
+    for (; count > 0; --count, pending_.pop_front()) {
+        writer.add(pending_.front().command);
+        batch.origins.push_back(std::move(pending_.front().origin));
+    }
     pending_bytes_ -= weight;
     batches_.push_back(std::move(batch));
     last_proposed_ = index;
     return make_blob(std::move(writer).take());
 }
 
-std::vector<Origin> Proposals::take_origins(const raft::Entry& entry) {
+std::vector<Origin> Proposals::take_origins(const raft::Entry& entry, std::size_t commands) {
     const bool ours = !batches_.empty() && batches_.front().index == entry.index &&
                       batches_.front().term == entry.term;
-    if (!ours) return {};
+    if (!ours) return std::vector<Origin>(commands);
     auto origins = std::move(batches_.front().origins);
     batches_.pop_front();
     for (const auto& origin : origins) bytes_in_flight_ -= origin.bytes;

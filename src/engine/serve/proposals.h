@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "engine/core/entry.h"
-#include "engine/serve/coalescer.h"
 #include "engine/serve/group_commit.h"
 #include "engine/serve/waiting.h"
 #include "raft/types.h"
@@ -23,7 +22,6 @@ struct Origin {
     std::uint64_t bytes = 0;         // counted as in flight for a client's proposal; 0: it is none
     const Permit* permit = nullptr;  // of a client's proposal
     bool is_alone = false;           // it shares its entry with no other command
-    bool is_merged = false;          // it shares the command of the origin before it
 };
 
 class Proposals {
@@ -58,11 +56,10 @@ public:
     void hurry() { commits_.hurry(); }
     void begin_commit(Steady now) { commits_.begun(now, is_idle()); }
     /// Returns an entry with the next commands: up to `most` bytes, but at least one command.
-    Blob next_entry(raft::Index index, raft::Term term, EntryWriter writer, std::size_t most,
-                    Coalescer& coalescer);
+    Blob next_entry(raft::Index index, raft::Term term, EntryWriter writer, std::size_t most);
 
-    /// Returns the origins of its commands, in order; none if another leader wrote the entry.
-    std::vector<Origin> take_origins(const raft::Entry& entry);
+    /// The origin of each of its commands; none if another leader wrote the entry.
+    std::vector<Origin> take_origins(const raft::Entry& entry, std::size_t commands);
     void answer_once_secured(Applied applied) { applied_.push_back(std::move(applied)); }
     std::optional<Applied> next_secured(raft::Index secured, Steady now);
     /// Returns when `next_secured` gives a deferred answer even without another commit.

@@ -137,11 +137,6 @@ void Receives::settle(raft::Index index, Waiter waiter, broker::Outcome outcome)
     commands_.answer_once_secured(index, std::move(outcome), give_what_fits(std::move(waiter)));
 }
 
-void Receives::retry(Waiter waiter) {
-    waiting_.end_promise(waiter.queue, waiter.poll.count);
-    if (waiter.done) enqueue(std::move(waiter));
-}
-
 /// The client has gone, or was told that the disk is full, so the messages go back. With an attempt
 /// they stay leased: a repetition may have got the same ones.
 void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {

@@ -32,8 +32,6 @@ public:
 
     /// The receive of `waiter` was applied, with this outcome.
     void settle(raft::Index index, Waiter waiter, broker::Outcome outcome);
-    /// It was merged with others, and these got all messages (engine/serve/coalescer.h).
-    void retry(Waiter waiter);
     /// After an entry: messages may have come.
     void wake();
     void expire();
