@@ -19,6 +19,9 @@ using std::chrono::milliseconds;
 constexpr milliseconds poll_max = std::chrono::seconds{broker::polling_wait.most};
 constexpr milliseconds pause_first{100}, pause_most{3'000};
 constexpr milliseconds idle_poll{1'000};  // with Until::empty, between two looks at the counts
+/// After a delete has received nothing, so many batches are deleted without a receive. An empty
+/// receive counts against the rate limit, which allows only a tenth more receives than sends.
+constexpr std::uint32_t plain_batches_after_miss = 16;
 
 client::Call releasing(const std::string& queue, const std::string& handle, Returned returned,
                        const std::string& reason) {
@@ -348,6 +351,10 @@ bool Receiving::is_left_empty(const client::QueueDetails& queue, std::uint64_t h
 Status Receiving::hand_over_all(Sink& sink, std::vector<client::Message>& messages) {
     const bool stays = options_.until == Until::interrupted || options_.until == Until::empty;
     if (!stays || options_.ahead || options_.takes_one_batch) return hand_over(sink, messages);
+    if (plain_batches_left_ > 0) {
+        --plain_batches_left_;
+        return hand_over(sink, messages);
+    }
     std::vector<client::Message> next;
     const auto keep = [&next](std::vector<client::Message> came) { next = std::move(came); };
     const LastDelete last = [&](std::span<const std::string> handles) {
@@ -356,6 +363,7 @@ Status Receiving::hand_over_all(Sink& sink, std::vector<client::Message>& messag
         auto undeleted = client_.delete_messages(options_.queue, handles, {wanted, keep});
         const auto count = static_cast<std::uint32_t>(next.size());
         options_.quota->give_back(wanted - std::min(wanted, count));
+        if (count == 0) plain_batches_left_ = plain_batches_after_miss;
         return undeleted;
     };
     while (true) {

@@ -232,6 +232,7 @@ private:
     bool asks_again_ = false;    // the last answer was "empty", and may be out of date
     bool is_releasing_ = true;   // false after a release without an answer
     std::unique_ptr<client::Pipeline> hides_;  // sends the changes for `hides_for`
+    std::uint32_t plain_batches_left_ = 0;     // until a delete receives again
     Broker broker_ = Broker::unknown;
     std::chrono::milliseconds pause_{};  // before a broker that is gone is asked again
     Time answered_at_ = begun_;

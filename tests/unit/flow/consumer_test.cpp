@@ -528,6 +528,23 @@ TEST_SUITE("unit/flow") {
         CHECK(it.broker.deleted == it.started);
     }
 
+    SCENARIO("a worker that keeps up rarely receives with a delete, until there is a backlog") {
+        ConsumerRun it({.messages = 1});
+        it.options.until = Until::interrupted;
+        it.execute(1, 1s);
+        for (int number = 1; number < 34; ++number)
+            it.time.after(number * 10s,
+                          [&it, number] { it.broker.put({"single" + std::to_string(number)}); });
+        it.time.after(6min, [&] {
+            CHECK(it.broker.empty_receives_with_deletes == 2);
+            it.broker.put({"x1", "x2", "x3", "x4"});
+        });
+        it.stop.raise_after(7min);
+        CHECK(!it.run());
+        CHECK(it.broker.deleted == it.broker.stored);
+        CHECK(it.broker.received_with_deletes == 3);
+    }
+
     SCENARIO("a signal during a delete gives back the messages that come with its answer") {
         ConsumerRun it({.messages = 20});
         it.options.until = Until::interrupted;

@@ -319,6 +319,7 @@ std::string SimulatedBroker::remove(const auth::Parameters& parameters) {
     if (const auto count = value_of(parameters, "nextNumOfMsg"); !count.empty() && knows_next) {
         answer["next"] = Json::parse(receive({{"numOfMsg", count}}));
         received_with_deletes += answer["next"].value("msgInfoList", Json::array()).size();
+        if (!answer["next"].contains("msgInfoList")) ++empty_receives_with_deletes;
     }
     return answer.dump();
 }

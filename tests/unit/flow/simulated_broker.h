@@ -52,6 +52,7 @@ public:
     Bodies stored, deleted;  // in the order in which it happened
     bool knows_next = true;  // false: it ignores nextNumOfMsg, as earlier releases do
     std::size_t received_with_deletes = 0;
+    std::size_t empty_receives_with_deletes = 0;
     std::function<void(const std::string& body)> on_delete = [](const std::string&) {};
 
 private:
