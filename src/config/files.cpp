@@ -222,7 +222,9 @@ Status check_not_of_sudo_caller(const fs::path& path) {
 }
 
 Result<std::string> read_text(const fs::path& file) {
-    const Descriptor open{::open(file.c_str(), O_RDONLY | O_CLOEXEC)};
+    // A socket cannot be opened by its name, and Node.js gives its children one.
+    const Descriptor open{file == "/dev/stdin" ? ::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+                                               : ::open(file.c_str(), O_RDONLY | O_CLOEXEC)};
     if (open.number() < 0) return failed("read", file);
     std::string text;
     std::array<char, 16384> buffer;

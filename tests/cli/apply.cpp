@@ -3,6 +3,7 @@
 
 #include "tests/support/broker.h"
 #include "tests/support/file_broker.h"
+#include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
@@ -349,6 +350,22 @@ TEST_SUITE("cli") {
         const auto lossy = own.apply("queues: {other: {messages: [a, b]}}");
         CHECK_MESSAGE(lossy.status == 0, lossy.err);
         CHECK(own.broker.cmq({"receive", "other", "--drain"}).out == "a\nb\n");
+    }
+
+    SCENARIO("the file may come through a socket on standard input") {
+        constexpr auto through_socket = R"(
+import socket, subprocess, sys
+ours, theirs = socket.socketpair()
+ours.sendall(b"queues: {orders: {}}")
+ours.close()
+sys.exit(subprocess.call([sys.argv[1], "apply", "-"], stdin=theirs))
+)";
+        const TemporaryDirectory home;
+        const auto outcome = run({cmq_binary(), "with", "--", python(), "-c", through_socket,
+                                  std::filesystem::absolute(cmq_binary())},
+                                 {.environment = {{"HOME", home.path()}}});
+        CHECK_MESSAGE(outcome.status == 0, outcome.err);
+        CHECK(outcome.out == "created orders\n");
     }
 
     SCENARIO("a queue that another option made gets the messages of the file, too") {
