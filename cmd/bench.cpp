@@ -271,7 +271,8 @@ struct Bench final : Command {
             "Requests are never retried; unanswered ones are counted. Receive latency includes the "
             "wait for a message; \"delivery\" is the time from send to receive. With a --rate "
             "above 2000 requests per second, a request may be sent up to 0.5 ms late, which counts "
-            "as latency.");
+            "as latency. Over HTTP, a receiver with a backlog gets its next messages with a "
+            "delete; that request counts as both.");
         arguments.about(
             "Multiple endpoints must belong to one cluster. Senders and receivers are spread "
             "across them, and fail over to the next endpoint when theirs is down, unresponsive, or "
