@@ -11,6 +11,7 @@ hardened_link := -pie -Wl,-z,relro,-z,now
 hardened      := -fPIE -fstack-protector-strong -fstack-clash-protection \
                  $(if $(filter x86_64%,$(machine)),-fcf-protection) $(if $(filter aarch64%,$(machine)),-mbranch-protection=standard)
 flags.release := -O2 -g1 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 $(hardened)
+flags.optimized = $(flags.release)
 flags.debug   := -O0 -g $(hardened)
 flags.quick   := -O0
 flags.asan    := -O1 -g1 -Wno-maybe-uninitialized -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -29,7 +30,7 @@ CXXFLAGS += -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconvers
             $(if $(is_clang),$(flags.clang),$(flags.gcc)) $(flags.$(FLAVOUR))
 CPPFLAGS += -Isrc -I. -MMD -MP
 # Code that never runs is left out, and mold puts code that rarely runs elsewhere, as GNU ld always does.
-LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release debug,$(FLAVOUR)),$(hardened_link))
+LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release optimized debug,$(FLAVOUR)),$(hardened_link))
 link      = $(CXX) $(CXXFLAGS) $(if $(has_mold),-fuse-ld=mold -z keep-text-section-prefix) $(LDFLAGS)
 
 # `make V=1` shows whole commands.
@@ -79,6 +80,7 @@ help:
 	  'make parts      small programs that time one part: state, log, listener' \
 	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
 	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
+	  'make package OPTIMIZE=1   the same with link-time and profile-guided optimization; takes twice as long' \
 	  'make test-package   unpack those files and run them' \
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
@@ -91,6 +93,7 @@ help:
 	  'make only FILES=tests/cli/expect.cpp   only these test files; FLAVOUR=quick compiles fastest' \
 	  'make clean      remove build/'
 
+include third_party/package/optimize.mk
 $(BUILD)/cmq:      $(CMD) $(SRC)
 # Of an inline function the linker takes the first copy, and those in tests are less optimised.
 $(BUILD)/cmq_test: $(SRC) $(computing) $(cases)
@@ -149,8 +152,10 @@ $(BUILD)/commit-$(commit):
 test: deps
 package: package-deps
 demo demo-cluster: build-deps
-test demo demo-cluster chaos package:
+test demo demo-cluster chaos:
 	@$(MAKE) --no-print-directory run-$@
+package:
+	@$(MAKE) --no-print-directory run-$(if $(filter-out 0,$(OPTIMIZE)),optimized-)$@
 run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous
 	+@CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous $(PYTHON) tests/run.py $< $(SUITE)
 .PHONY: test-console test-console-short run-test-console run-test-console-short

@@ -30,7 +30,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: make package
+      - run: make package OPTIMIZE=1
       - name: Check that the tag names this version
         run: test "$(build/package/usr/bin/cmq version | sed -n 1p)" = "cmq ${GITHUB_REF_NAME#v}"
       - run: make test-package
