@@ -123,8 +123,9 @@ std::uint64_t ready_in(Fleet& fleet, const char* queue) {
 }
 
 /// The log's open segment and its pool, whose sizes depend on the traffic alone.
-bool is_for_new_entries(const std::filesystem::path& path) {
-    return path.extension() == ".seg-wal" || path.parent_path().filename() == "pool";
+bool is_for_new_entries(support::Disk& disk, std::filesystem::path path) {
+    if (path.extension() != ".seg-wal") return path.parent_path().filename() == "pool";
+    return !disk.exists(path.replace_extension(".kept")).value();
 }
 
 void await_split(Fleet& fleet) {
@@ -352,7 +353,7 @@ TEST_SUITE("simulation") {
             CAPTURE(node);
             std::uint64_t used = 0, for_new_entries = 0;
             for (const auto& path : fleet.disk(node).paths())
-                (is_for_new_entries(path) ? for_new_entries : used) +=
+                (is_for_new_entries(fleet.disk(node), path) ? for_new_entries : used) +=
                     fleet.disk(node).size_of(path);
             // A few files, each of which may have grown to hold an answer with bodies.
             CHECK(for_new_entries < 5 * engine::bodies_bytes_max);
