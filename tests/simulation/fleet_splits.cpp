@@ -348,7 +348,7 @@ TEST_SUITE("simulation") {
         send_bulk(fleet, {"leaves", "stays"}, 2 * live_bytes);
         REQUIRE(fleet.plan(departure_of({"leaves"})));
         await_split(fleet);
-        fleet.live(1min);  // Nothing is sent meanwhile.
+        fleet.live(2min);  // Nothing is sent. The pool keeps extra files for a minute.
         for (std::size_t node = 1; node <= fleet.count(); ++node) {
             CAPTURE(node);
             std::uint64_t used = 0, for_new_entries = 0;
@@ -356,7 +356,7 @@ TEST_SUITE("simulation") {
                 (is_for_new_entries(fleet.disk(node), path) ? for_new_entries : used) +=
                     fleet.disk(node).size_of(path);
             // A few files, each of which may have grown to hold an answer with bodies.
-            CHECK(for_new_entries < 5 * engine::bodies_bytes_max);
+            CHECK(for_new_entries < 3 * engine::bodies_bytes_max);
             CHECK(used > live_bytes);
             CHECK(used <= live_bytes * 13 / 10);
         }
