@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 
 #include "base/hash.h"
 #include "base/result.h"
@@ -29,6 +30,14 @@ std::string finished_mac(EVP_MAC_CTX* context) {
     CMQ_CHECK(EVP_MAC_final(context, digest.data(), &size, digest.size()) == 1);
     return {reinterpret_cast<const char*>(digest.data()), size};
 }
+
+std::atomic<std::uint64_t> hmac_keys_made = 0;
+
+struct DerivedKey {
+    std::uint64_t from = 0;  // the number of an HmacKey; they begin at 1
+    std::vector<std::string> scope;
+    std::shared_ptr<const HmacKey> key;
+};
 
 using Sorted = std::vector<const Parameters::value_type*>;
 
@@ -108,7 +117,7 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) {
 
 void HmacKey::Free::operator()(EVP_MAC_CTX* context) const { EVP_MAC_CTX_free(context); }
 
-HmacKey::HmacKey(std::string_view secret_key, Digest digest) {
+HmacKey::HmacKey(std::string_view secret_key, Digest digest) : number_(++hmac_keys_made) {
     EVP_MAC* hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
     CMQ_CHECK(hmac != nullptr);
     keyed_.reset(EVP_MAC_CTX_new(hmac));
@@ -148,10 +157,8 @@ std::string HmacKey::sign(std::initializer_list<std::string_view> head,
 std::shared_ptr<const HmacKey> HmacKey::derived(
     std::initializer_list<std::string_view> scope) const {
     CMQ_CHECK(scope.size() > 0);
-    {
-        const std::scoped_lock lock(latest_mutex_);
-        if (std::ranges::equal(scope, latest_scope_)) return latest_derived_;
-    }
+    thread_local DerivedKey latest;
+    if (latest.from == number_ && std::ranges::equal(scope, latest.scope)) return latest.key;
     std::shared_ptr<const HmacKey> key;
     for (const auto part : scope)
         key = std::make_shared<const HmacKey>((key ? *key : *this).mac({part}), Digest::sha256);
@@ -159,10 +166,7 @@ std::shared_ptr<const HmacKey> HmacKey::derived(
     constexpr std::size_t kept_part_bytes_max = 64;
     if (std::ranges::any_of(scope, [](auto part) { return part.size() > kept_part_bytes_max; }))
         return key;
-    std::vector<std::string> parts(scope.begin(), scope.end());
-    const std::scoped_lock lock(latest_mutex_);
-    latest_scope_ = std::move(parts);
-    latest_derived_ = key;
+    latest = {number_, std::vector<std::string>(scope.begin(), scope.end()), key};
     return key;
 }
 

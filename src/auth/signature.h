@@ -15,10 +15,10 @@
 
 #include <openssl/types.h>
 
+#include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -46,7 +46,7 @@ public:
     std::string sign(std::initializer_list<std::string_view> head, const QueryToSign& query) const;
 
     /// Returns the signing key of TC3 and of Signature Version 4: the HMAC of each part of `scope`
-    /// is the key, with SHA-256, for the next. Remembers the latest, as a scope lasts for a day.
+    /// is the key, with SHA-256, for the next. Each thread remembers its latest one.
     std::shared_ptr<const HmacKey> derived(std::initializer_list<std::string_view> scope) const;
 
 private:
@@ -56,10 +56,8 @@ private:
     using Context = std::unique_ptr<EVP_MAC_CTX, Free>;
     Context begin(std::initializer_list<std::string_view> pieces) const;
 
-    Context keyed_;  // only ever duplicated
-    mutable std::mutex latest_mutex_;
-    mutable std::vector<std::string> latest_scope_;
-    mutable std::shared_ptr<const HmacKey> latest_derived_;
+    Context keyed_;         // only ever duplicated
+    std::uint64_t number_;  // unique in the process, unlike the address
 };
 
 using Parameters = std::vector<std::pair<std::string, std::string>>;  // decoded; names untrimmed

@@ -102,6 +102,14 @@ TEST_SUITE("unit/auth") {
         CHECK(key.derived({"ab", "c"}) == latest);
         CHECK(key.derived({"ab"})->sign({"text"}) != latest->sign({"text"}));
     }
+
+    SCENARIO("a key that takes the place of another does not get its derived key") {
+        for (const auto* secret : {"old", "new"}) {
+            const HmacKey key(secret, Digest::sha256);
+            CHECK(key.derived({"day"})->sign({"text"}) ==
+                  sign(key.mac({"day"}), Digest::sha256, "text"));
+        }
+    }
 }
 
 }  // namespace cmq::auth
