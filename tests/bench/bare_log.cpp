@@ -107,10 +107,12 @@ private:
 class LogFile {
 public:
     explicit LogFile(const std::string& path) {
-        constexpr int flags = O_WRONLY | O_CREAT | O_TRUNC | O_DSYNC;
+        constexpr int flags = O_WRONLY | O_CREAT | O_DSYNC;
         file_ = open(path.c_str(), flags | O_DIRECT, 0600);
         if (file_ < 0 && errno == EINVAL) file_ = open(path.c_str(), flags, 0600);
         if (file_ < 0) die_of_errno(path);
+        // A disk stalls for a while after a large write, so the file of an earlier run is reused.
+        if (lseek(file_, 0, SEEK_END) == static_cast<off_t>(file_bytes)) return;
         Group filler;
         filler.append(std::string(read_bytes, 'x'));
         while (offset_ < file_bytes) write(filler);

@@ -195,7 +195,7 @@ start_system() {
     case $system in
         RabbitMQ) start_rabbitmq ;;
         NATS) start_nats ;;
-        limit) mkdir "$folder/0"; return ;;
+        limit) mkdir "$folder/0" ;;
         *) start_cmq ;;
     esac
     local senders=8 receivers=8 requests=16 messages=16 name='warm-up'
