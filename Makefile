@@ -80,7 +80,7 @@ help:
 	  'make parts      small programs that time one part: state, log, listener' \
 	  'make install    install the binary, manual and completions below PREFIX (/usr/local); uninstall removes them' \
 	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
-	  'make package OPTIMIZE=1   the same with link-time and profile-guided optimization; takes twice as long' \
+	  'make package OPTIMIZE=1   the same with link-time and profile-guided optimization' \
 	  'make test-package   unpack those files and run them' \
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
