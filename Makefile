@@ -41,7 +41,7 @@ sources = $(shell find $(1) -name '*.cpp' 2>/dev/null)
 objects = $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,$(1)))
 joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(BUILD) $(sort $(1))))
 # These are compiled alone: a test of upgrades replaces the first, the static binary the second, and the third has CLI11.
-alone   := src/broker/newest_format.cpp $(http_client) src/cli/parser.cpp
+alone   := src/api/newest_format.cpp $(http_client) src/cli/parser.cpp
 SRC     := $(call joined,$(filter-out $(alone),$(call sources,src))) $(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/console/files.o
 CMD     := $(call joined,$(filter-out cmd/commit.cpp,$(call sources,cmd))) $(patsubst %.cpp,$(BUILD)/%.o,$(wildcard cmd/commit.cpp))
 TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
@@ -282,7 +282,7 @@ analyse: $(libraries).cflags
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
+fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/serve/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp | $(libraries).cflags

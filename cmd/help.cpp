@@ -1,7 +1,7 @@
 // `cmq help`, its topics, and `cmq version`.
 #include <algorithm>
 
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "cli/errors.h"
 #include "cli/help.h"
 #include "cli/print.h"

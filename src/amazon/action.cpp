@@ -7,7 +7,7 @@
 #include "auth/permission.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {

@@ -11,7 +11,7 @@
 #include "amazon/signature.h"
 #include "base/byte_search.h"
 #include "base/text.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 
 namespace cmq::amazon {
 namespace {

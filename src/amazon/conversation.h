@@ -27,7 +27,7 @@
 #include "auth/verify.h"
 #include "broker/command.h"
 #include "broker/reply.h"
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 
 namespace cmq::amazon {
 

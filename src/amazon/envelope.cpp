@@ -6,8 +6,8 @@
 #include "amazon/content.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/confirmation.h"
+#include "api/attributes.h"
+#include "broker/catalog/confirmation.h"
 
 namespace cmq::amazon {
 namespace {

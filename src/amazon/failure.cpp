@@ -1,6 +1,6 @@
 #include "amazon/failure.h"
 
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 
 namespace cmq::amazon {
 namespace {

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "amazon/action.h"
 #include "base/text.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 
 namespace cmq::amazon {
 namespace {

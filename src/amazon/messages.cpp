@@ -6,9 +6,9 @@
 #include "amazon/envelope.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/codec.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 
 namespace cmq::amazon {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "amazon/action.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {

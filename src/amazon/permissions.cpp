@@ -3,7 +3,7 @@
 
 #include "amazon/kept.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {

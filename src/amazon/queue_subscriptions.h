@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "amazon/action.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 

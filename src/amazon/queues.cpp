@@ -6,7 +6,7 @@
 #include "amazon/content.h"
 #include "amazon/kept.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {

@@ -1,7 +1,7 @@
 #include "amazon/redrive_policy.h"
 
-#include "broker/attributes.h"
-#include "broker/retry.h"
+#include "api/attributes.h"
+#include "broker/catalog/retry.h"
 
 namespace cmq::amazon {
 namespace {

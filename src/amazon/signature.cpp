@@ -7,7 +7,7 @@
 #include "amazon/browsers.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 
 namespace cmq::amazon {
 namespace {

@@ -11,9 +11,9 @@
 #include "amazon/web_subscriptions.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/confirmation.h"
-#include "broker/policy.h"
+#include "api/attributes.h"
+#include "broker/catalog/confirmation.h"
+#include "broker/catalog/policy.h"
 
 namespace cmq::amazon {
 namespace {

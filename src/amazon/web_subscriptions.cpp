@@ -11,8 +11,8 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "base/userinfo.h"
-#include "broker/confirmation.h"
-#include "protocol/form.h"
+#include "broker/catalog/confirmation.h"
+#include "wire/form.h"
 
 namespace cmq::amazon {
 namespace {

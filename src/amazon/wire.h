@@ -6,7 +6,7 @@
 
 #include "amazon/conversation.h"
 #include "amazon/failure.h"
-#include "amazon/json_text.h"
+#include "wire/json_text.h"
 
 namespace cmq::amazon {
 

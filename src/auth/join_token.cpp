@@ -1,6 +1,6 @@
 #include "auth/join_token.h"
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/bytes.h"
 #include "base/result.h"
 #include "base/text.h"

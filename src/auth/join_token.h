@@ -23,7 +23,7 @@ inline constexpr std::size_t join_token_text_max = 200;
 struct JoinToken {
     std::string id;  // 16 random bytes
     Stamp expires;
-    std::string fingerprint;  // SHA-256 of the CA's certificate: 64 hex digits (net/tls.h)
+    std::string fingerprint;  // SHA-256 of the CA's certificate: 64 hex digits (net/tls/tls.h)
 };
 
 /// `secret`  the cluster's, from broker::Found.

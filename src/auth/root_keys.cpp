@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "broker/sealed.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/ids.h"
 
 namespace cmq::auth {

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "broker/sealed.h"
-#include "broker/webhook.h"
+#include "api/webhook.h"
 
 namespace cmq::auth {
 namespace {

@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "auth/secret.h"
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/ids.h"
 #include "broker/command.h"
-#include "broker/tenants.h"
+#include "api/tenants.h"
 
 namespace cmq::auth {
 

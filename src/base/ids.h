@@ -17,7 +17,7 @@ struct Id {
 /// Position in a group's replicated log; the first entry has 1.
 using LogIndex = Id<struct LogIndexTag>;
 
-/// A node's number and incarnation (broker/node_id.h); 0: nobody.
+/// A node's number and incarnation (api/node_id.h); 0: nobody.
 using NodeId = Id<struct NodeTag>;
 /// A Raft group on nodes of its own (broker/shards.h); the first has 1. 0: none.
 using ShardId = Id<struct ShardTag>;

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "base/bytes.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::broker {

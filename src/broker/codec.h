@@ -1,5 +1,5 @@
 // broker/codec.h: commands as bytes. Logs keep them for ever, so a layout never changes: a new one
-// has a new version (broker/format_version.h), which is the first byte.
+// has a new version (api/format_version.h), which is the first byte.
 #pragma once
 
 #include <string>

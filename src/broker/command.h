@@ -1,7 +1,7 @@
 // broker/command.h: the commands and queries of the state machine.
 //
 // A command is decoded from a request or from a log entry and points into it: every string_view
-// here lives as long as those bytes do. Values are not yet checked against broker/limits.h; apply
+// here lives as long as those bytes do. Values are not yet checked against api/limits.h; apply
 // does that, so that no listener can forget it. "Ours" marks what the CMQ API does not have.
 #pragma once
 
@@ -15,13 +15,13 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "broker/format_version.h"
-#include "broker/limits.h"
-#include "broker/node_id.h"
+#include "api/format_version.h"
+#include "api/limits.h"
+#include "api/node_id.h"
 #include "broker/rotation.h"
 #include "broker/shards.h"
 #include "broker/tenant_commands.h"
-#include "broker/traits.h"
+#include "api/traits.h"
 
 namespace cmq::broker {
 
@@ -150,9 +150,9 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> max_receives{};      // attempts; then it is a dead letter
     std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
     std::optional<bool> final_4xx{};  // a push that gets such a status is not retried
-    std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // broker/webhook.h
+    std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // api/webhook.h
     // Since version 13, for SNS.
-    std::optional<std::string_view> confirmation{};    // broker/confirmation.h
+    std::optional<std::string_view> confirmation{};    // broker/catalog/confirmation.h
     std::optional<std::string_view> links{};           // amazon::Links
     std::optional<std::string_view> redrive_policy{};  // as the client wrote it
     /// Takes the messages that cannot be delivered to the subscribed queue. It need not exist.
@@ -474,7 +474,7 @@ struct Subscribe {
     SubscriptionChanges attributes{};
     Retry retry = Retry::exponential_decay;
     Content content = Content::json;
-    std::string_view policy{};    // broker/policy.h; empty: none. Since version 9
+    std::string_view policy{};    // broker/catalog/policy.h; empty: none. Since version 9
     bool policy_of_body = false;  // it looks at the body, not at the attributes
 
     Traits traits() const {
@@ -625,7 +625,7 @@ struct DropNode {
                       Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
-/// Puts version `to` in force from the next command on (broker/format_version.h). Refused when the
+/// Puts version `to` in force from the next command on (api/format_version.h). Refused when the
 /// directory has a node that is not in `heard`, the nodes known to support it.
 struct RaiseFormat {
     FormatVersion to;

@@ -2,7 +2,7 @@
 //
 // It takes time in proportion to the number of queues, topics, subscriptions, schedules and keys;
 // it reads no message. Nodes of different releases compare it, so what it covers may change only
-// with the format in force (broker/format_version.h).
+// with the format in force (api/format_version.h).
 #pragma once
 
 #include <cstdint>

@@ -4,8 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "broker/format_version.h"
-#include "broker/limits.h"
+#include "api/format_version.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::broker {
 namespace {

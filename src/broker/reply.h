@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "broker/command.h"
 #include "broker/track.h"
 
 namespace cmq::broker {
 
-/// Why a command changed nothing. Each enumerator is one wire error; protocol/error_codes.h has the
+/// Why a command changed nothing. Each enumerator is one wire error; wire/error_codes.h has the
 /// numbers and texts.
 enum class Reason : std::uint8_t {
     queue_name_format,  // field: queueName
@@ -214,7 +214,7 @@ struct SubscriptionAttributes {
     std::int64_t max_receives = 0;  // 0: there is no dead-letter queue
     std::string dead_letters{};
     bool final_4xx = false;
-    std::string headers{}, basic_auth{}, content_type{};  // broker/webhook.h
+    std::string headers{}, basic_auth{}, content_type{};  // api/webhook.h
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
     bool sns_rules = false;
     std::string kept{};

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "broker/node_id.h"
-#include "broker/traits.h"
+#include "api/node_id.h"
+#include "api/traits.h"
 
 namespace cmq::broker {
 

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "broker/cluster.h"
-#include "broker/node_id.h"
+#include "api/cluster.h"
+#include "api/node_id.h"
 #include "broker/rotation.h"
 #include "broker/tenant_commands.h"
-#include "broker/traits.h"
+#include "api/traits.h"
 
 namespace cmq::broker {
 

@@ -83,7 +83,7 @@ public:
 
 /// Checks that the state in `rows` has version `newest` or an older one. Call it before any other
 /// row is read.
-/// errors  exists: the version is newer (broker/format_version.h); corrupt.
+/// errors  exists: the version is newer (api/format_version.h); corrupt.
 Status check_format(Rows& rows, FormatVersion newest);
 
 class ShardView;  // broker/shards/shard_view.h

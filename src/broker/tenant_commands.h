@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "broker/limits.h"
-#include "broker/tenants.h"
-#include "broker/traits.h"
+#include "api/limits.h"
+#include "api/tenants.h"
+#include "api/traits.h"
 
 namespace cmq::broker {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 

@@ -21,7 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 
 namespace cmq::broker {
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cli/form.h"
 #include "cli/text.h"
 #include "config/values.h"

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "cli/arguments.h"
 #include "cli/print.h"
 #include "client/client.h"

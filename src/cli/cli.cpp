@@ -13,7 +13,7 @@
 #include "cli/arguments.h"
 #include "cli/errors.h"
 #include "cli/help.h"
-#include "cli/restart_advice.h"
+#include "launch/restart_advice.h"
 #include "cli/screen.h"
 #include "cli/text.h"
 

@@ -1,4 +1,4 @@
-// cli/description.h: reads a file for `cmq apply`; cmd/apply.h shows one.
+// cli/description.h: reads a file for `cmq apply`; cmd/resources/apply.h shows one.
 #pragma once
 
 #include <chrono>
@@ -50,7 +50,7 @@ struct ScheduleWish {
     void describe(Arguments& arguments);
 };
 
-/// Must outlive the steps that cmd/apply.cpp makes of it.
+/// Must outlive the steps that cmd/resources/apply.cpp makes of it.
 struct Description {
     std::string file;
     std::deque<QueueWish> queues{};

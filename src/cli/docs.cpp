@@ -5,7 +5,7 @@
 
 #include "cli/errors.h"
 #include "cli/help.h"
-#include "config/server.h"
+#include "node/config/server.h"
 
 namespace cmq::cmd {
 namespace {

@@ -1,6 +1,6 @@
 #include "cli/errors.h"
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {

@@ -6,7 +6,7 @@
 #include <numeric>
 
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cli/text.h"
 #include "config/values.h"
 

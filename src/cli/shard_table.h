@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/shards/scale_rows.h"
+#include "api/scale_rows.h"
 #include "cli/print.h"
 #include "client/messages.h"
 

@@ -1,6 +1,6 @@
 #include "cli/webhook.h"
 
-#include "broker/webhook.h"
+#include "api/webhook.h"
 
 namespace cmq::cmd {
 namespace {

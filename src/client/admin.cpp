@@ -1,6 +1,6 @@
 #include "client/admin.h"
 
-#include "broker/shards/scale_rows.h"
+#include "api/scale_rows.h"
 #include "client/answer.h"
 #include "client/calls.h"
 #include "client/session.h"

@@ -12,9 +12,9 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/shards/scale_rows.h"
-#include "protocol/json_input.h"
+#include "api/attributes.h"
+#include "api/scale_rows.h"
+#include "wire/json_input.h"
 
 namespace cmq::client {
 namespace {

@@ -1,7 +1,7 @@
-// client/attributes.h: changes of attributes (broker/attributes.h) as parameters of the API.
+// client/attributes.h: changes of attributes (api/attributes.h) as parameters of the API.
 #pragma once
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "client/calls.h"
 
 namespace cmq::client {

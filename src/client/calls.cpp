@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "broker/limits.h"
-#include "protocol/form_content.h"
+#include "api/limits.h"
+#include "wire/form_content.h"
 
 namespace cmq::client {
 namespace {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/result.h"
 #include "client/messages.h"
 

@@ -1,6 +1,6 @@
 #include "client/client.h"
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/session.h"

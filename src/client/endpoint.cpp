@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "base/userinfo.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 #include "protocol/tcp.h"
 
 namespace cmq::client {

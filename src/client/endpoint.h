@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "client/options.h"

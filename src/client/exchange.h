@@ -7,7 +7,7 @@
 #include <mutex>
 #include <optional>
 
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 namespace cmq::client {
 

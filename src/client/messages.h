@@ -10,7 +10,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "broker/reply.h"
 
 namespace cmq::client {

@@ -9,7 +9,7 @@
 
 #include "client/connection.h"
 #include "client/exchange.h"
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 #include "net/loops.h"
 
 namespace cmq::client {

@@ -3,8 +3,8 @@
 #include "base/text.h"
 #include "client/answer.h"
 #include "client/connection.h"
-#include "protocol/error_codes.h"
-#include "protocol/form.h"
+#include "wire/error_codes.h"
+#include "wire/form.h"
 #include "protocol/tcp.h"
 
 namespace cmq::client {

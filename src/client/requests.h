@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "client/endpoint.h"
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 namespace cmq::client {
 

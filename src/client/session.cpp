@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "client/answer.h"
 #include "client/connection.h"
 #include "client/requests.h"

@@ -2,8 +2,8 @@
 
 #include <array>
 
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/calls.h"

@@ -26,7 +26,7 @@ struct SubscribeOptions {
     broker::SubscriptionChanges attributes{};
     std::string retry{};    // "decay", "backoff"
     std::string content{};  // "json", "body", "envelope"
-    std::string policy{};   // broker/policy.h; "{}": none
+    std::string policy{};   // broker/catalog/policy.h; "{}": none
     std::string scope{};    // of the policy: "attributes", "body"
     friend bool operator==(const SubscribeOptions&, const SubscribeOptions&) = default;
 };

@@ -4,8 +4,8 @@
 #include <atomic>
 #include <utility>
 
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "cli/errors.h"
 #include "flow/delivery.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cli/errors.h"
 #include "client/answer.h"
 

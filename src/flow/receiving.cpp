@@ -5,7 +5,7 @@
 #include <memory>
 #include <tuple>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "client/answer.h"

@@ -7,8 +7,8 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/limits.h"
-#include "broker/trace_context.h"
+#include "api/limits.h"
+#include "api/trace_context.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "flow/observing.h"

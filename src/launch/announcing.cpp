@@ -10,7 +10,7 @@
 #include <ostream>
 
 #include "base/text.h"
-#include "cli/restart_advice.h"
+#include "launch/restart_advice.h"
 #include "cli/text.h"
 #include "cluster/join/identity.h"
 #include "config/contexts.h"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "client/answer.h"
 #include "client/client.h"
 #include "client/session.h"

@@ -13,7 +13,7 @@
 
 #include "load/course.h"
 #include "load/wire.h"
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 namespace cmq::load {
 

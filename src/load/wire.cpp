@@ -7,19 +7,19 @@
 #include <array>
 #include <cstring>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/byte_search.h"
 #include "base/hash.h"
 #include "base/result.h"
 #include "base/text.h"
 #include "client/answer.h"
-#include "protocol/error_codes.h"
-#include "protocol/form.h"
+#include "wire/error_codes.h"
+#include "wire/form.h"
 #include "protocol/tcp.h"
 
 namespace cmq::load {
 
-/// An answer that RapidJSON decodes in place, with strings in runs (see protocol/json_input.h).
+/// An answer that RapidJSON decodes in place, with strings in runs (see wire/json_input.h).
 struct LoadAnswerStream : rapidjson::InsituStringStream {
     explicit LoadAnswerStream(std::string& text)
         : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "client/endpoint.h"
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 namespace cmq::load {
 

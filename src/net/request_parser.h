@@ -1,4 +1,4 @@
-// net/request_parser.h: turns the bytes of a client into requests: HTTP (net/http_parser.h), or
+// net/request_parser.h: turns the bytes of a client into requests: HTTP (net/serve/http_parser.h), or
 // packets of CMQ's TCP protocol. Pure.
 #pragma once
 

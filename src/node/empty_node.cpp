@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "cluster/join/identity.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "node/disk_limits.h"
 #include "node/identity/joined.h"
 #include "node/identity/secrets_file.h"

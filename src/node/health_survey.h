@@ -10,7 +10,7 @@
 
 #include <string_view>
 
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "cluster/rpc/links.h"
 #include "engine/engine.h"
 

@@ -1,7 +1,7 @@
 #include "node/listener_certificate.h"
 
 #include "base/text.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "node/identity/setup.h"
 
 namespace cmq::node {

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "engine/engine.h"
 #include "metrics/registry.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "node/namespace_metrics.h"
 
 namespace cmq::node {

@@ -5,7 +5,7 @@
 #include <mutex>
 #include <vector>
 
-#include "broker/tenants.h"
+#include "api/tenants.h"
 #include "cluster/route/rate_limit.h"
 #include "metrics/registry.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "broker/node_id.h"
+#include "api/node_id.h"
 #include "net/addresses.h"
 #include "node/place.h"
 #include "raft/wire.h"

@@ -22,7 +22,7 @@
 #include "node/offline.h"
 #include "node/place.h"
 #include "node/shards/renewal.h"
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 #include "protocol/tcp.h"
 
 namespace cmq::node {

@@ -7,7 +7,7 @@
 #include "cluster/legacy/old_leader.h"
 #include "node/health_survey.h"
 #include "node/node_parts.h"
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 
 namespace cmq::node {
 namespace {

@@ -9,7 +9,7 @@
 #include "engine/members/posts.h"
 #include "engine/repair/sole_voter.h"
 #include "log/directory.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "node/identity/joined.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"

@@ -1,4 +1,4 @@
-// node/options.h: all settings of a node; config/server.h fills them in.
+// node/options.h: all settings of a node; node/config/server.h fills them in.
 #pragma once
 
 #include <chrono>
@@ -12,7 +12,7 @@
 #include "auth/verify.h"
 #include "base/result.h"
 #include "cluster/route/rate_limit.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "raft/options.h"
 
 namespace cmq::node {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::node {
 namespace {

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "net/frames.h"
+#include "net/frames/frames.h"
 
 namespace cmq::node {
 

@@ -9,7 +9,7 @@
 
 #include "engine/engine.h"
 #include "metrics/registry.h"
-#include "net/http_pool.h"
+#include "net/call/http_pool.h"
 #include "net/loops.h"
 #include "node/options.h"
 #include "push/push.h"

@@ -13,7 +13,7 @@
 #include "auth/root_keys.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "broker/rotation.h"
 #include "cluster/join/identity.h"
 #include "node/identity/node_certificate.h"

@@ -18,7 +18,7 @@
 #include "base/clock.h"
 #include "cluster/join/bootstrap.h"
 #include "cluster/join/join.h"
-#include "net/frames.h"
+#include "net/frames/frames.h"
 #include "net/loops.h"
 
 namespace cmq::node {

@@ -1,9 +1,9 @@
-// protocol/attributes.h: the attributes of a table (broker/attributes.h) in requests and answers of
+// protocol/attributes.h: the attributes of a table (api/attributes.h) in requests and answers of
 // the CMQ API. Each action handles its numbers itself.
 #pragma once
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "protocol/decoding.h"
 #include "protocol/json.h"
 

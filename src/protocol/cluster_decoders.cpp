@@ -4,10 +4,10 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "broker/shards/owners.h"
-#include "broker/shards/scale_rows.h"
+#include "api/scale_rows.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {

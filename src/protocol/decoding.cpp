@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "protocol/form_content.h"
+#include "api/attributes.h"
+#include "wire/form_content.h"
 
 namespace cmq::protocol {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "protocol/action_table.h"
 
 namespace cmq::protocol {
@@ -31,7 +31,7 @@ Decoded<std::string_view> subscription_name(const Fields& fields);
 Decoded<bool> may_create(const Fields& fields, std::string_view name);
 
 /// Whether the request has `anyRange`, which is ours: it replaces the limits of the contract by
-/// those of the broker (broker/limits.h). errors  10360.
+/// those of the broker (api/limits.h). errors  10360.
 Decoded<bool> has_any_range(const Fields& fields);
 
 /// Where messages wait: in queue "orders", or for subscription "news.audit".

@@ -2,11 +2,11 @@
 
 #include <array>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/codec.h"
-#include "broker/webhook.h"
+#include "api/webhook.h"
 #include "protocol/action_table.h"
 #include "protocol/attributes.h"
 

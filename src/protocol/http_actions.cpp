@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "broker/trace_context.h"
+#include "api/attributes.h"
+#include "api/trace_context.h"
 #include "protocol/action_table.h"
 #include "protocol/decoding.h"
-#include "protocol/form_content.h"
+#include "wire/form_content.h"
 #include "protocol/v3.h"
 
 namespace cmq::protocol {

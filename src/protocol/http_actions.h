@@ -15,7 +15,7 @@
 #include "auth/verify.h"
 #include "broker/command.h"
 #include "broker/reply.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 
 namespace cmq::protocol {
 

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "base/text.h"
-#include "broker/routes.h"
+#include "broker/catalog/routes.h"
 #include "protocol/decoding.h"
 #include "schedule/next_run.h"
 

@@ -1,6 +1,6 @@
 // Decodes actions on queues, one function for each.
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "protocol/attributes.h"
 #include "protocol/decoding.h"
 

@@ -4,9 +4,9 @@
 #include <array>
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "protocol/decoding.h"
-#include "protocol/protobuf.h"
+#include "wire/protobuf.h"
 
 namespace cmq::protocol::tcp {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "base/userinfo.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "protocol/attributes.h"
 #include "protocol/decoding.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "protocol/decoding.h"
-#include "protocol/json_input.h"
+#include "wire/json_input.h"
 
 namespace cmq::protocol::v3 {
 namespace {

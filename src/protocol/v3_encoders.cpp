@@ -1,7 +1,7 @@
 // What API 3.0 shows of queues, topics and subscriptions.
 
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "protocol/v3.h"
 
 namespace cmq::protocol::v3::encoders {

@@ -9,7 +9,7 @@
 
 #include "base/result.h"
 #include "broker/reply.h"
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 namespace cmq::push {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/log.h"
-#include "broker/confirmation.h"
-#include "broker/limits.h"
-#include "broker/retry.h"
+#include "broker/catalog/confirmation.h"
+#include "api/limits.h"
+#include "broker/catalog/retry.h"
 #include "push/retrying.h"
 #include "push/sns.h"
 

@@ -5,7 +5,7 @@
 #include <ctime>
 
 #include "base/text.h"
-#include "broker/retry.h"
+#include "broker/catalog/retry.h"
 
 namespace cmq::push {
 namespace {

@@ -1,9 +1,9 @@
 #include "push/webhook.h"
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "broker/webhook.h"
+#include "api/webhook.h"
 
 namespace cmq::push {
 

@@ -6,7 +6,7 @@
 
 #include "amazon/conversation.h"
 #include "cluster/route/keyring.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "server/service.h"
 
 namespace cmq::server {

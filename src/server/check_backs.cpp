@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/bytes.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cluster/rpc/notices.h"
 #include "protocol/tcp.h"
 

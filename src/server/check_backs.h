@@ -21,7 +21,7 @@
 
 #include "base/clock.h"
 #include "cluster/route/router.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "server/service.h"
 
 namespace cmq::server {

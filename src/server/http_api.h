@@ -10,7 +10,7 @@
 
 #include "cluster/legacy/relay.h"
 #include "cluster/route/keyring.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "protocol/tcp.h"
 #include "server/service.h"
 

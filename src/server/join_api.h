@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "cluster/join/join.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 
 namespace cmq::server {
 

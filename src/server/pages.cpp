@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "protocol/form.h"
+#include "wire/form.h"
 #include "server/amazon_api.h"
 #include "server/console.h"
 #include "server/join_api.h"

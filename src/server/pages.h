@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 
 namespace cmq::server {
 

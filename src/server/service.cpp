@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "broker/attributes.h"
-#include "net/http_client.h"
+#include "api/attributes.h"
+#include "net/call/http_client.h"
 #include "server/next_receive.h"
 
 namespace cmq::server {

@@ -18,7 +18,7 @@
 #include "auth/verify.h"
 #include "base/clock.h"
 #include "cluster/route/router.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "protocol/http_actions.h"
 #include "server/api_figures.h"
 #include "server/faults.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cluster/route/keyring.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "server/check_backs.h"
 #include "server/http_api.h"
 #include "server/service.h"

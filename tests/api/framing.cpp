@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "tests/api/framing_cases.h"
 #include "tests/unit/net/raw_client.h"
 

@@ -14,7 +14,7 @@
 
 #include "base/clock.h"
 #include "cluster/rpc/links.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 namespace {
 

@@ -3,7 +3,7 @@
 //
 //     routes [bindings]
 
-#include "broker/routes.h"
+#include "broker/catalog/routes.h"
 
 #include <chrono>
 #include <cstdio>

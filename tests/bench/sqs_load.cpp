@@ -14,7 +14,7 @@
 #include <optional>
 #include <utility>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "tests/bench/load_client.h"

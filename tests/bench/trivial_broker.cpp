@@ -6,7 +6,7 @@
 
 #include <iostream>
 
-#include "net/server.h"
+#include "net/serve/server.h"
 
 namespace {
 

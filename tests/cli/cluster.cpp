@@ -8,7 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
-#include "config/server.h"
+#include "node/config/server.h"
 #include "net/loops.h"
 #include "server/join_api.h"
 #include "tests/support/broker.h"

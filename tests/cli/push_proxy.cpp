@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/raw_server.h"

@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "base/clock.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "client/connection.h"
 #include "net/addresses.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/raw_server.h"

@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "protocol/tcp.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"

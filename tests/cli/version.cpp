@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <regex>
 
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "tests/support/process.h"
 
 using namespace cmq::support;

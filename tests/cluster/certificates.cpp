@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "client/connection.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "tests/chaos/nodes.h"
 
 using namespace cmq::support;

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "tests/chaos/nodes.h"
 
 using namespace cmq;

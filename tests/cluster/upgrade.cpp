@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <thread>
 
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/nodes.h"
 

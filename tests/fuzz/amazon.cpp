@@ -7,7 +7,7 @@
 
 #include "amazon/action.h"
 #include "broker/codec.h"
-#include "broker/policy.h"
+#include "broker/catalog/policy.h"
 
 namespace {
 

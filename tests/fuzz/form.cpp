@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "protocol/form_content.h"
+#include "wire/form_content.h"
 #include "protocol/http_actions.h"
 
 namespace {

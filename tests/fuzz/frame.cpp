@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/rpc/call_frames.h"
-#include "net/frame_reader.h"
+#include "net/frames/frame_reader.h"
 
 namespace {
 

@@ -1,7 +1,7 @@
 // Any bytes, in pieces of any size: the parser never reads beyond them, and where they are cut
 // changes nothing.
 
-#include "net/http_parser.h"
+#include "net/serve/http_parser.h"
 
 #include <algorithm>
 #include <cstdlib>

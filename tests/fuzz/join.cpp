@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cluster/join/join.h"
 
 namespace {

@@ -1,5 +1,5 @@
 // An earlier release, as far as other nodes can tell: it has no topics.
-#include "broker/format_version.h"
+#include "api/format_version.h"
 
 namespace cmq::broker {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "tests/simulation/cluster_node.h"
 #include "tests/simulation/story.h"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "engine/repair/repair.h"
 #include "tests/support/disk.h"
 

@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "engine/members/posts.h"
 #include "tests/simulation/fleet_node.h"
 #include "tests/simulation/story.h"

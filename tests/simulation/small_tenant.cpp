@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::simulation {
 namespace {

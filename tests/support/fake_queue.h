@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "net/server.h"
-#include "protocol/form.h"
+#include "net/serve/server.h"
+#include "wire/form.h"
 
 namespace cmq::support {
 

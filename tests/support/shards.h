@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/node_id.h"
+#include "api/node_id.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/good.h"
 #include "tests/support/process.h"

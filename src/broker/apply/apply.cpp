@@ -6,7 +6,7 @@
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_shards.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/shards/directory_change.h"
-#include "broker/shards/scale_rows.h"
+#include "api/scale_rows.h"
 
 namespace cmq::broker {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "broker/apply/core.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

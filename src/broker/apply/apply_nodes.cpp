@@ -4,7 +4,7 @@
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "broker/apply/quotas.h"
 #include "broker/codec.h"
-#include "broker/limits.h"
-#include "broker/quotas.h"
+#include "api/limits.h"
+#include "api/quotas.h"
 #include "broker/shards/owners.h"
 #include "broker/shards/shard_view.h"
 

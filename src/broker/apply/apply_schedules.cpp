@@ -7,9 +7,9 @@
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
-#include "broker/attributes.h"
-#include "broker/limits.h"
-#include "broker/quotas.h"
+#include "api/attributes.h"
+#include "api/limits.h"
+#include "api/quotas.h"
 
 namespace cmq::broker {
 namespace {

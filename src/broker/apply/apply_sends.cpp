@@ -13,12 +13,12 @@
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
-#include "broker/confirmation.h"
-#include "broker/limits.h"
-#include "broker/policy.h"
-#include "broker/quotas.h"
-#include "broker/routes.h"
-#include "broker/trace_context.h"
+#include "broker/catalog/confirmation.h"
+#include "api/limits.h"
+#include "broker/catalog/policy.h"
+#include "api/quotas.h"
+#include "broker/catalog/routes.h"
+#include "api/trace_context.h"
 
 namespace cmq::broker {
 namespace {

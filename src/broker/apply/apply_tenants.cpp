@@ -6,8 +6,8 @@
 
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/quotas.h"
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "broker/tenants/key_files.h"
 
 namespace cmq::broker {

@@ -7,10 +7,10 @@
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
-#include "broker/confirmation.h"
-#include "broker/limits.h"
+#include "broker/catalog/confirmation.h"
+#include "api/limits.h"
 #include "broker/sealed.h"
-#include "broker/webhook.h"
+#include "api/webhook.h"
 
 namespace cmq::broker {
 namespace {

@@ -8,8 +8,8 @@
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
-#include "broker/limits.h"
-#include "broker/quotas.h"
+#include "api/limits.h"
+#include "api/quotas.h"
 
 namespace cmq::broker {
 namespace {

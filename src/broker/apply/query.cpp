@@ -9,8 +9,8 @@
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
-#include "broker/confirmation.h"
-#include "broker/limits.h"
+#include "broker/catalog/confirmation.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <bit>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

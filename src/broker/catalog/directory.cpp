@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

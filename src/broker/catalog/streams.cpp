@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

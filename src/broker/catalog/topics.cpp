@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/result.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::broker {
 namespace {

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "broker/catalog/backlog.h"
-#include "broker/policy.h"
+#include "broker/catalog/policy.h"
 #include "broker/reply.h"
-#include "broker/routes.h"
+#include "broker/catalog/routes.h"
 #include "broker/rows/flush.h"
 
 namespace cmq::broker {

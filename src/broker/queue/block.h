@@ -104,7 +104,7 @@ public:
     Bits gone = 0;
     std::vector<Extent> extents;  // rising
     Members members;
-    /// Sizes by offset (broker/quotas.h); 0 or missing: not known. Versions 11 to 13 recorded only
+    /// Sizes by offset (api/quotas.h); 0 or missing: not known. Versions 11 to 13 recorded only
     /// the bodies of messages that wait for a subscription.
     std::vector<std::uint32_t> sizes;
 

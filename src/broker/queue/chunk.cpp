@@ -4,7 +4,7 @@
 #include <bit>
 
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 
 namespace cmq::broker {
 namespace {

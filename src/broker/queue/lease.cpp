@@ -5,7 +5,7 @@
 #include <set>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/queue/floors.h"
 
 namespace cmq::broker {

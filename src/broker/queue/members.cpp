@@ -4,7 +4,7 @@
 #include <bit>
 #include <iterator>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/queue/block.h"
 
 namespace cmq::broker {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/queue/chunk.h"
 #include "broker/queue/dedup.h"
 #include "broker/queue/groups.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/queue/groups.h"
 
 namespace cmq::broker {

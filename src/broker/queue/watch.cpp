@@ -4,7 +4,7 @@
 #include <bit>
 
 #include "base/result.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/queue/messages.h"
 
 namespace cmq::broker {

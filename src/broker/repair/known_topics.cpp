@@ -1,6 +1,6 @@
 #include "broker/repair/known_topics.h"
 
-#include "broker/confirmation.h"
+#include "broker/catalog/confirmation.h"
 
 namespace cmq::broker {
 

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 namespace cmq::broker {
 namespace {

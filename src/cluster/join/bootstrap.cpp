@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::cluster {
 namespace {

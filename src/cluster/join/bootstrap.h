@@ -23,7 +23,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "broker/cluster.h"
+#include "api/cluster.h"
 
 namespace cmq::cluster {
 

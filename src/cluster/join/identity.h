@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
-#include "broker/node_id.h"
+#include "api/node_id.h"
 #include "raft/types.h"
 #include "store/files.h"
 

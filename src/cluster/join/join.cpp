@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 namespace cmq::cluster {
 namespace {

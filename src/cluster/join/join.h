@@ -18,7 +18,7 @@
 #include "auth/verify.h"
 #include "base/result.h"
 #include "broker/reply.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 namespace cmq::cluster {
 
@@ -28,7 +28,7 @@ inline constexpr std::size_t join_answer_bytes_max = 4 << 20;
 
 struct JoinRequest {
     std::string token;         // as `cmq cluster token` printed it
-    std::string csr;           // PEM (net/tls.h, make_request)
+    std::string csr;           // PEM (net/tls/tls.h, make_request)
     std::string peer_address;  // host:port of the listener for other nodes
     std::string endpoint;      // URL for clients
     std::string zone;          // may be empty

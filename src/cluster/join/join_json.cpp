@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cluster/join/join.h"
 
 namespace cmq::cluster {

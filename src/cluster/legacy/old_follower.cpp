@@ -1,8 +1,8 @@
 #include "cluster/legacy/old_follower.h"
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "cluster/join/join.h"
-#include "net/frames.h"
+#include "net/frames/frames.h"
 
 namespace cmq::cluster {
 

@@ -7,7 +7,7 @@
 #include <functional>
 
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {

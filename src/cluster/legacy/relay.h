@@ -16,7 +16,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {

@@ -8,7 +8,7 @@
 
 #include "auth/verify.h"
 #include "base/clock.h"
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "broker/command.h"
 #include "broker/track.h"
 #include "engine/core/cluster_request.h"

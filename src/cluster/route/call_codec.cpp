@@ -6,9 +6,9 @@
 #include <type_traits>
 
 #include "base/bytes.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/codec.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::cluster {

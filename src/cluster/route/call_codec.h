@@ -16,7 +16,7 @@
 //     7   the attributes that are new in broker::sqs_format; filter policies
 //     8   the view of a queue counts its undecided transactions
 //     9   the view of a node says whether its digest matches
-//     10  why a dead letter failed; tagged attributes (broker/attribute_table.h). Later attributes
+//     10  why a dead letter failed; tagged attributes (api/attribute_table.h). Later attributes
 //         need no new version: none is set before every node knows its format
 //         the view of a queue counts the messages that wait for a retry
 //     11  which copy of a published message it is; the salt of message ids
@@ -34,7 +34,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker/reply.h"
 #include "cluster/route/call.h"
 

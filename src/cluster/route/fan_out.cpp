@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "broker/permission.h"
 
 namespace cmq::cluster {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/quotas.h"
+#include "api/quotas.h"
 
 namespace cmq::cluster {
 namespace {

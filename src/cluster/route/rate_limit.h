@@ -20,7 +20,7 @@
 
 #include "base/clock.h"
 #include "broker/reply.h"
-#include "broker/tenants.h"
+#include "api/tenants.h"
 #include "cluster/route/call.h"
 
 namespace cmq::cluster {

@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "broker/reply.h"
-#include "broker/traits.h"
+#include "api/traits.h"
 #include "raft/types.h"
 
 namespace cmq::cluster {

@@ -29,7 +29,7 @@
 
 #include "cluster/rpc/calls.h"
 #include "cluster/rpc/served.h"
-#include "net/frames.h"
+#include "net/frames/frames.h"
 #include "net/loops.h"
 #include "raft/types.h"
 

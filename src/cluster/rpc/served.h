@@ -10,7 +10,7 @@
 #include <unordered_map>
 
 #include "base/result.h"
-#include "net/frames.h"
+#include "net/frames/frames.h"
 
 namespace cmq::cluster {
 

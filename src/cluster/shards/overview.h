@@ -2,7 +2,7 @@
 // and from what nodes and leaders report.
 #pragma once
 
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "cluster/shards/steward.h"
 #include "cluster/shards/surroundings.h"
 

@@ -1,6 +1,6 @@
 #include "engine/core/bulk.h"
 
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::engine {
 namespace {

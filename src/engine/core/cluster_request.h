@@ -6,7 +6,7 @@
 #include <variant>
 
 #include "base/ids.h"
-#include "broker/cluster.h"
+#include "api/cluster.h"
 #include "broker/shards.h"
 
 namespace cmq::engine {

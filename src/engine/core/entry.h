@@ -1,6 +1,6 @@
 // engine/core/entry.h: what an entry of the log carries: a stamp, and the commands of one commit.
 //
-//     u8 version in force (broker/format_version.h) | i64 stamp (ms) | { varint length | command
+//     u8 version in force (api/format_version.h) | i64 stamp (ms) | { varint length | command
 //     (broker/codec.h) } ...
 //
 // Every node runs each command through broker::State::apply, with the entry's stamp and index. The
@@ -22,7 +22,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "raft/types.h"
 
 namespace cmq::engine {

@@ -1,5 +1,5 @@
 // engine/core/formats.h: which version of the formats is in force, and which ones the nodes know
-// (broker/format_version.h). Pure.
+// (api/format_version.h). Pure.
 //
 // Each message says which version its sender's program knows. A leader proposes the newest version
 // that all members know, once it has heard all of them since it leads, each within an election

@@ -76,7 +76,7 @@ struct Tidy {
 };
 /// The live messages of some entries. One that lies in several queues counts once.
 struct LiveSize {
-    std::uint64_t bytes = 0;               // as in broker/quotas.h
+    std::uint64_t bytes = 0;               // as in api/quotas.h
     std::uint64_t sized = 0, unsized = 0;  // messages; those of old formats have no size
 };
 /// The answer to FindLiving.

@@ -17,7 +17,7 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "engine/core/fork.h"
 #include "log/format.h"
 #include "raft/types.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "broker/node_id.h"
+#include "api/node_id.h"
 
 namespace cmq::engine {
 namespace {

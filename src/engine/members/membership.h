@@ -58,7 +58,7 @@ inline constexpr std::chrono::minutes unfinished_max{1};
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end. If its
 /// command is killed, the leader removes it after it has been silent for `copier_patience`. A
-/// backup without a leader gives up sooner (cmd/backup.cpp).
+/// backup without a leader gives up sooner (cmd/server/backup.cpp).
 inline constexpr std::string_view copier_endpoint = "backup";
 inline constexpr std::chrono::seconds copier_patience{20};
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::engine {
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "base/result.h"
-#include "broker/format_version.h"
+#include "api/format_version.h"
 #include "log/repair/verify.h"
 #include "store/files.h"
 

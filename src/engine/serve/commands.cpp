@@ -4,7 +4,7 @@
 
 #include "base/result.h"
 #include "broker/codec.h"
-#include "broker/quotas.h"
+#include "api/quotas.h"
 #include "engine/core/entry.h"
 #include "engine/serve/shorten.h"
 

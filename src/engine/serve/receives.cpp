@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "broker/codec.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "engine/serve/shorten.h"
 
 namespace cmq::engine {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::engine {
 namespace {

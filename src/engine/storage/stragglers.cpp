@@ -11,7 +11,7 @@
 #include "broker/codec.h"
 #include "broker/queue/block.h"
 #include "broker/queue/stripes.h"
-#include "broker/quotas.h"
+#include "api/quotas.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {

@@ -12,7 +12,7 @@
 #include <filesystem>
 
 #include "base/result.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 #include "store/files.h"
 
 namespace cmq::node {

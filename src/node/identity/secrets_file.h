@@ -17,7 +17,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
-#include "net/certificates.h"
+#include "net/tls/certificates.h"
 #include "store/files.h"
 
 namespace cmq::node {

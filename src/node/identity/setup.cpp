@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "base/text_input.h"
 #include "net/addresses.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 namespace cmq::node {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "auth/root_keys.h"
 #include "auth/verify.h"
-#include "broker/tenants.h"
+#include "api/tenants.h"
 
 namespace cmq::node {
 

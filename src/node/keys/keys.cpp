@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 
 namespace cmq::node {
 namespace {

@@ -1,5 +1,5 @@
 // JSON is read and written exactly as nlohmann-json does it, and XML is escaped in runs.
-#include "amazon/json_text.h"
+#include "wire/json_text.h"
 
 #include <doctest/doctest.h>
 

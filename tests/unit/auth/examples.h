@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "auth/signature.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 

@@ -1,4 +1,4 @@
-#include "auth/signature.h"
+#include "wire/signature.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // The worked signatures of the wire contract, section 5.
-#include "auth/signature.h"
+#include "wire/signature.h"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "base/text.h"
-#include "broker/attributes.h"
+#include "api/attributes.h"
 
 using namespace cmq;
 using namespace cmq::broker;

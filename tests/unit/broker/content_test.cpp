@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "base/text.h"
-#include "broker/trace_context.h"
+#include "api/trace_context.h"
 #include "news.h"
 
 namespace cmq::broker::test {

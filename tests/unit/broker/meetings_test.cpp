@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "news.h"
 
 namespace cmq::broker::test {

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "broker/routes.h"
+#include "broker/catalog/routes.h"
 #include "news.h"
 
 namespace cmq::broker::test {

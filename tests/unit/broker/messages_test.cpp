@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

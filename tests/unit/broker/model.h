@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/attributes.h"
-#include "broker/limits.h"
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "broker/state.h"
 
 namespace cmq::broker::test {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "broker/attributes.h"
+#include "api/attributes.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

@@ -5,7 +5,7 @@
 #include <set>
 #include <sstream>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/repair/audit.h"
 #include "comparison.h"
 

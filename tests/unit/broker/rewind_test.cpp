@@ -2,7 +2,7 @@
 
 #include <numeric>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

@@ -4,7 +4,7 @@
 #include <deque>
 #include <random>
 
-#include "broker/policy.h"
+#include "broker/catalog/policy.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

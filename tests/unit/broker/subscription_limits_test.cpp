@@ -4,7 +4,7 @@
 #include <map>
 #include <random>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker/repair/audit.h"
 #include "news.h"
 

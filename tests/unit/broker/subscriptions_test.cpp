@@ -1,7 +1,7 @@
 // Subscriptions that change while messages wait for them, and what may wait.
 #include <doctest/doctest.h>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "news.h"
 
 namespace cmq::broker::test {

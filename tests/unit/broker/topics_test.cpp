@@ -1,8 +1,8 @@
 // Topics: who gets what, and what becomes of it where the way is blocked.
 #include <doctest/doctest.h>
 
-#include "broker/limits.h"
-#include "broker/routes.h"
+#include "api/limits.h"
+#include "broker/catalog/routes.h"
 #include "news.h"
 
 namespace cmq::broker::test {

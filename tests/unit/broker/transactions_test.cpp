@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "broker_in_memory.h"
 
 namespace cmq::broker::test {

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "client/client.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
 #include "tests/support/temporary.h"

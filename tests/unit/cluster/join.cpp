@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace cmq::cluster {
 namespace {

@@ -1,4 +1,4 @@
-#include "config/server.h"
+#include "node/config/server.h"
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "engine/serve/shorten.h"
 #include "tests/unit/engine/world.h"
 

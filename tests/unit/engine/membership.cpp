@@ -8,7 +8,7 @@
 #include <map>
 #include <sstream>
 
-#include "broker/node_id.h"
+#include "api/node_id.h"
 
 namespace cmq::engine {
 namespace {

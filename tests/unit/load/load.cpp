@@ -6,7 +6,7 @@
 
 #include "load/costs.h"
 #include "load/wire.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 #include "tests/support/fake_queue.h"
 
 namespace {

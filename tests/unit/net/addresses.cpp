@@ -4,7 +4,7 @@
 
 #include <set>
 
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "tests/support/needs.h"
 
 namespace {

@@ -5,8 +5,8 @@
 #include <cstring>
 #include <random>
 
-#include "net/frame_queue.h"
-#include "net/frame_reader.h"
+#include "net/frames/frame_queue.h"
+#include "net/frames/frame_reader.h"
 
 namespace {
 

@@ -1,6 +1,6 @@
 // Frames between well-behaved nodes.
 
-#include "net/frames.h"
+#include "net/frames/frames.h"
 
 #include <future>
 #include <thread>

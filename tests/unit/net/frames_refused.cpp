@@ -4,7 +4,7 @@
 
 #include <thread>
 
-#include "net/frames.h"
+#include "net/frames/frames.h"
 #include "tests/unit/net/peers.h"
 
 namespace {

@@ -1,4 +1,4 @@
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 
 #include <doctest/doctest.h>
 
@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "tests/support/raw_server.h"
 
 namespace {

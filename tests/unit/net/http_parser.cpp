@@ -1,4 +1,4 @@
-#include "net/http_parser.h"
+#include "net/serve/http_parser.h"
 
 #include <doctest/doctest.h>
 

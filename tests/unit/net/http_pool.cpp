@@ -1,4 +1,4 @@
-#include "net/http_pool.h"
+#include "net/call/http_pool.h"
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 
 #include <future>
 
-#include "net/http_client.h"
+#include "net/call/http_client.h"
 #include "tests/support/raw_server.h"
 
 namespace {

@@ -1,4 +1,4 @@
-#include "net/server.h"
+#include "net/serve/server.h"
 
 #include <doctest/doctest.h>
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "base/clock.h"
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 namespace {
 

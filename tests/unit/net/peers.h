@@ -16,8 +16,8 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "net/frames.h"
-#include "net/tls.h"
+#include "net/frames/frames.h"
+#include "net/tls/tls.h"
 
 namespace cmq::net {
 

@@ -1,5 +1,5 @@
 // Places for connections, and what those cost that get none.
-#include "net/places.h"
+#include "net/serve/places.h"
 
 #include <doctest/doctest.h>
 

@@ -9,7 +9,7 @@
 #include <mutex>
 #include <utility>
 
-#include "net/server.h"
+#include "net/serve/server.h"
 #include "tests/unit/net/raw_client.h"
 
 namespace cmq::net {

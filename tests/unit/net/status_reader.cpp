@@ -1,4 +1,4 @@
-#include "net/status_reader.h"
+#include "net/call/status_reader.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "net/tls.h"
+#include "net/tls/tls.h"
 
 #include <doctest/doctest.h>
 #include <openssl/err.h>

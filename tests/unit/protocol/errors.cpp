@@ -1,5 +1,5 @@
 // The error table, text by text: applications compare these.
-#include "protocol/error_codes.h"
+#include "wire/error_codes.h"
 
 #include <doctest/doctest.h>
 

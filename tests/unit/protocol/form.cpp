@@ -1,4 +1,4 @@
-#include "protocol/form.h"
+#include "wire/form.h"
 
 #include <doctest/doctest.h>
 

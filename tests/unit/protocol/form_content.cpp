@@ -1,5 +1,5 @@
 // Bodies of any bytes and the trace context, from a request to its command.
-#include "protocol/form_content.h"
+#include "wire/form_content.h"
 
 #include <doctest/doctest.h>
 

@@ -5,7 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "protocol/json_input.h"
+#include "wire/json_input.h"
 
 TEST_SUITE("unit/protocol") {
     SCENARIO("whatever character a text has, and wherever, it is read as it was written") {

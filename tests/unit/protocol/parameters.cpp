@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "base/text.h"
-#include "protocol/form.h"
+#include "wire/form.h"
 #include "tests/unit/protocol/api.h"
 
 namespace cmq::protocol {

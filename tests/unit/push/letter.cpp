@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "base/text.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 
 namespace {
 

@@ -2,9 +2,9 @@
 
 #include <doctest/doctest.h>
 
-#include "auth/signature.h"
-#include "broker/limits.h"
-#include "broker/webhook.h"
+#include "wire/signature.h"
+#include "api/limits.h"
+#include "api/webhook.h"
 
 using namespace cmq;
 

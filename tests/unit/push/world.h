@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "broker/codec.h"
-#include "broker/limits.h"
+#include "api/limits.h"
 #include "push/push.h"
 #include "tests/unit/broker/broker_in_memory.h"
 

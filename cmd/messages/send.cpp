@@ -1,0 +1,573 @@
+// `cmq send` puts messages into a queue.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <nlohmann/json.hpp>
+
+#include "base/text.h"
+#include "base/text_input.h"
+#include "api/limits.h"
+#include "api/trace_context.h"
+#include "cli/errors.h"
+#include "cli/input.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cli/text.h"
+#include "cmd/commands.h"
+#include "flow/outgoing.h"
+
+namespace cmq::cmd {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr auto body_bytes_max = static_cast<std::size_t>(broker::max_message_bytes.most);
+
+/// Also reads a named pipe: opening it does not wait for a writer, reading does.
+Result<std::string> read_file(const fs::path& file, Deadline deadline) {
+    const int descriptor = ::open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (descriptor < 0)
+        return fail(errno == ENOENT ? Code::invalid : Code::io,
+                    "--file: cannot read " + file.string() + ": " + std::strerror(errno));
+    auto text = read_all(descriptor, body_bytes_max, deadline);
+    ::close(descriptor);
+    if (!text)
+        return fail(text.error().code, "--file " + file.string() + ": " + text.error().message);
+    return text;
+}
+
+Record send_record(const std::string& id) { return {{{{"id", "ID"}, id}}}; }
+
+/// Prints the ids of stored messages as soon as they are known.
+class StoredIds {
+public:
+    StoredIds(std::ostream& out, Form form) : out_(out), form_(std::move(form)) {}
+
+    void print(std::span<const std::string> ids) {
+        for (const auto& id : ids) print(id);
+        out_.flush();
+    }
+
+    /// errors  io: the output did not take them.
+    Status end() {
+        if (form_.format == Format::json)
+            out_ << (count_ == 0 ? "{\"version\":1,\"messages\":[]}\n" : "\n]}\n");
+        if (count_ == 0 || out_.flush()) return {};
+        return fail(Code::io, counted(count_, "message") +
+                                  " stored, but the standard output does not take the ids");
+    }
+
+private:
+    void print(const std::string& id) {
+        switch (form_.format) {
+            case Format::json:
+                out_ << (count_ == 0 ? "{\"version\":1,\"messages\":[\n" : ",\n")
+                     << json_line(send_record(id), Standing::in_list);
+                break;
+            case Format::ndjson:
+            case Format::pattern:
+                cmd::print(out_, send_record(id), form_);
+                break;
+            case Format::table:
+            case Format::plain:
+            case Format::raw:
+                out_ << id << '\n';
+                break;
+        }
+        ++count_;
+    }
+
+    std::ostream& out_;
+    const Form form_;
+    std::uint64_t count_ = 0;
+};
+
+/// Returns what a value of `type` must be, if `value` is not that; empty: it fits.
+std::string_view unmet_by(const std::string& type, const std::string& value) {
+    if (type == "String.Array" || type == "Number.Array") {
+        const auto list = nlohmann::json::parse(value, nullptr, false);
+        if (!list.is_array()) return "a JSON list";
+        const auto is_number = [](const nlohmann::json& one) { return one.is_number(); };
+        return type == "String.Array" || std::ranges::all_of(list, is_number)
+                   ? ""
+                   : "a JSON list of numbers";
+    }
+    if (type.starts_with("Number")) return parse_decimal(value) ? "" : "a number";
+    if (type.starts_with("Binary")) return base64_decode(value) ? "" : "in base64";
+    return {};
+}
+
+/// Turns NAME:TYPE into the attribute NAME and the note with its type.
+Status split_types(client::MessageAttributes& attributes) {
+    client::MessageAttributes notes;
+    for (auto& [name, value] : attributes) {
+        const auto colon = name.find(':');
+        if (colon == name.npos) continue;
+        const auto option = "--attribute " + printable(name);
+        const auto type = name.substr(colon + 1);
+        const auto base = type.substr(0, type.find('.'));
+        if ((base != "String" && base != "Number" && base != "Binary") || type.ends_with('.'))
+            return fail(
+                Code::invalid,
+                option + ": the type must be String, Number, Binary, String.Array or Number.Array");
+        if (const auto wanted = unmet_by(type, value); !wanted.empty())
+            return fail(Code::invalid, option + ": the value must be " + std::string(wanted));
+        name.resize(colon);
+        if (type != "String") notes.emplace_back(std::string(broker::type_note) + name, type);
+    }
+    attributes.insert(attributes.end(), notes.begin(), notes.end());
+    return {};
+}
+
+/// The common part of `send` and `publish`: reads messages from arguments, files and the input.
+struct Putting : Command {
+    Putting(std::string path_, std::string summary_, std::string object)
+        : Command(std::move(path_), std::move(summary_)), object_(std::move(object)) {}
+    std::string target;  // a queue or topic
+    std::optional<std::string> body;
+    std::optional<fs::path> file;
+    client::SendOptions common;  // of all; a line of --ndjson may have its own
+    bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
+    bool is_exact = false;
+
+    virtual Outbox::Target to() const = 0;
+    /// errors  not_found: there is no such target.
+    virtual Status find(client::Client& client) const = 0;
+    /// The pace for a stream of messages.
+    virtual Outbox::Pace pace(Context&, client::Client&) const { return Outbox::Pace::ahead; }
+
+    void describe_input(Arguments& arguments) {
+        arguments.about(
+            "A message is on the broker's disk before its id is printed. If some of several "
+            "messages fail, the rest are sent, the failures are listed, and the exit status is "
+            "10.");
+        arguments.about(
+            "Standard input is read as text: a byte order mark is dropped, UTF-16 is converted to "
+            "UTF-8, lines may end with CRLF, and blank lines are skipped. Invalid UTF-8 is "
+            "rejected. --exact and --file send arbitrary bytes unchanged. A line may be up to 8 "
+            "MiB long; with --ndjson, it may have up to 1000 values and 8 levels of nesting.");
+        arguments.optional("body", body,
+                           "message body; if omitted or -, it is read from standard input");
+        arguments.flag("--lines", has_lines, "send each line of standard input as a message");
+        arguments.flag("--null", has_nuls, "like --lines, but messages end with NUL");
+        arguments.option("--file", file, "send the contents of this file as one message")
+            .offers(Offer::file);
+        arguments.flag("--ndjson", has_objects, "read one JSON object per line: " + object_);
+        arguments.option(
+            "--dedup-id", common.dedup_id,
+            "deduplication id; another message with the same id is not stored within 5 minutes");
+        arguments.option("--group", common.group,
+                         "message group; a FIFO queue delivers each group in order, a fair queue "
+                         "serves the groups evenly");
+        arguments.option("--priority", common.priority,
+                         "message priority; a queue with priorities delivers the highest first",
+                         count_within(broker::priority_range));
+        arguments.option("--attribute", common.attributes,
+                         "message attribute; repeat for up to 10; names consist of letters, "
+                         "digits, '-', '_' and '.'; NAME:TYPE=VALUE gives it a type of SQS and "
+                         "SNS, as in price:Number=12");
+        arguments.flag("--exact", is_exact,
+                       "send standard input byte for byte; by default it is read as text, and a "
+                       "trailing newline is dropped");
+        arguments.flag("--base64", is_base64,
+                       "encode the body as base64, so that it can contain any bytes; receive it "
+                       "with --base64");
+        arguments.output({Format::plain, Format::json, Format::ndjson}, keys_of(send_record({})));
+        arguments.connects();
+    }
+
+    Status run(Context& context) override {
+        CMQ_TRY(check(context));
+        add_trace();
+        CMQ_TRY(split_types(common.attributes));
+        auto form = CMQ_TRY(context.form());
+        StoredIds ids(context.out, std::move(form));
+        const auto sent = CMQ_TRY(put(context, context.progress_beside_results(),
+                                      [&ids](auto, auto stored) { ids.print(stored); }));
+        CMQ_TRY(ids.end());
+        return sent.finished;
+    }
+
+protected:
+    struct Sent {
+        std::uint64_t count = 0;
+        Status finished;
+    };
+
+    /// errors  those before the first message is read.
+    Result<Sent> put(Context& context, Progress::Where where, Outbox::Stored stored) {
+        const bool is_stream = has_lines || has_nuls || has_objects;
+        auto broker = CMQ_TRY(context.client_options());
+        if (is_stream) broker.patience = stream_patience;
+        deadline_ = broker.deadline;
+        auto client = CMQ_TRY(client::Client::open(std::move(broker)));
+        auto destination = to();
+        if (is_stream) destination.input = name_of_input(context.in);
+        Outbox outbox(client, std::move(destination), pace(context, client), context.err,
+                      std::move(stored));
+        if (!file && body.value_or("-") == "-") say_reading(context);
+        auto finished =
+            is_stream ? put_stream(context, client, where, outbox) : put_single(context, outbox);
+        return Sent{outbox.sent(), std::move(finished)};
+    }
+
+private:
+    const std::string object_;  // of --ndjson
+    Deadline deadline_;
+
+    /// Without BODY the input must not be a terminal: a person has probably forgotten it.
+    Status check(const Context& context) const {
+        const int sources = int{body.has_value()} + int{file.has_value()} + int{has_lines} +
+                            int{has_nuls} + int{has_objects};
+        const bool reads_input = has_lines || has_nuls || has_objects;
+        if (reads_input && sources == 2 && (body || file))
+            return fail(Code::invalid, std::string(has_lines  ? "--lines"
+                                                   : has_nuls ? "--null"
+                                                              : "--ndjson") +
+                                           " reads the standard input: cmq " + path + ' ' +
+                                           shell_word(target) + " ... < FILE");
+        if (sources > 1)
+            return fail(
+                Code::invalid,
+                "give only one of BODY, --file, --lines, --null and --ndjson; the last three "
+                "read the standard input");
+        if (sources == 0 && ::isatty(context.in))
+            return fail(Code::invalid, "BODY is missing: a text, or - for the input. See: cmq " +
+                                           path + " --help");
+        if (!common.dedup_id.empty() && reads_input)
+            return fail(Code::invalid,
+                        "--dedup-id is for one message; with --ndjson each line has its own");
+        if (common.in_transaction && common.delay.count() > 0)
+            return fail(Code::invalid, "give --delay or --transaction, not both");
+        if (common.at && (common.in_transaction || common.delay.count() > 0))
+            return fail(Code::invalid, "--at cannot be used with --delay or --transaction");
+        return {};
+    }
+
+    /// Adds the W3C trace context of the program that runs this command.
+    void add_trace() {
+        const char* const parent = std::getenv("TRACEPARENT");
+        if (!parent || !is_trace_parent(parent)) return;
+        const char* const state = std::getenv("TRACESTATE");
+        broker::add_trace_context(common.attributes, std::string(parent),
+                                  broker::truncated_trace_state(state ? state : ""));
+    }
+
+    static void say_reading(const Context& context) {
+        if (::isatty(context.in) && context.reader_of_err() == Reader::terminal)
+            context.err << "cmq: reading from the terminal; Ctrl-D ends the input\n";
+    }
+
+    Result<std::string> read_single(const Context& context) const {
+        if (file) return read_file(*file, deadline_);
+        const bool is_argument = body.value_or("-") != "-";
+        auto text = is_argument ? *body : CMQ_TRY(read_all(context.in, body_bytes_max, deadline_));
+        if (takes_bytes()) return text;
+        if (!is_argument) {
+            text = decode_text(text, TextDecoder::Detection::bom);
+            if (text.ends_with('\n')) text.resize(text.size() - (text.ends_with("\r\n") ? 2 : 1));
+        }
+        const auto checked = check_text(text);
+        if (checked) return text;
+        const auto before = std::string_view(text).substr(0, *find_invalid_utf8(text));
+        const auto line = std::to_string(std::ranges::count(before, '\n') + 1);
+        const auto place = is_argument ? "BODY" : name_of_input(context.in) + ", line " + line;
+        return fail(Code::invalid, place + ": " + checked.error().message);
+    }
+
+    bool takes_bytes() const { return is_exact || is_base64; }
+
+    /// Bytes that are not UTF-8 are more often text in another encoding than binary data.
+    Status check_text(std::string_view text) const {
+        if (takes_bytes() || is_utf8(text)) return {};
+        return fail(Code::invalid,
+                    std::string(not_utf8_message()) + "; --exact or --base64 sends any bytes");
+    }
+
+    Records kind_of_records() const {
+        if (has_nuls) return Records::nul_ended;
+        return has_lines && takes_bytes() ? Records::exact_lines : Records::text_lines;
+    }
+
+    Status put_single(Context& context, Outbox& outbox) const {
+        auto text = CMQ_TRY(read_single(context));
+        if (outbox.add({is_base64 ? base64_encode(text) : std::move(text), common}))
+            (void)outbox.send_waiting();  // the outbox reports failures
+        return outbox.finish();
+    }
+
+    /// After a signal no more is read, and the ids of what is stored are printed.
+    Status put_stream(Context& context, client::Client& client, Progress::Where where,
+                      Outbox& outbox) const {
+        const Interrupt interrupt([&client] { client.cancel(); });
+        const auto read = send_stream(context, client, where, outbox, interrupt);
+        const auto sent = outbox.finish();
+        if (!read && outbox.sent() > 0)
+            context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
+                        << " was not sent\n";
+        if (!interrupt.happened()) return sent ? read : sent;
+        if (!sent) context.err << "cmq: " << printable(sent.error().message) << '\n';
+        context.status = exit_code::interrupted;
+        return {};
+    }
+
+    /// Sends a batch when it is full, or when no further input is available yet.
+    /// errors  the one that ended the stream; the outbox counts it, too, if it is about messages.
+    Status send_stream(Context& context, client::Client& client, Progress::Where where,
+                       Outbox& outbox, const Interrupt& interrupt) const {
+        RecordReader records(context.in, kind_of_records(), deadline_);
+        // The first message, which would meet the same error, may arrive much later.
+        if (!records.has_more_now()) CMQ_TRY(find(client));
+        Progress progress(context.err, where, "sent");
+        for (std::uint64_t number = 1;; ++number) {
+            Result<std::optional<std::string>> record = fail(Code::io, "interrupted");
+            if (!interrupt.happened()) record = records.next();
+            if (!record) {
+                CMQ_TRY(outbox.send_waiting());
+                const bool is_too_long = record.error().code == Code::invalid;
+                if (is_too_long) outbox.note_failure(position(number, records), record.error());
+                return tl::unexpected(record.error());
+            }
+            if (!*record && number == 1) return find(client);
+            if (!*record) return outbox.send_waiting();
+            if (has_objects && number == 1)
+                if (const auto begun = check_ndjson_start(**record); !begun)
+                    return fail(Code::invalid, name_of_input(context.in) + ", line " +
+                                                   std::to_string(records.line()) + ": " +
+                                                   begun.error().message);
+            CMQ_TRY(add_record(outbox, std::move(**record), position(number, records)));
+            if (!records.has_more_now()) CMQ_TRY(outbox.send_waiting());
+            if (progress.is_due()) progress.show(outbox.sent(), records.share());
+        }
+    }
+
+    /// Returns an empty message with the number and line of the last record.
+    static OutgoingMessage position(std::uint64_t number, const RecordReader& records) {
+        OutgoingMessage message{{}, {}, number};
+        message.line = records.line();
+        return message;
+    }
+
+    Result<OutgoingMessage> parse_record(std::string record) const {
+        if (has_objects) return parse_ndjson(record, common);
+        CMQ_TRY(check_text(record));
+        return OutgoingMessage{std::move(record), common};
+    }
+
+    Status add_record(Outbox& outbox, std::string record, OutgoingMessage message) const {
+        auto parsed = parse_record(std::move(record));
+        if (!parsed) {
+            outbox.note_failure(message, parsed.error());
+            return {};
+        }
+        message.body = is_base64 ? base64_encode(parsed->body) : std::move(parsed->body);
+        message.options = std::move(parsed->options);
+        return outbox.add(std::move(message));
+    }
+};
+
+Result<Stamp> parse_delivery_time(const std::string& text) {
+    // Smaller numbers are probably meant as a delay, larger ones as milliseconds.
+    constexpr broker::Range unix_seconds{1'000'000'000, 100'000'000'000, 0};
+    if (const auto number = static_cast<std::int64_t>(parse_digits(text).value_or(0));
+        unix_seconds.holds(number))
+        return Stamp{std::chrono::seconds{number}};
+    if (auto time = parse_rfc3339(text)) return time;
+    return fail(Code::invalid, in_quotes(text) +
+                                   " is not a time with its zone (2030-01-31T09:00:00Z) or Unix "
+                                   "seconds; for a duration use --delay");
+}
+
+struct Send : Putting {
+    std::string at;  // only declares the option: its value goes to `common`
+
+    using Putting::Putting;
+    Send()
+        : Putting("send", "Send messages to a queue and print their ids",
+                  R"({"body":..., "delay":"5s", "dedup_id":..., "group":..., "priority":5, )"
+                  R"("attributes":{"name":"value"}})") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.queue(target);
+        describe_input(arguments);
+        arguments.option("--delay", common.delay, "delay delivery by this long",
+                         seconds_within(broker::delay));
+        arguments
+            .option("--at", at,
+                    "deliver at this time, up to a year ahead: RFC 3339 "
+                    "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
+            .placeholder("TIME")
+            .assign = [this](const std::string& text) -> Status {
+            common.at = CMQ_TRY(parse_delivery_time(text));
+            return {};
+        };
+        arguments.flag(
+            "--transaction", common.in_transaction,
+            "hide the message from consumers until `cmq transaction commit`; it is dropped if "
+            "still pending after 15 days; cannot be used with --delay or a FIFO queue");
+        arguments.example("echo hello | cmq send orders", "send standard input as one message");
+        arguments.example("seq 100 | cmq send orders --lines --delay 5s",
+                          "send 100 messages, to be delivered in five seconds");
+    }
+
+    /// A FIFO queue gets one batch at a time. Warns when the queue ignores groups or priorities.
+    Outbox::Pace pace(Context& context, client::Client& client) const override {
+        const bool is_one = !has_lines && !has_nuls && !has_objects;
+        if (is_one && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
+        const auto queue = client.queue(target);  // an error comes again with the first message
+        const bool is_fifo = queue && queue->attributes.fifo;
+        if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
+            context.err << "cmq: \"" << printable(target)
+                        << "\" keeps no order by group; only a queue made with --fifo does\n";
+        if (queue && !queue->attributes.priorities && common.priority != 0)
+            context.err
+                << "cmq: \"" << printable(target)
+                << "\" does not deliver by priority; only a queue made with --priorities does\n";
+        return is_fifo || !queue ? Outbox::Pace::single : Outbox::Pace::ahead;
+    }
+
+    Status find(client::Client& client) const override {
+        CMQ_TRY(explain(client, "send to", target, client.queue(target), Advice::create));
+        return {};
+    }
+
+    Outbox::Target to() const override {
+        return {target, "send to", [this](auto bodies, const auto& options) {
+                    return client::sending(target, bodies, options);
+                }};
+    }
+};
+
+Record send_record(const std::string& queue, std::uint64_t imported) {
+    return {{{{"queue", "QUEUE"}, queue}, {{"imported", "IMPORTED"}, imported}}};
+}
+
+/// `send --ndjson`, which counts in place of printing ids.
+struct Import final : Send {
+    Import() : Send("import", "Send messages that were saved by cmq export", "") {
+        has_objects = true;
+    }
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Reads one JSON object per line from standard input, like cmq send --ndjson. Body, "
+            "group, priority, tags, attributes and remaining delay are preserved; ids and "
+            "timestamps are "
+            "new. If some messages fail, the rest are sent, the failed lines are listed, and the "
+            "exit status is 10.");
+        arguments.about(
+            "Blank lines, a byte order mark, CRLF and UTF-16 are accepted. A body that is not "
+            "valid UTF-8 must be in base64: either as \"body_base64\", or as \"body\" with the "
+            "attribute cmq.encoding=base64. See cmq-file-formats(5).");
+        arguments.queue(target);
+        arguments.output({Format::plain, Format::json}, keys_of(send_record({}, 0)));
+        arguments.connects();
+        arguments.example("cmq export orders | cmq import orders",
+                          "duplicate every message in the queue");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto sent = CMQ_TRY(put(context, context.progress(), [](auto, auto) {}));
+        std::error_code none;
+        if (!sent.finished && sent.finished.error().code == Code::not_found &&
+            std::filesystem::is_regular_file(target, none))
+            sent.finished.error().message +=
+                "; to import a file: cmq import QUEUE < " + shell_quoted(target);
+        if (!sent.finished && sent.count == 0) return sent.finished;
+        print(context.out, "imported " + counted(sent.count, "message"),
+              send_record(target, sent.count), form);
+        return sent.finished;
+    }
+};
+
+struct Publish final : Putting {
+    Publish()
+        : Putting("publish", "Publish messages to a topic and print their ids",
+                  R"({"body":..., "tags":[...], "dedup_id":..., )"
+                  R"("attributes":{"name":"value"}})") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Each message is delivered to every subscription whose tags or binding keys match. If "
+            "none matches, nothing is stored and the exit status is 3.");
+        arguments.required("topic", target, "topic name");
+        describe_input(arguments);
+        arguments.option("--tag", common.tags, "tag each message; repeat for up to 5 tags");
+        arguments.option(
+            "--routing-key", common.routing_key,
+            "routing key (dot-separated words), for a topic created with --by-routing-key");
+        arguments.example("cmq publish news --tag sport 'home team wins'",
+                          "publish to subscriptions that select the tag sport or have no filter");
+    }
+
+    Status find(client::Client& client) const override {
+        CMQ_TRY(
+            explain(client, "publish to", target, client.topics().find(target), Advice::create));
+        return {};
+    }
+
+    Outbox::Target to() const override {
+        return {target, "publish to", [this](auto bodies, const auto& options) {
+                    return client::publishing(target, bodies, options);
+                }};
+    }
+};
+
+struct TopicMatch final : Command {
+    TopicMatch() : Command("topic match", "List the subscriptions that would get a message") {}
+    std::string topic, body;
+    client::SendOptions message;
+
+    static std::vector<Column> columns() {
+        return {{"subscription", "SUBSCRIPTION"}, {"id", "ID"}, {"to", "TO"}};
+    }
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "The broker applies tags, binding keys and filter policies as it does for `cmq "
+            "publish`, "
+            "but stores nothing. If no subscription matches, the list is empty and the exit status "
+            "is 0.");
+        arguments.required("topic", topic, "topic name");
+        arguments.optional("body", body, "message body, for filter policies that examine it");
+        arguments.option("--tag", message.tags, "tag of the message; repeat for up to 5 tags");
+        arguments.option("--routing-key", message.routing_key,
+                         "routing key, for a topic created with --by-routing-key");
+        arguments.option("--attribute", message.attributes,
+                         "message attribute, as for `cmq publish`; repeat for up to 10");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(columns()));
+        arguments.connects();
+        arguments.example("cmq topic match news --tag sport",
+                          "see who gets messages with the tag sport");
+    }
+
+    Status run(Context& context) override {
+        CMQ_TRY(split_types(message.attributes));
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto found = CMQ_TRY(explain(client, "match a message in", topic,
+                                           client.topics().matching(topic, message, body)));
+        Table table{"subscriptions", columns(), {}};
+        for (const auto& each : found) table.rows.push_back({each.name, each.id, or_none(each.to)});
+        print(context.out, table, form);
+        return {};
+    }
+};
+
+}  // namespace
+
+MadeCommand make_publish() { return std::make_unique<Publish>(); }
+
+MadeCommand make_topic_match() { return std::make_unique<TopicMatch>(); }
+
+MadeCommand make_import() { return std::make_unique<Import>(); }
+
+MadeCommand make_send() { return std::make_unique<Send>(); }
+
+}  // namespace cmq::cmd

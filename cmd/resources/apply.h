@@ -1,0 +1,28 @@
+// cmd/resources/apply.h: a file that says which queues, topics, subscriptions and schedules a broker should
+// have.
+//
+//     queues:
+//       failed: {}
+//       orders: {max_receives: 5, dead_letter: failed, messages: [hello]}
+//     topics:
+//       news:
+//         subscriptions:
+//           sport: {tag: [sport], to: "queue:orders"}
+//     schedules:
+//       tick: {every: 5m, to: orders, body: look}
+//
+// The keys are the options of `cmq queue create`, `topic create`, `subscribe` and `schedule add`,
+// with _ in place of -. What exists is changed where it differs; what the file does not name stays.
+#pragma once
+
+#include <filesystem>
+
+#include "cli/cli.h"
+
+namespace cmq::cmd {
+
+/// Applies the file, and prints each step to context.out. errors  invalid, with file, line and
+/// column: mistakes in the file alone are found before anything is changed; those of the commands.
+Status apply_file(Context& context, const std::filesystem::path& file);
+
+}  // namespace cmq::cmd

@@ -1,0 +1,612 @@
+// `cmq queue ...` creates, changes, shows and empties queues.
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <tuple>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "api/limits.h"
+#include "cli/attributes.h"
+#include "cli/cli.h"
+#include "cli/errors.h"
+#include "cli/message_printer.h"
+#include "cli/output.h"
+#include "cli/print.h"
+#include "cli/progress.h"
+#include "cmd/commands.h"
+#include "expect/condition.h"
+#include "flow/observing.h"
+#include "flow/outgoing.h"
+#include "flow/queue_watch.h"
+
+namespace cmq::cmd {
+namespace {
+
+Record queue_record(const std::string& queue) { return {{{{"queue", "QUEUE"}, queue}}}; }
+
+Record queue_record(const std::string& queue, const std::string& id) {
+    return {{{{"queue", "QUEUE"}, queue}, {{"id", "ID"}, id}}};
+}
+
+struct QueueCreate final : Command {
+    QueueCreate() : Command("queue create", "Create a queue") {}
+    std::string queue;
+    QueueAttributes attributes;
+    bool is_fifo = false, has_priorities = false, is_fair = false;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "With --fifo, messages in the same group (cmq send --group) are delivered one at a "
+            "time, in the order in which they were sent: each becomes available once the previous "
+            "one is deleted. Groups do not block each other.");
+        arguments.about(
+            "With --priorities, messages are delivered by their priority (cmq send --priority), "
+            "the highest first. With --fair, the next message comes from the group that has the "
+            "fewest messages in flight. The two can be combined, but not with --fifo.");
+        arguments.about(
+            "If the queue already exists with these attributes, nothing changes; if its attributes "
+            "differ, the exit status is 7. By default, cmq rewind can restore deleted messages for "
+            "one hour; see --rewind.");
+        arguments.required("queue", queue,
+                           "queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
+        attributes.describe(arguments);
+        arguments.flag("--fifo", is_fifo,
+                       "deliver each group in strict order; implied by a name that ends in .fifo; "
+                       "cannot be changed later");
+        arguments.flag("--priorities", has_priorities,
+                       "deliver messages of higher priority first; cannot be changed later");
+        arguments.flag("--fair", is_fair,
+                       "share consumers fairly between groups; cannot be changed later");
+        arguments.output({Format::plain, Format::json}, keys_of(queue_record({}, std::string())));
+        arguments.connects();
+        arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 1h",
+                          "hide received messages for two minutes; allow rewinding for an hour");
+        arguments.example(
+            "cmq queue create jobs --retry-delay 1s..10m --max-receives 5 --dead-letter failed",
+            "retry failed messages; after five attempts move them to \"failed\"");
+    }
+
+    Status run(Context& context) override {
+        auto given = CMQ_TRY(attributes.changes(broker::retention.usual));
+        if (is_fifo) given.fifo = true;
+        if (has_priorities) given.priorities = true;
+        if (is_fair) given.fair = true;
+        const auto kind = broker::usual_attributes(queue, given);
+        if (kind.fifo && broker::is_ranked(kind))
+            return fail(
+                Code::invalid,
+                "a FIFO queue keeps strict order, so it cannot have --priorities or --fair");
+        CMQ_TRY(check_transactions(kind, given));
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        auto all = given;
+        if (!all.rewind) all.rewind = new_rewind(given.retention.value_or(broker::retention.usual));
+        const auto id = client.create_queue(queue, all);
+        if (!id && id.error().code == Code::exists)
+            if (const auto present = client.queue(queue))  // none: only the case differs
+                return compare(context, *present, given, form);
+        if (!id) return explained(client, "create", queue, attributes, id.error());
+        print(context.out, "created " + queue, queue_record(queue, *id), form);
+        return {};
+    }
+
+    /// A script may create its queues each time that it runs.
+    Status compare(Context& context, const client::QueueDetails& present,
+                   const broker::AttributeChanges& given, const Form& form) const {
+        auto wanted = present.attributes;
+        (void)change(broker::queue_table, wanted, given);  // as parsed, all are in range
+        const auto order = [](const broker::Attributes& of) {
+            return std::tuple(of.fifo, of.priorities, of.fair);
+        };
+        CMQ_TRY(check_same(
+            "queue \"" + queue + '"', settings_of(present.attributes, present.transactions),
+            settings_of(wanted, changed(present.transactions, given)),
+            order(wanted) != order(present.attributes) ? "That cannot be changed; take another name"
+                                                       : "To change it: cmq queue set " + queue));
+        print(context.out, "unchanged " + queue, queue_record(queue, present.id), form);
+        return {};
+    }
+};
+
+struct QueueSet final : Command {
+    QueueSet() : Command("queue set", "Change the attributes of a queue") {}
+    std::string queue;
+    QueueAttributes attributes;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Only the given attributes change. They also apply to messages already in the queue.");
+        arguments.queue(queue);
+        attributes.describe(arguments);
+        arguments.output({Format::plain, Format::json}, keys_of(queue_record(std::string())));
+        arguments.connects();
+        arguments.example("cmq queue set orders --retention 1d", "keep messages for one day");
+    }
+
+    Status run(Context& context) override {
+        if (!attributes.are_given())
+            return fail(Code::invalid, "nothing to change is given. See: cmq queue set --help");
+        auto changes = CMQ_TRY(attributes.changes({}));
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        if (changes.retention && !changes.rewind) {  // the rewind time is never longer
+            if (const auto present = client.queue(queue))
+                changes = fitted(changes, present->attributes);
+        }
+        if (changes.query_interval || changes.max_queries)
+            if (const auto present = client.queue(queue))
+                CMQ_TRY(check_transactions(present->attributes, changes));
+        const auto changed = client.set_queue(queue, changes);
+        if (!changed) return explained(client, "change", queue, attributes, changed.error());
+        print(context.out, "changed " + queue, queue_record(queue), form);
+        return {};
+    }
+};
+
+const std::vector<Column> queue_columns{
+    {"queue", "QUEUE"},     {"id", ""},     {"ready", "READY"}, {"in_flight", "IN-FLIGHT"},
+    {"delayed", "DELAYED"}, {"oldest", ""}, {"", "OLDEST"}};
+
+/// In its largest unit: "3m".
+std::string text_of(Stamp::duration lasted) {
+    using namespace std::chrono;
+    const auto age = duration_cast<seconds>(lasted);
+    for (const auto unit : {seconds{days{1}}, seconds{hours{1}}, seconds{minutes{1}}})
+        if (age >= unit) return config::format_duration(age / unit * unit);
+    return config::format_duration(std::max(age, seconds{0}));
+}
+
+/// now  by the clock of the broker
+std::vector<Value> row_of(const client::QueueName& queue, Stamp now) {
+    if (!queue.counts) return {queue.name, queue.id, {}, {}, {}, {}, {}};
+    const auto& counts = *queue.counts;
+    const bool is_empty = counts.ready + counts.in_flight + counts.delayed == 0;
+    return {queue.name,
+            queue.id,
+            counts.ready,
+            counts.in_flight,
+            counts.delayed,
+            is_empty ? Value{} : Value{counts.oldest},
+            is_empty ? Value{} : Value{text_of(now - counts.oldest)}};
+}
+
+struct QueueList final : Command {
+    QueueList() : Command("queue list", "List queues with their message counts") {}
+    std::string search;
+
+    void describe(Arguments& arguments) override {
+        arguments.optional("search", search,
+                           "list only queues whose name contains this text, ignoring case");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         keys_of(queue_columns));
+        arguments.connects();
+        arguments.example("cmq queue list -o plain", "print one name per line");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        using enum client::Client::Counts;
+        const auto queues =
+            CMQ_TRY(client.all_queues(search, form.format == Format::plain ? left_out : wanted));
+        Table table{"queues", queue_columns, {}};
+        for (const auto& queue : queues) table.rows.push_back(row_of(queue, client.broker_time()));
+        print(context.out, table, form);
+        return {};
+    }
+};
+
+Record queue_record(const client::QueueDetails& queue) {
+    Record record{{
+        {{"queue", "queue"}, queue.name},
+        {{"id", "id"}, queue.id},
+        {{"ready", "ready"}, queue.ready},
+        {{"in_flight", "in flight"}, queue.in_flight},
+        {{"delayed", "delayed"}, queue.delayed},
+        {{"undecided", "undecided transactions"}, queue.undecided},
+        {{"deleted", "deleted, can be rewound"}, queue.rewindable},
+        {{"oldest", "oldest undeleted"}, queue.undeleted() == 0 ? Value{} : Value{queue.oldest}},
+    }};
+    show_attributes(record, broker::queue_table, queue.attributes);
+    const auto& attributes = queue.attributes;
+    const auto add = [&record](const char* key, const char* title, Value value) {
+        record.fields.push_back({{key, title}, std::move(value)});
+    };
+    const auto retry = retry_delay_of(attributes);
+    add("retry_delay", "retry delay", or_none(retry));
+    add("dead_letter", "dead letters go to", or_none(attributes.dead_letters));
+    add("dead_letter_sources", "dead-letter queue for", or_none(queue.dead_letter_sources));
+    add("sqs_redrive", attributes.sqs_redrive ? "redrive as in SQS" : "", attributes.sqs_redrive);
+    add("fifo", "FIFO", attributes.fifo);
+    add("priorities", "priorities", attributes.priorities);
+    add("fair", "fair", attributes.fair);
+    add("dedup_by_content", "deduplication by content", attributes.dedup_by_content);
+    add("dedup_by_group", "deduplication by group", attributes.dedup_by_group);
+    add("trace", "tracing", attributes.trace);
+    const auto& policy = queue.transactions;
+    add("query_interval", "transaction query interval",
+        policy ? Value{std::chrono::seconds{policy->query_interval}} : Value{});
+    add("max_queries", "maximum transaction queries",
+        policy ? Value{policy->max_queries} : Value{});
+    record.fields.push_back({{"created", "created"}, queue.created});
+    record.fields.push_back({{"modified", "modified"}, queue.modified});
+    // The first release used these names, and scripts still do.
+    add("active", "", queue.ready);
+    add("inactive", "", queue.in_flight);
+    add("rewindable", "", queue.rewindable);
+    return record;
+}
+
+struct QueueShow final : Command {
+    QueueShow() : Command("queue show", "Show a queue's attributes and message counts") {}
+    std::string queue;
+
+    void describe(Arguments& arguments) override {
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
+        arguments.output({Format::table, Format::plain, Format::json},
+                         keys_of(queue_record(client::QueueDetails{})));
+        arguments.connects();
+        arguments.example("cmq queue show orders -o json",
+                          "print one JSON object, with durations in seconds");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto details = CMQ_TRY(explain(client, "show", queue, client.queue(queue)));
+        auto record = queue_record(details);
+        if (form.format == Format::table)
+            std::erase_if(record.fields, [](const auto& one) { return one.first.title.empty(); });
+        print(context.out, record, form);
+        return {};
+    }
+};
+
+constexpr std::chrono::milliseconds glance{100};  // between two looks into a queue
+
+Record queue_record(const client::PeekedMessage& message, Stamp now) {
+    const auto delay = delay_left(message, now);
+    Record record{{{{"id", "ID", id_width}, message.id},
+                   {{"sequence", ""}, message.sequence},
+                   {{"phase", "PHASE", phase_width},
+                    message.phase == "inflight" ? "in-flight" : message.phase},
+                   {{"enqueued", "ENQUEUED", time_width, true}, message.enqueued},
+                   {{"next_visible", "NEXT VISIBLE", time_width, true}, or_none(message.visible)},
+                   {{"delay", ""}, delay ? Value{*delay} : Value{}},
+                   {{"receives", "RECEIVES"}, message.receives}}};
+    add_properties(record, message);
+    return record;
+}
+
+/// Prints messages without receiving them, and perhaps goes on with those that come later.
+struct Looking : Command {
+    using Command::Command;
+    std::string queue;
+    std::string phase;
+    std::uint64_t from = 0;
+    std::vector<std::string> conditions;
+    bool is_base64 = false;
+
+    void describe_choice(Arguments& arguments) {
+        arguments
+            .option("--phase", phase,
+                    "select messages in this phase; by default all undeleted messages")
+            .one_of({"ready", "in-flight", "inflight", "delayed", "deleted", "all"});
+        arguments.option("--from", from, "start at this sequence number");
+        arguments
+            .option("--match", conditions,
+                    "select messages that match this condition (see cmq expect --help); repeat to "
+                    "require several conditions")
+            .placeholder("CONDITION");
+    }
+
+    void describe_messages(Arguments& arguments, std::initializer_list<Format> formats) {
+        describe_choice(arguments);
+        arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
+        auto keys = keys_of(record_of(client::PeekedMessage{}, {}));
+        keys.emplace_back("body");
+        arguments.output(formats, std::move(keys));
+        arguments.connects();
+    }
+
+protected:
+    static constexpr auto all = std::numeric_limits<std::uint64_t>::max();
+    struct Extent {
+        std::uint64_t most = all;       // messages to print
+        std::uint64_t looked_at = all;  // messages to look at, matching or not
+        bool follows = false;           // goes on with what comes later
+    };
+    struct Seen {
+        std::uint64_t count = 0;
+        std::uint64_t looked_at = 0;
+        std::uint64_t damaged = 0;
+        bool has_more = false;
+        bool is_reader_gone = false;
+    };
+
+    virtual Record record_of(const client::PeekedMessage& message, Stamp now) const {
+        auto record = queue_record(message, now);
+        add_failure(record, message);
+        return record;
+    }
+
+    Result<Seen> look(Context& context, client::Client& client, const Form& form,
+                      const Extent& extent) const {
+        std::vector<expect::Condition> wanted;
+        for (const auto& text : conditions)
+            wanted.push_back(CMQ_TRY(expect::Condition::parse(text)));
+        MessagePrinter printer(context.out, form, Separator::line);
+        Progress progress(context.err, context.progress_beside_results(), "printed");
+        const auto asked = phase.empty()          ? "undeleted"
+                           : phase == "all"       ? ""
+                           : phase == "in-flight" ? "inflight"  // in the API
+                                                  : phase;
+        Seen seen;
+        const auto take = [&](const client::PeekedMessage& message) -> Result<bool> {
+            seen.has_more = seen.count == extent.most;
+            if (seen.has_more || seen.looked_at == extent.looked_at) return false;
+            ++seen.looked_at;
+            const auto body = is_base64 ? CMQ_TRY(base64_decode(message.body)) : message.body;
+            if (!expect::fulfils(body, wanted, message.attributes)) return true;
+            seen.is_reader_gone =
+                !printer.print(record_of(message, client.broker_time()), body) || !printer.flush();
+            if (seen.is_reader_gone) return false;
+            ++seen.count;
+            if (message.phase == "damaged") ++seen.damaged;
+            progress.show(seen.count, share_of(seen.looked_at, extent.looked_at));
+            return true;
+        };
+        auto next = from;
+        const auto sample = [&] { return look_through(client, queue, asked, next, take); };
+        const auto is_over = [&] { return seen.is_reader_gone || seen.count == extent.most; };
+        if (!extent.follows) {
+            CMQ_TRY(sample());
+        } else if (phase.empty() || phase == "all") {
+            CMQ_TRY(watch(context, client, take, is_over));
+        } else {
+            CMQ_TRY(repeat(context, sample, is_over));
+        }
+        if (seen.is_reader_gone) return seen;
+        printer.end();  // Context::flush, which every command ends with, reports a failure
+        return seen;
+    }
+
+private:
+    static Status repeat(Context& context, const std::function<Status()>& read,
+                         const std::function<bool()>& is_over) {
+        while (true) {
+            CMQ_TRY(read());
+            if (is_over()) return {};
+            CMQ_TRY(context.flush());
+            if (reader_goes_within(glance)) return fail(Code::io, "standard output is closed");
+        }
+    }
+
+    Status watch(Context& context, client::Client& client, const TakePeeked& take,
+                 const std::function<bool()>& is_over) const {
+        QueueWatch watch(client, queue, {.from = from, .with_deleted = phase == "all"});
+        CMQ_TRY(explain(client, "look into", queue, watch.start()));
+        if (watch.is_sampling()) context.err << sampling_warning << std::flush;
+        const auto take_until_over = [&](const client::PeekedMessage& message) -> Result<bool> {
+            return CMQ_TRY(take(message)) && !is_over();
+        };
+        const auto read = [&] { return watch.read(take_until_over); };
+        auto done = repeat(context, read, is_over);
+        watch.close();
+        return done;
+    }
+};
+
+struct QueuePeek final : Looking {
+    QueuePeek() : Looking("queue peek", "Look at messages without receiving them") {}
+    std::uint32_t count = 10;
+    bool takes_dead_letters = false;  // then a table always shows why they failed
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "No message is hidden or counted as received. A message is shown as \"damaged\" if no "
+            "node can read its body; receives skip it until the time shown, and then try it "
+            "again.");
+        arguments.queue(queue);
+        arguments.option("--count", count, "maximum number of messages to show");
+        describe_messages(
+            arguments, {Format::table, Format::plain, Format::json, Format::ndjson, Format::raw});
+        arguments.example("cmq queue peek orders --phase in-flight",
+                          "show the messages that consumers are processing");
+    }
+
+    /// Adds the first release's name for "next_visible". An export must not have it, because the
+    /// second release refuses to import it.
+    Record record_of(const client::PeekedMessage& message, Stamp now) const override {
+        auto record = Looking::record_of(message, now);
+        for (auto& field : record.fields) {
+            auto& column = field.first;
+            if (column.key == "dead_letter_attempts" || column.key == "dead_letter_reason")
+                column.is_detail = !takes_dead_letters;
+        }
+        record.fields.push_back({{"visible", ""}, or_none(message.visible)});
+        return record;
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        if (form.format == Format::table) {
+            const auto details = client.queue(queue);  // an error recurs below, and is reported
+            takes_dead_letters = details && !details->dead_letter_sources.empty();
+        }
+        const auto seen = CMQ_TRY(look(context, client, form, {.most = count}));
+        if (seen.is_reader_gone) return context.flush();
+        if (seen.has_more && context.reader_of_err() == Reader::terminal)
+            context.err << "cmq: there are more; see --count\n";
+        const bool is_filtered = !phase.empty() || !conditions.empty() || from > 0 || count == 0;
+        if (seen.count > 0) return {};
+        if (is_filtered) return fail(Code::empty, "no such message in \"" + queue + '"');
+        auto text = '"' + queue + "\" is empty";
+        // A commit that was forgotten looks like a message that was lost.
+        if (const auto details = client.queue(queue); details && details->undecided > 0)
+            text += " but for " + counted(details->undecided, "undecided transaction") +
+                    ": cmq transaction list " + queue;
+        return fail(Code::empty, std::move(text));
+    }
+};
+
+struct Tail final : Looking {
+    Tail() : Looking("tail", "Print messages as they arrive, without receiving them") {}
+    bool follows = true;
+    std::uint64_t count = all;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Prints the messages in the queue, then follows new ones until interrupted. Consumers "
+            "are not affected. A message that was deleted before it could be printed has the phase "
+            "\"deleted\". If messages were missed, the exit status is 12; see cmq-testing(7). To "
+            "watch a topic, use cmq subscribe TOPIC.");
+        arguments.about(
+            "With a --phase other than all, the queue is sampled ten times per second, and only "
+            "messages found in that phase are printed.");
+        arguments.queue(queue);
+        arguments.option("--count", count, "exit after this many messages").initial.clear();
+        arguments.flag("--follow", follows, "has no effect: this command always follows")
+            .short_name("-f");
+        describe_messages(arguments, {Format::table, Format::plain, Format::ndjson, Format::raw});
+        arguments.example("cmq tail orders -o ndjson",
+                          "print one JSON object per message until interrupted");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        CMQ_TRY(look(context, client, form, {.most = count, .follows = follows}));
+        return context.flush();
+    }
+};
+
+struct Export final : Looking {
+    Export() : Looking("export", "Write a queue's messages as NDJSON without receiving them") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Writes one JSON object per line, in queue order, for as many messages as the queue "
+            "holds at the start. In-flight and delayed messages are included; pending transactions "
+            "are not. Consumers are not affected. Both cmq import and cmq send --ndjson read this "
+            "format; see cmq-file-formats(5).");
+        arguments.about(
+            "A body that is not valid UTF-8 is written as \"body_base64\" and marked with the "
+            "attribute cmq.encoding=base64, which cmq import removes.");
+        arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
+        describe_choice(arguments);
+        arguments.connects();
+        arguments.example("cmq export orders > orders.ndjson",
+                          "save the queue's messages to a file");
+    }
+
+    /// Leaves out why a dead letter failed: earlier releases refuse to import those keys.
+    Record record_of(const client::PeekedMessage& message, Stamp now) const override {
+        return queue_record(message, now);
+    }
+
+    Status run(Context& context) override {
+        auto client = CMQ_TRY(context.connect());
+        const auto details = CMQ_TRY(explain(client, "export", queue, client.queue(queue)));
+        const auto deleted = phase == "deleted" || phase == "all" ? details.rewindable : 0;
+        Form form;
+        form.format = Format::ndjson;
+        form.marks_base64 = true;
+        const auto seen =
+            CMQ_TRY(look(context, client, form, {.looked_at = details.undeleted() + deleted}));
+        CMQ_TRY(context.flush());
+        if (seen.damaged == 0) return {};
+        return fail(Code::partial, counted(seen.damaged, "message") +
+                                       " written without a body, which no node can read: phase "
+                                       "\"damaged\"");
+    }
+};
+
+/// What `delete` and `purge` have in common.
+struct QueueEmptying {
+    using Call = Status (client::Client::*)(std::string_view queue);
+
+    std::string question;  // what is asked on a terminal: "Delete queue"
+    std::string attempt;   // in errors: could not "delete"
+    std::string done;      // and then: "deleted"
+    Call call;
+    std::string queue{};
+    bool is_sure = false;
+
+    void describe(Arguments& arguments);
+    Status run(Context& context) const;
+
+private:
+    Status ask(const Context& context, client::Client& client) const;
+};
+
+void QueueEmptying::describe(Arguments& arguments) {
+    arguments.queue(queue);
+    arguments.flag("--yes", is_sure, "do not ask for confirmation; required without a terminal");
+    arguments.output({Format::plain, Format::json}, keys_of(queue_record(std::string())));
+    arguments.connects();
+}
+
+/// The question names the number of messages; a missing queue is an error before any question.
+Status QueueEmptying::ask(const Context& context, client::Client& client) const {
+    const auto details = CMQ_TRY(explain(client, attempt, queue, client.queue(queue)));
+    auto what = counted(details.undeleted(), "message");
+    if (details.undecided > 0)
+        what += " and " + counted(details.undecided, "undecided transaction");
+    return context.confirm(question + " \"" + queue + "\" with " + what + '?');
+}
+
+Status QueueEmptying::run(Context& context) const {
+    const auto form = CMQ_TRY(context.form());
+    auto client = CMQ_TRY(context.connect());
+    if (!is_sure) CMQ_TRY(ask(context, client));
+    CMQ_TRY(explain(client, attempt, queue, (client.*call)(queue)));
+    print(context.out, done + ' ' + queue, queue_record(queue), form);
+    return {};
+}
+
+struct QueueDelete final : Command {
+    QueueDelete() : Command("queue delete", "Delete a queue and all its messages") {}
+    QueueEmptying emptying{"Delete queue", "delete", "deleted", &client::Client::delete_queue};
+
+    void describe(Arguments& arguments) override {
+        emptying.describe(arguments);
+        arguments.example("cmq queue delete orders --yes",
+                          "delete the queue without asking for confirmation");
+    }
+
+    Status run(Context& context) override { return emptying.run(context); }
+};
+
+struct QueuePurge final : Command {
+    QueuePurge()
+        : Command("queue purge", "Delete all messages in a queue, including rewindable ones") {}
+    QueueEmptying emptying{"Purge queue", "purge", "purged", &client::Client::purge_queue};
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Messages in pending transactions are also deleted. With TOPIC.SUBSCRIPTION as QUEUE, "
+            "it deletes that subscription's backlog.");
+        emptying.describe(arguments);
+        arguments.example("cmq queue purge orders --yes",
+                          "empty the queue and keep its attributes");
+    }
+
+    Status run(Context& context) override { return emptying.run(context); }
+};
+
+}  // namespace
+
+MadeCommand make_queue_create() { return std::make_unique<QueueCreate>(); }
+MadeCommand make_queue_set() { return std::make_unique<QueueSet>(); }
+MadeCommand make_queue_list() { return std::make_unique<QueueList>(); }
+MadeCommand make_queue_show() { return std::make_unique<QueueShow>(); }
+MadeCommand make_queue_peek() { return std::make_unique<QueuePeek>(); }
+MadeCommand make_tail() { return std::make_unique<Tail>(); }
+MadeCommand make_queue_delete() { return std::make_unique<QueueDelete>(); }
+MadeCommand make_queue_purge() { return std::make_unique<QueuePurge>(); }
+MadeCommand make_export() { return std::make_unique<Export>(); }
+
+}  // namespace cmq::cmd

@@ -1,0 +1,184 @@
+#include "cmd/server/init.h"
+
+#include <sys/stat.h>
+
+#include <ostream>
+#include <string_view>
+#include <system_error>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "cmd/commands.h"
+#include "config/files.h"
+#include "node/config/server.h"
+#include "config/yaml.h"
+#include "net/addresses.h"
+#include "net/tls/certificates.h"
+#include "node/identity/secrets_file.h"
+#include "node/identity/setup.h"
+#include "node/place.h"
+
+namespace cmq::cmd {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// The absolute path, without a slash at its end.
+fs::path whole(const fs::path& path) {
+    const auto all = fs::absolute(path).lexically_normal();
+    return all.has_filename() ? all : all.parent_path();
+}
+
+/// The brackets of an IPv6 address are a pattern to a shell.
+std::string url_word(const std::string& url) {
+    return url.find('[') == url.npos ? url : shell_quoted(url);
+}
+
+/// A wildcard address cannot be advertised to other nodes, so there the peer port stays off.
+std::string first_file(const std::string& listen, std::uint16_t port, const std::string& zone) {
+    const bool everywhere = net::is_wildcard(listen);
+    std::map<std::string_view, std::string> chosen{
+        {"listen", config::yaml_quoted(listen)},
+        {"https_port", std::to_string(port)},
+        {"tls.certificate", "identity/certificate.pem"},
+        {"tls.key", "identity/key.pem"},
+        {"tls.ca", "identity/ca.pem"},
+        {"cluster.ca_key", "identity/ca_key.pem"},
+        {"keys", "keys.yaml"},
+        {"data", "data"},
+        {"cluster.peer_port", everywhere ? "off" : std::to_string(port + 3)}};
+    if (!zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(zone);
+    return server_file(chosen);
+}
+
+struct Init final : Command {
+    Init() : Command("init", "Create a configuration, certificates and a first key") {}
+    fs::path directory;
+    std::string listen = "127.0.0.1";
+    std::uint16_t port = 7800;
+    std::vector<std::string> names;
+    std::string zone;
+    fs::path secrets;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Creates cmq.yaml, keys.yaml, a private certificate authority, a server certificate "
+            "and a data directory. Files that contain secrets have mode 0600.");
+        arguments.about(
+            "With --secrets instead of a directory, it only creates new cluster secrets, a CA and "
+            "a root key, for the setting cluster.secrets. It prints the CA's certificate, which "
+            "clients need. See cmq-security(7).");
+        arguments
+            .optional("directory", directory,
+                      "where to write the files; created if it does not exist")
+            .offers(Offer::directory);
+        arguments.option("--listen", listen, "address to listen on").placeholder("ADDRESS");
+        arguments.option("--port", port, "HTTPS port");
+        auto& name = arguments.option("--name", names,
+                                      "host name or address to add to the certificate, besides "
+                                      "localhost, this machine's name and --listen; repeatable");
+        name.is_repeated = true;
+        arguments.option("--zone", zone,
+                         "availability zone of this node; replicas are spread across zones");
+        arguments.option("--secrets", secrets, "write new cluster secrets to this file")
+            .offers(Offer::file);
+        arguments.example("cmq init broker --listen 0.0.0.0 --name cmq.example.org",
+                          "set up a broker; then start it: cmq serve --config broker/cmq.yaml");
+    }
+
+    /// With a wildcard address, clients are told the first --name.
+    std::string endpoint() const {
+        if (!net::is_wildcard(listen)) return "https://" + net::local_authority(listen, port);
+        const auto host = names.empty() ? std::string("localhost") : names.front();
+        return net::Endpoint{net::Scheme::https, host, port}.url();
+    }
+
+    Status make_secrets(Context& context) const {
+        const bool is_alone = directory.empty() && names.empty() && zone.empty() &&
+                              listen == Init().listen && port == Init().port;
+        if (!is_alone)
+            return fail(Code::invalid, "--secrets takes no directory and no other option");
+        if (std::error_code ignored; fs::exists(secrets, ignored))
+            return fail(Code::exists, secrets.string() + " exists already; nothing was changed");
+        const auto made = CMQ_TRY(node::make_generation(SystemClock().wall()));
+        CMQ_TRY(config::write_private(secrets, node::secrets_text({made})));
+        context.err
+            << "cmq: wrote " << printable(secrets.string())
+            << "; keep it secret, and keep a copy: whoever can read it controls the cluster\n";
+        context.out << made.authority.certificate;
+        return {};
+    }
+
+    Status run(Context& context) override {
+        if (!secrets.empty()) return make_secrets(context);
+        if (directory.empty())
+            return fail(Code::invalid, "a directory is needed, or --secrets; see: cmq init --help");
+        const auto file = directory / "cmq.yaml";
+        std::error_code ignored;  // writing reports what is wrong with the directory
+        if (fs::exists(file, ignored))
+            return fail(Code::exists, file.string() + " exists already; nothing was changed");
+        if (port == 0 || port > UINT16_MAX - 4)
+            return fail(Code::invalid,
+                        "--port must be 1 to 65531: the four above are for other listeners");
+        CMQ_TRY(net::listen_addresses(listen));
+        CMQ_TRY(net::check_names(names));
+        CMQ_TRY(node::check_place({{}, {}, zone}));
+        umask(077);
+        const auto files = store::system_files();
+        CMQ_TRY(files->make_directory(directory));
+        CMQ_TRY(files->make_directory(directory / "data"));
+        const auto setup = CMQ_TRY(node::set_up(
+            *files, directory, node::certificate_names(listen, names), SystemClock().wall()));
+        CMQ_TRY(config::write_private(directory / "keys.yaml",
+                                      "keys:\n  - id: " + config::yaml_quoted(setup.secret_id) +
+                                          "\n    secret_key_file: identity/secret_key\n"));
+        // Written last: every file that it names exists by then.
+        CMQ_TRY(config::write_private(file, first_file(listen, port, zone)));
+        CMQ_TRY(config::read_server_file(file));
+        context.err << "cmq: wrote " << printable(file.string())
+                    << "; so that the commands find it:\n"
+                    << context_command(directory, {endpoint(), setup.ca_file, setup.secret_id,
+                                                   setup.secret_key_file})
+                    << "\ncmq: that key controls the whole broker; once it runs, give each "
+                       "application a key of its own:\n"
+                       "cmq key create my-app --allow send:orders --allow receive:orders"
+                    << "\ncmq: start it:" << std::endl;
+        context.out << "cmq serve --config " << printable(shell_word(file.string())) << '\n';
+        return {};
+    }
+};
+
+}  // namespace
+
+std::string context_command(const fs::path& directory, Access access) {
+    return printable("cmq context add " + shell_quoted(whole(directory).filename().string()) +
+                     " --endpoint " + url_word(access.endpoint) + " --ca-file " +
+                     shell_quoted(whole(access.ca_file).string()) + " --secret-id " +
+                     shell_word(access.secret_id) + " --secret-key-file " +
+                     shell_quoted(whole(access.secret_key_file).string()) + " --use");
+}
+
+std::string server_file(const std::map<std::string_view, std::string>& chosen) {
+    std::string text =
+        "# cmq broker configuration; see cmq.yaml(5). Paths are relative to this file.\n"
+        "# Start the broker with: cmq serve --config cmq.yaml\n";
+    std::string section;
+    for (const auto& key : config::server_keys()) {
+        const auto dot = key.name.find('.');
+        const std::string mine(dot == key.name.npos ? "" : key.name.substr(0, dot));
+        if (mine != section && !mine.empty()) text += '\n' + mine + ":\n";
+        section = mine;
+        const auto found = chosen.find(key.name);
+        text += mine.empty() ? "\n# " : "  # ";
+        text += std::string(key.help) + '\n' + (mine.empty() ? "" : "  ");
+        const bool is_said = found != chosen.end();
+        if (!is_said && (mine.empty() || key.initial.empty())) text += '#';
+        text += std::string(mine.empty() ? key.name : key.name.substr(dot + 1)) + ": " +
+                (is_said ? found->second : std::string(key.initial)) + '\n';
+    }
+    return text;
+}
+
+MadeCommand make_init() { return std::make_unique<Init>(); }
+
+}  // namespace cmq::cmd

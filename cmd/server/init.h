@@ -1,0 +1,20 @@
+// cmd/server/init.h: what a new broker begins with: its cmq.yaml, and what its clients must be told.
+#pragma once
+
+#include <filesystem>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "launch/access.h"
+
+namespace cmq::cmd {
+
+/// The command line that remembers the broker as a context with the name of its directory.
+std::string context_command(const std::filesystem::path& directory, Access access);
+
+/// Returns the text of a cmq.yaml with every key and its help. Values in `chosen` (YAML) are set,
+/// all other keys are commented out and show their defaults.
+std::string server_file(const std::map<std::string_view, std::string>& chosen);
+
+}  // namespace cmq::cmd

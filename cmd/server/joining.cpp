@@ -1,0 +1,264 @@
+#include "cmd/server/joining.h"
+
+#include <sys/stat.h>
+
+#include "auth/join_token.h"
+#include "base/text.h"
+#include "base/text_input.h"
+#include "cli/print.h"
+#include "client/endpoint.h"
+#include "client/join.h"
+#include "cluster/join/identity.h"
+#include "cmd/commands.h"
+#include "config/files.h"
+#include "config/yaml.h"
+#include "net/addresses.h"
+#include "net/tls/tls.h"
+#include "node/identity/joined.h"
+#include "node/identity/setup.h"
+#include "node/offline.h"
+#include "node/place.h"
+
+namespace cmq::cmd {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// Adds the scheme to addresses that were typed without one; only https is possible.
+std::string with_scheme(const std::string& addresses) {
+    std::string all;
+    for (std::size_t at = 0; at <= addresses.size();) {
+        const auto comma = std::min(addresses.find(',', at), addresses.size());
+        const auto one = addresses.substr(at, comma - at);
+        if (!all.empty()) all += ',';
+        if (one.find("://") == one.npos) all += "https://";
+        all += one;
+        at = comma + 1;
+    }
+    return all;
+}
+
+struct Addresses {
+    std::string peer, endpoint;
+};
+
+/// Returns the addresses to advertise. errors  invalid: a wildcard address, which nobody can reach.
+Result<Addresses> addresses_of(store::Files& files, const Joining& joining) {
+    Addresses told{joining.peer_address, joining.advertise};
+    CMQ_TRY(net::listen_addresses(joining.listen));
+    CMQ_TRY(node::check_place({told.peer, told.endpoint, joining.zone}));
+    if (!told.peer.empty() && !told.endpoint.empty()) return told;
+    if (net::is_wildcard(joining.listen))
+        return fail(Code::invalid, "the other nodes cannot reach " + joining.listen +
+                                       ": give --advertise and --peer-address, or --listen");
+    const auto ports =
+        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    if (told.peer.empty()) told.peer = net::local_authority(joining.listen, ports.peer);
+    if (told.endpoint.empty())
+        told.endpoint = "https://" + net::local_authority(joining.listen, ports.https);
+    return told;
+}
+
+Status check_typed(store::Files& files, const Joining& joining) {
+    if (joining.token.empty())
+        return fail(Code::invalid, "--token is missing; `cmq cluster token` prints one");
+    if (joining.data.empty())
+        return fail(Code::invalid, "--data is missing: the directory that the node will live in");
+    if (CMQ_TRY(cluster::has_identity(files, joining.data)))
+        return fail(Code::exists,
+                    joining.data.string() +
+                        ": a node lives here already; nothing was done. Choose an empty directory");
+    // The new node would not start beside these, and the token would be used up.
+    const auto may_start = node::check_may_start(files, joining.data);
+    if (!may_start && may_start.error().code == Code::io) return may_start;
+    if (!may_start || CMQ_TRY(files.exists(joining.data / "state")))
+        return fail(Code::exists, joining.data.string() +
+                                      ": an earlier node has left files here; nothing was done. "
+                                      "Choose an empty directory");
+    // A join would replace its keys, and its cmq.yaml would go on starting the other broker.
+    if (CMQ_TRY(files.exists(joining.data / "cmq.yaml")) &&
+        CMQ_TRY(files.exists(joining.data / "data")))
+        return fail(
+            Code::exists,
+            joining.data.string() +
+                ": cmq init has set up a broker here; nothing was done. Choose an empty directory");
+    return {};
+}
+
+Result<std::vector<std::string>> names_for(const Joining& joining) {
+    auto more = joining.names;
+    if (!joining.advertise.empty())
+        more.push_back(CMQ_TRY(client::parse_endpoint(joining.advertise)).host);
+    CMQ_TRY(net::check_names(more));
+    return node::certificate_names(joining.listen, more);
+}
+
+Record joining_record(broker::NodeId node) {
+    return {{{{"id", "ID"}, std::to_string(node.value)},
+             {{"number", "NUMBER"}, broker::number_of(node)},
+             {{"incarnation", "INCARNATION"}, broker::incarnation_of(node)},
+             {{"node", ""}, std::to_string(node.value)}}};  // the first release's name for "id"
+}
+
+/// For `cmq serve --config`. An existing file is left as it is.
+Result<fs::path> write_server_file(store::Files& files, const Joining& joining,
+                                   const Addresses& told) {
+    auto file = joining.data / "cmq.yaml";
+    if (CMQ_TRY(files.exists(file))) return file;
+    const auto ports =
+        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    std::map<std::string_view, std::string> chosen{
+        {"data", "."},
+        {"listen", config::yaml_quoted(joining.listen)},
+        {"https_port", std::to_string(ports.https)},
+        {"tls.certificate", "identity/certificate.pem"},
+        {"tls.key", "identity/key.pem"},
+        {"tls.ca", "identity/ca.pem"},
+        {"keys", "identity/keys.yaml"},
+        {"cluster.peer_port", std::to_string(ports.peer)},
+        {"cluster.advertise", config::yaml_quoted(told.endpoint)},
+        {"cluster.peer_address", config::yaml_quoted(told.peer)}};
+    if (!joining.zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(joining.zone);
+    CMQ_TRY(config::write_private(file, server_file(chosen)));
+    return file;
+}
+
+struct ClusterJoin final : Command {
+    ClusterJoin() : Command("cluster join", "Join a cluster as a new node") {}
+    Joining joining;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Run this on the machine that will host the new node. The cluster returns the node's "
+            "certificate, the client keys and everything else that it needs, which are stored in "
+            "the data directory with mode 0600. The command writes a cmq.yaml there and prints the "
+            "node's id. Once started, the node replicates all data.\n\n"
+            "A second node is a non-voting replica, so that the first can keep running without it. "
+            "Once a third node is in sync, all three vote. `cmq serve --dev --join` joins and "
+            "starts a node in one step.");
+        joining.describe(arguments);
+        arguments.example("cmq cluster join https://10.0.0.1:7800 --token $TOKEN --data data",
+                          "join; then start the node: cmq serve --config data/cmq.yaml");
+    }
+
+    Status run(Context& context) override { return joining.run(context); }
+};
+
+struct ClusterReplace final : Command {
+    ClusterReplace() : Command("cluster replace", "Join a cluster in place of an existing node") {}
+    std::string node;
+    Joining joining;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Moves a node to another machine, or replaces a node whose disk is lost or damaged. "
+            "Such a node may have forgotten how it voted, so it never returns under its old id: it "
+            "joins as a new incarnation with the same number. The data directory must be empty.\n\n"
+            "If the old node is healthy, leave it running: it leaves the cluster and shuts down "
+            "once the new node is in sync. A single-node broker can also be moved this way; its "
+            "clients then need the new address.");
+        arguments.required("node", node, "id of the old node, as shown by `cmq cluster status`");
+        joining.describe(arguments);
+        arguments.example(
+            "cmq cluster replace 131073 https://10.0.0.1:7800 --token $TOKEN --data data",
+            "bring back node 2 with a new disk");
+    }
+
+    Status run(Context& context) override {
+        joining.replaces = broker::NodeId{parse_digits(node).value_or(0)};
+        if (!broker::is_node_id(joining.replaces))
+            return fail(Code::invalid,
+                        "\"" + node + "\" is not the id of a node; see: cmq cluster status");
+        return joining.run(context);
+    }
+};
+
+}  // namespace
+
+Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joining) {
+    CMQ_TRY(check_typed(files, joining));
+    const std::string token_text(bare_value(joining.token));
+    const auto token = CMQ_TRY(auth::read_token(token_text));
+    CMQ_TRY(files.make_directory(joining.data));
+    const auto told = CMQ_TRY(addresses_of(files, joining));
+    const auto key = CMQ_TRY(node::joining_key(files, joining.data, token_text));
+    const auto wish = CMQ_TRY(net::make_request(key));
+    cluster::JoinRequest request{token_text,    wish,         told.peer,
+                                 told.endpoint, joining.zone, joining.replaces};
+    request.copies = joining.copies;
+    const auto body =
+        CMQ_TRY(client::join({with_scheme(joining.addresses), token.fingerprint,
+                              std::string(cluster::join_path), cluster::encode(request)}));
+    auto answer = CMQ_TRY(cluster::decode_join_answer(body));
+    CMQ_TRY(cluster::check(answer, key, token.fingerprint));
+    CMQ_TRY(node::write_joined(files, joining.data, key, answer));
+    return answer;
+}
+
+void Joining::describe(Arguments& arguments) {
+    arguments.required("address", addresses,
+                       "https://host:port of a cluster node; separate several with commas");
+    arguments.option("--token", token, "single-use token from `cmq cluster token`")
+        .from_environment();
+    arguments.option("--data", data, "data directory for the new node").offers(Offer::directory);
+    describe_place(arguments);
+    arguments.output({Format::plain, Format::json}, keys_of(joining_record({})));
+}
+
+void Joining::describe_place(Arguments& arguments) {
+    arguments.option("--listen", listen, "address to listen on").placeholder("ADDRESS");
+    arguments.option("--port", port,
+                     "HTTPS port; the peer port is this plus 3. 0 picks free ports and records "
+                     "them in the data directory (default: 7800, or free ports if that is in use)");
+    arguments
+        .option("--advertise", advertise,
+                "URL at which clients reach this node, if not --listen and --port")
+        .placeholder("URL");
+    arguments
+        .option("--peer-address", peer_address,
+                "address at which other nodes reach this node, if not the one it listens on")
+        .placeholder("HOST:PORT");
+    arguments.option("--zone", zone,
+                     "availability zone of this node; replicas are spread across zones");
+    auto& name = arguments.option("--name", names,
+                                  "host name or address to add to the certificate, besides "
+                                  "localhost, this machine's name and --listen; repeatable");
+    name.is_repeated = true;
+}
+
+Status check_configuration(store::Files& files, const Joining& joining) {
+    CMQ_TRY(names_for(joining));
+    CMQ_TRY(addresses_of(files, joining));
+    CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    return {};
+}
+
+Result<Configured> write_configuration(store::Files& files, const Joining& joining) {
+    const auto names = CMQ_TRY(names_for(joining));
+    const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
+    const auto told = CMQ_TRY(addresses_of(files, joining));
+    return Configured{CMQ_TRY(write_server_file(files, joining, told)),
+                      {told.endpoint, setup.ca_file, setup.secret_id, setup.secret_key_file}};
+}
+
+Status Joining::run(Context& context) const {
+    umask(077);
+    const auto form = CMQ_TRY(context.form());
+    const auto files = store::system_files();
+    CMQ_TRY(check_typed(*files, *this));
+    CMQ_TRY(files->make_directory(data));
+    CMQ_TRY(check_configuration(*files, *this));  // before the token is used up
+    const auto id = CMQ_TRY(join_cluster(*files, *this)).node;
+    const auto file = CMQ_TRY(write_configuration(*files, *this)).file;
+    print(context.out, std::to_string(id.value), joining_record(id), form);
+    context.err << "cmq: joined as node " << broker::number_of(id)
+                << "; certificate and keys are in " << printable((data / "identity").string())
+                << "; start it with: cmq serve --config " << printable(shell_word(file.string()))
+                << '\n';
+    return {};
+}
+
+MadeCommand make_cluster_join() { return std::make_unique<ClusterJoin>(); }
+MadeCommand make_cluster_replace() { return std::make_unique<ClusterReplace>(); }
+
+}  // namespace cmq::cmd

@@ -1,0 +1,56 @@
+// cmd/server/joining.h: joins a new node to a cluster, for `cmq cluster join`, `cmq cluster replace` and
+// `cmq serve --join`.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/node_id.h"
+#include "cli/cli.h"
+#include "cluster/join/join.h"
+#include "cmd/server/init.h"
+#include "store/files.h"
+
+namespace cmq::cmd {
+
+struct Joining {
+    std::string addresses;  // of nodes of the cluster
+    std::string token;
+    std::filesystem::path data;
+    std::string listen = "127.0.0.1";
+    std::optional<std::uint16_t> port{};  // as `serve --port` has it
+    std::string advertise{};              // where clients find it; empty: made of listen and port
+    std::string peer_address{};           // where other nodes find it; empty: the same
+    std::string zone{};
+    std::vector<std::string> names{};  // in its server certificate, beside the usual ones
+    broker::NodeId replaces{};         // 0: nobody
+    ShardId copies{};                  // as in JoinRequest
+
+    /// The arguments of `join` and `replace`.
+    void describe(Arguments& arguments);
+    void describe_place(Arguments& arguments);  // those that say where others find the node
+    /// The whole command: joins, makes the server certificate, prints the node's id.
+    Status run(Context& context) const;
+};
+
+/// Joins and writes the identity into the directory `data`, which must not hold one yet. Returns
+/// the cluster's answer.
+/// errors  exists: it holds one, or the token was used; invalid, unauthenticated: the token;
+/// unreachable; unavailable.
+Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joining);
+
+struct Configured {
+    std::filesystem::path file;  // cmq.yaml
+    Access access;
+};
+/// Finds the options that write_configuration or a start would refuse. Stores the ports that it
+/// chooses in `data`, which must exist. errors  invalid, io.
+Status check_configuration(store::Files& files, const Joining& joining);
+/// For a node that has its identity: makes the certificate for its clients, and a cmq.yaml, unless
+/// there is one.
+Result<Configured> write_configuration(store::Files& files, const Joining& joining);
+
+}  // namespace cmq::cmd

@@ -1,0 +1,314 @@
+// `cmq with` runs a command beside brokers that exist only as long as it runs.
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cmd/commands.h"
+#include "cmd/server/init.h"
+#include "config/files.h"
+#include "flow/execution.h"
+
+namespace cmq::cmd {
+namespace {
+
+namespace fs = std::filesystem;
+using Words = std::vector<std::string>;
+using Variables = std::map<std::string, std::string>;
+
+constexpr std::string_view ours = "CMQ_";
+constexpr std::chrono::milliseconds start_poll{10};  // between two looks at a cluster that starts
+
+tl::unexpected<Error> cannot(const std::string& what) {
+    return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
+}
+
+/// Takes CMQ_ variables out of the environment: `cmq serve` would read them as options.
+Variables take_variables() {
+    Variables taken;
+    for (char** at = environ; *at; ++at)
+        if (const std::string_view variable(*at); variable.starts_with(ours)) {
+            const auto end = std::min(variable.find('='), variable.size());
+            taken.emplace(variable.substr(0, end),
+                          variable.substr(std::min(end + 1, variable.size())));
+        }
+    for (const auto& [name, value] : taken) ::unsetenv(name.c_str());
+    return taken;
+}
+
+int status_of(int ended) { return WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended); }
+
+/// Runs brokers with `cmq serve --dev`. Their data is in a temporary directory that goes with them.
+class Brokers {
+public:
+    /// Exit status and output of a broker that did not start.
+    struct Failure {
+        int status = 0;
+        std::string said{};
+    };
+
+    static Result<Brokers> make_directory() {
+        std::error_code none;
+        const auto temporary = fs::temp_directory_path(none);
+        if (none) return fail(Code::invalid, "TMPDIR names no directory");
+        auto pattern = (temporary / "cmq-with-XXXXXX").string();
+        if (!::mkdtemp(pattern.data())) return cannot("make " + pattern);
+        return Brokers(pattern);
+    }
+    Brokers(Brokers&& other) noexcept
+        : directory_(std::exchange(other.directory_, {})),
+          processes_(std::exchange(other.processes_, {})),
+          failure_(std::move(other.failure_)) {}
+    Brokers& operator=(Brokers&&) = delete;
+    ~Brokers() {
+        end(SIGKILL);
+        std::error_code ignored;  // what is left is in the directory for temporary files
+        if (!directory_.empty()) fs::remove_all(directory_, ignored);
+    }
+
+    /// Starts a broker, and returns when it is ready. errors  it ended, see failure(); or a signal
+    /// has come, which the Interrupt knows.
+    Status add(const Words& options) {
+        const auto name = std::to_string(processes_.size() + 1);
+        const auto data = directory_ / name;
+        const auto log = directory_ / (name + ".log");
+        std::array<int, 2> ready{};
+        if (::pipe2(ready.data(), O_CLOEXEC) != 0) return cannot("make a pipe");
+        std::error_code none;  // then nothing starts, which is reported
+        Words words{fs::read_symlink("/proc/self/exe", none),
+                    "serve",
+                    "--dev",
+                    "--data",
+                    data,
+                    "--port",
+                    "0",
+                    "--port-file",
+                    ports(name),
+                    "--ready-fd",
+                    std::to_string(ready[1])};
+        words.insert(words.end(), options.begin(), options.end());
+        const auto started = start_apart(std::move(words), ready[1], log);
+        ::close(ready[1]);
+        if (started) processes_.push_back(*started);
+        const auto told = started ? wait_for(ready[0]) : Told::nothing;
+        ::close(ready[0]);
+        if (!started) return tl::unexpected(started.error());
+        if (told == Told::ready) return {};
+        if (told == Told::ended) {
+            int ended = 0;
+            ::waitpid(*started, &ended, 0);
+            processes_.pop_back();
+            failure_ = {status_of(ended), config::read_text(log).value_or("")};
+        }
+        return fail(Code::unavailable, "the broker did not start");
+    }
+
+    const fs::path& directory() const { return directory_; }
+    const std::optional<Failure>& failure() const { return failure_; }
+
+    Result<nlohmann::json> said_by(std::size_t number) const {
+        return nlohmann::json::parse(CMQ_TRY(config::read_text(ports(std::to_string(number)))));
+    }
+
+    /// Stops the brokers cleanly, and returns their directory, which stays.
+    fs::path keep() {
+        end(SIGTERM);
+        return std::exchange(directory_, {});
+    }
+
+private:
+    explicit Brokers(fs::path directory) : directory_(std::move(directory)) {}
+
+    enum class Told { ready, ended, nothing };  // nothing: a signal came first
+
+    static Told wait_for(int ready) {
+        std::array<pollfd, 2> watched{pollfd{ready, POLLIN, 0},
+                                      pollfd{Interrupt::noted(), POLLIN, 0}};
+        while (::poll(watched.data(), watched.size(), -1) < 0 && errno == EINTR) continue;
+        char byte = 0;
+        if (watched[0].revents == 0) return Told::nothing;
+        return ::read(ready, &byte, 1) == 1 ? Told::ready : Told::ended;
+    }
+
+    fs::path ports(const std::string& name) const { return directory_ / (name + ".json"); }
+
+    /// Starts a broker in a process group of its own, so that Ctrl-C reaches only the command. The
+    /// broker is killed when this process ends, however that ends.
+    static Result<pid_t> start_apart(Words words, int ready, const fs::path& log) {
+        const int out = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+        if (out < 0) return cannot("write " + log.string());
+        const auto parent = ::getpid();
+        const auto id = start_program(std::move(words), {}, [=] {
+            return ::setpgid(0, 0) == 0 && ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+                   ::getppid() == parent && ::fcntl(ready, F_SETFD, 0) == 0 &&
+                   ::dup2(out, STDOUT_FILENO) >= 0 && ::dup2(out, STDERR_FILENO) >= 0;
+        });
+        ::close(out);
+        return id;
+    }
+
+    void end(int signal) {
+        for (const auto process : processes_) ::kill(process, signal);
+        for (const auto process : std::exchange(processes_, {}))
+            while (::waitpid(process, nullptr, 0) < 0 && errno == EINTR) continue;
+    }
+
+    fs::path directory_;  // empty: not ours to remove
+    std::vector<pid_t> processes_;
+    std::optional<Failure> failure_{};
+};
+
+struct With final : Command {
+    With() : Command("with", "Run a command with a temporary broker") {}
+    Words words;
+    Words queues;
+    fs::path seed;
+    std::uint32_t nodes = 1;
+    bool keeps = false;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Starts a broker, runs the command, and removes the broker and all its data when the "
+            "command exits. The exit status is that of the command. Several instances can run at "
+            "the same time.");
+        arguments.about(
+            "The command finds the broker through CMQ_ENDPOINT, CMQ_CA_FILE, CMQ_SECRET_ID and "
+            "CMQ_SECRET_KEY, which `cmq` itself reads. CMQ_SECRET_KEY_FILE names a file that "
+            "contains the key, and CMQ_HTTP_ENDPOINT is for clients that cannot be given a CA "
+            "file. `cmq serve --dev --print-env` sets the same variables.");
+        arguments.about(
+            "Amazon SQS and SNS clients find the broker through AWS_ENDPOINT_URL_SQS and "
+            "AWS_ENDPOINT_URL_SNS, and ask it for their account through AWS_ENDPOINT_URL_STS. AWS "
+            "credentials and a region are also set. These two and the endpoint of STS are kept if "
+            "the environment already has them; any credentials are accepted. See cmq-sqs(7).");
+        arguments.about(
+            "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
+            "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "
+            "kills it. See cmq-testing(7).");
+        arguments.words_behind("command", words, "command to run, and its arguments");
+        arguments.option("--queue", queues, "create this queue; repeatable");
+        arguments.option("--seed", seed, "apply this file first, as `cmq apply` does")
+            .offers(Offer::file);
+        arguments.option("--nodes", nodes, "number of nodes in the cluster")
+            .one_of({"1", "3", "5"});
+        arguments.flag("--keep-on-failure", keeps,
+                       "if the command fails, keep the data and logs and print their location");
+        arguments.example("cmq with --queue orders -- sh -c 'cmq send orders hello'",
+                          "run a shell command against a broker that has the queue orders");
+        arguments.example("cmq with -- cmq queue list", "run a command against an empty broker");
+    }
+
+    Status run(Context& context) override {
+        if (words.empty()) return fail(Code::invalid, "which command? cmq with -- COMMAND");
+        CMQ_TRY(check_program(words[0]));
+        auto given = take_variables();
+        given.erase("CMQ_CONTEXT");  // names another broker, as do those that are replaced below
+        (void)block_signals();       // those that an Interrupt leaves alone
+        auto brokers = CMQ_TRY(Brokers::make_directory());
+        Result<Variables> variables;
+        {
+            const Interrupt interrupt([] {});
+            variables = start_all(brokers, interrupt);
+            if (interrupt.happened()) {
+                context.status = exit_code::interrupted;
+                return {};
+            }
+        }
+        if (!variables && brokers.failure()) return pass_on(context, *brokers.failure());
+        CMQ_TRY(variables);
+        variables->merge(given);
+        const auto signals = block_signals();
+        const auto command = CMQ_TRY(start_program(words, *variables, [] { return true; }));
+        context.status = wait_for(command, signals);
+        if (keeps && context.status != exit_code::done)
+            context.err << "cmq: data and logs of the broker are in "
+                        << printable(brokers.keep().string()) << '\n';
+        return {};
+    }
+
+    static Status pass_on(Context& context, const Brokers::Failure& failure) {
+        context.status = failure.status;
+        context.err << failure.said;
+        if (failure.said.empty())
+            context.err << "cmq: the broker ended with exit status " << failure.status << '\n';
+        return {};
+    }
+
+    static sigset_t block_signals() {
+        sigset_t signals;
+        sigemptyset(&signals);
+        for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD})
+            sigaddset(&signals, number);
+        ::sigprocmask(SIG_BLOCK, &signals, nullptr);
+        return signals;
+    }
+
+    /// Starts all nodes, and returns the variables for the command.
+    Result<Variables> start_all(Brokers& brokers, const Interrupt& interrupt) const {
+        Words options;
+        for (const auto& queue : queues) options.insert(options.end(), {"--queue", queue});
+        if (!seed.empty()) options.insert(options.end(), {"--seed", seed.string()});
+        CMQ_TRY(brokers.add(options));
+        const auto first = CMQ_TRY(brokers.said_by(1));
+        auto endpoint = first.at("endpoint").get<std::string>();
+        const auto key = CMQ_TRY(config::read_secret(first.at("secret_key_file")));
+        const client::Options known{.endpoints = endpoint,
+                                    .ca_file = first.at("ca_file"),
+                                    .signer = {first.at("secret_id"), key}};
+        auto client = CMQ_TRY(client::Client::open(known));
+        for (std::uint32_t node = 2; node <= nodes; ++node) {
+            const auto token = CMQ_TRY(client.admin().create_join_token(std::chrono::minutes{10}));
+            CMQ_TRY(brokers.add({"--join", known.endpoints, "--token", token}));
+            endpoint += ',' + CMQ_TRY(brokers.said_by(node)).at("endpoint").get<std::string>();
+        }
+        if (nodes > 1) CMQ_TRY(await_votes(client, interrupt));
+        const auto all = variables_of({endpoint, known.ca_file, known.signer.secret_id,
+                                       first.at("secret_key_file").get<std::string>(),
+                                       "http://127.0.0.1:" + first.at("http").dump(), key});
+        Variables variables(all.begin(), all.end());
+        variables["CMQ_WITH"] = brokers.directory();
+        return variables;
+    }
+
+    /// Until any node may fail: all are in sync, and an odd number of them votes.
+    Status await_votes(client::Client& client, const Interrupt& interrupt) const {
+        const auto votes = [](const client::ClusterNode& node) { return node.role != "learner"; };
+        for (;;) {
+            const auto cluster = CMQ_TRY(client.admin().cluster());
+            const bool is_ready = cluster.copies_in_sync >= nodes &&
+                                  std::ranges::count_if(cluster.nodes, votes) >= ((nodes - 1) | 1);
+            if (is_ready || interrupt.wait_for(start_poll)) return {};
+        }
+    }
+
+    /// Passes on signals that were sent only to us. Those of the terminal reach the command anyway.
+    static int wait_for(pid_t command, const sigset_t& signals) {
+        for (;;) {
+            siginfo_t about{};
+            const int number = ::sigwaitinfo(&signals, &about);
+            int ended = 0;
+            if (::waitpid(command, &ended, WNOHANG) == command) return status_of(ended);
+            const bool is_from_terminal = about.si_code == SI_KERNEL;
+            if (number > 0 && number != SIGCHLD && !is_from_terminal) ::kill(command, number);
+        }
+    }
+};
+
+}  // namespace
+
+MadeCommand make_with() { return std::make_unique<With>(); }
+
+}  // namespace cmq::cmd

@@ -1,0 +1,124 @@
+#include "api/access.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/text.h"
+#include "api/limits.h"
+
+namespace cmq::broker {
+namespace {
+
+constexpr std::array every_verb{Verb::inspect, Verb::send, Verb::receive, Verb::manage};
+
+bool implies(Verb granted, Verb wanted) { return granted == wanted || wanted == Verb::inspect; }
+
+/// Whether `pattern` matches every name that `other` matches. `other` may be a plain name.
+bool pattern_includes(std::string_view pattern, std::string_view other) {
+    if (!pattern.ends_with('*')) return equal_ignoring_case(pattern, other);
+    pattern.remove_suffix(1);
+    return equal_ignoring_case(pattern, other.substr(0, pattern.size()));
+}
+
+/// Only FIFO names have a dot. A grant on "topic.subscription" or "topic.*" would allow nothing on
+/// the subscriptions, as their topic's name counts.
+bool is_grant_pattern(std::string_view pattern) {
+    if (pattern.empty() || std::ssize(pattern) > topic_name_bytes_max) return false;
+    if (pattern.ends_with('*')) pattern.remove_suffix(1);
+    if (const auto dot = pattern.find('.'); dot != std::string_view::npos) {
+        if (dot == 0 || !equal_ignoring_case(pattern.substr(dot), ".fifo")) return false;
+        pattern = pattern.substr(0, dot);
+    }
+    return std::ranges::all_of(pattern, [](char c) {
+        const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        return is_letter || (c >= '0' && c <= '9') || c == '-' || c == '_';
+    });
+}
+
+/// Returns what both grants allow, which is a grant again, or nothing.
+std::optional<Grant> common_grant(const Grant& one, const Grant& other) {
+    const auto verb = one.verb == other.verb ? one.verb : Verb::inspect;
+    if (pattern_includes(other.pattern, one.pattern)) return Grant{verb, one.pattern};
+    if (pattern_includes(one.pattern, other.pattern)) return Grant{verb, other.pattern};
+    return std::nullopt;
+}
+
+}  // namespace
+
+bool Rights::allows(Verb verb, std::string_view name) const {
+    return role != Role::none || std::ranges::any_of(grants, [&](const Grant& grant) {
+               return implies(grant.verb, verb) && pattern_includes(grant.pattern, name);
+           });
+}
+
+bool Rights::covers(const Rights& other) const {
+    return role >= other.role && std::ranges::all_of(other.grants, [this](const Grant& grant) {
+               return allows(grant.verb, grant.pattern);
+           });
+}
+
+Rights Rights::within(const Rights& other) const {
+    if (other.covers(*this)) return *this;
+    if (covers(other)) return other;
+    Rights both;  // neither has a role
+    for (const auto& own : grants)
+        for (const auto& others : other.grants)
+            if (auto common = common_grant(own, others);
+                common && !both.allows(common->verb, common->pattern))
+                both.grants.push_back(*std::move(common));
+    return both;
+}
+
+Rights all_verbs() {
+    Rights rights;
+    for (const auto verb : every_verb) rights.grants.push_back({verb, "*"});
+    return rights;
+}
+
+std::string_view name_of(Verb verb) {
+    switch (verb) {
+        case Verb::inspect:
+            return "inspect";
+        case Verb::send:
+            return "send";
+        case Verb::receive:
+            return "receive";
+        case Verb::manage:
+            return "manage";
+    }
+    return {};
+}
+
+std::string_view name_of(Role role) {
+    switch (role) {
+        case Role::admin:
+            return "admin";
+        case Role::cluster_operator:
+            return "operator";
+        case Role::none:
+            break;
+    }
+    return {};
+}
+
+std::optional<Role> parse_role(std::string_view text) {
+    for (const auto role : {Role::admin, Role::cluster_operator})
+        if (text == name_of(role)) return role;
+    return std::nullopt;
+}
+
+std::optional<Grant> parse_grant(std::string_view text) {
+    const auto colon = text.find(':');
+    if (colon == std::string_view::npos) return std::nullopt;
+    const auto pattern = text.substr(colon + 1);
+    if (!is_grant_pattern(pattern)) return std::nullopt;
+    for (const auto verb : every_verb)
+        if (text.substr(0, colon) == name_of(verb)) return Grant{verb, std::string(pattern)};
+    return std::nullopt;
+}
+
+std::string to_text(const Grant& grant) {
+    return std::string(name_of(grant.verb)) + ':' + grant.pattern;
+}
+
+}  // namespace cmq::broker

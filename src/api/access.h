@@ -1,0 +1,55 @@
+// api/access.h: what a key may do. Rights only allow: there are no deny rules.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cmq::broker {
+
+/// Values are part of the format. Each verb implies `inspect`.
+enum class Verb : std::uint8_t { inspect = 1, send = 2, receive = 3, manage = 4 };
+
+/// Values are part of the format. Each role includes those before it: an admin may do everything
+/// in its namespace; an operator also manages nodes, namespaces, quotas and every namespace's keys.
+enum class Role : std::uint8_t { none = 0, admin = 1, cluster_operator = 2 };
+
+/// A verb on the queues and topics with a name, or with a prefix if `pattern` ends in '*'. Case is
+/// ignored, as it is in names.
+struct Grant {
+    Verb verb = Verb::inspect;
+    std::string pattern{};
+    friend bool operator==(const Grant&, const Grant&) = default;
+};
+
+inline constexpr std::size_t grants_max = 100;  // of one key
+
+struct Rights {
+    Role role = Role::none;
+    std::vector<Grant> grants{};  // empty with a role
+    friend bool operator==(const Rights&, const Rights&) = default;
+
+    bool allows(Verb verb, std::string_view name) const;
+    /// Whether these rights allow everything that `other` allows.
+    bool covers(const Rights& other) const;
+    /// Returns what both allow.
+    Rights within(const Rights& other) const;
+};
+
+/// All four verbs on every name.
+Rights all_verbs();
+
+std::string_view name_of(Verb verb);
+std::string_view name_of(Role role);  // "admin", "operator"; empty for none
+std::optional<Role> parse_role(std::string_view text);
+/// Parses "send:invoices" or "receive:billing-*". Nothing: the verb or the pattern is not valid.
+std::optional<Grant> parse_grant(std::string_view text);
+std::string to_text(const Grant& grant);
+/// Completes "... is not" in errors.
+inline constexpr std::string_view grant_syntax =
+    "VERB:NAME, where VERB is inspect, send, receive or manage, and NAME is a queue or topic and "
+    "may end in *";
+
+}  // namespace cmq::broker

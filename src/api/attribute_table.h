@@ -1,0 +1,250 @@
+// api/attribute_table.h: what a table of attributes is, and the operations that follow from it.
+// The tables themselves are in api/attributes.h.
+//
+// A table describes two structs: `Values` holds the attributes of one object, and `Changes` holds
+// those that a request names.
+//
+// Attributes up to `last_fixed_format` have fixed positions in rows, commands and answers. Newer
+// ones are tagged: a row, command or answer of a newer version has a list of them,
+//
+//     varint count | count times: varint tag | value        in ascending order of tags
+//
+// with the values that differ from their defaults, or the changes that are named. A number is a
+// zigzag, a boolean is a byte, and a text begins with its length.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+#include "base/bytes.h"
+#include "api/format_version.h"
+#include "api/limits.h"
+#include "broker/reply.h"
+
+namespace cmq::broker {
+
+inline constexpr FormatVersion last_fixed_format{11}, first_tagged_format{12};
+
+enum class Unit { seconds, bytes, count };
+
+template <class Values, class Changes>
+struct NumberRow {
+    std::string_view name;    // of the HTTP API; API 3.0 begins it with a capital letter
+    std::string_view option;  // of the command line; without dashes its JSON key; empty: none
+    std::string_view title;   // in the output of `show`; empty: the table does not show it
+    std::string_view help;
+    Unit unit;
+    Range range;
+    std::optional<std::int64_t> Changes::*change;
+    std::int64_t Values::*value;
+    FormatVersion since;  // the version that introduced it
+    unsigned tag;         // unique in its table; never changes and is never reused
+};
+
+/// Off by default. The members are those of NumberRow.
+template <class Values, class Changes>
+struct BooleanRow {
+    std::string_view name, option, title, help;
+    std::optional<bool> Changes::*change;
+    bool Values::*value;
+    FormatVersion since;
+    unsigned tag;
+};
+
+/// A secret is stored and replicated, but no answer to a client, output or export contains it. Its
+/// option names a file.
+enum class Secrecy { open, secret };
+
+/// Empty by default.
+template <class Values, class Changes>
+struct TextRow {
+    std::string_view name, option, title, help;
+    std::size_t bytes_max;
+    Secrecy secrecy;
+    std::optional<std::string_view> Changes::*change;
+    std::string Values::*value;
+    FormatVersion since;
+    unsigned tag;
+
+    /// Returns the boolean API parameter that empties the text; an empty parameter means "absent".
+    std::string clearing_name() const { return std::string(name) + "Cleared"; }
+};
+
+template <class ItsValues, class ItsChanges>
+struct AttributeTable {
+    using Values = ItsValues;
+    using Changes = ItsChanges;
+
+    FormatVersion oldest;  // attributes of this version are in every row and answer
+    std::span<const NumberRow<Values, Changes>> numbers;
+    std::span<const TextRow<Values, Changes>> texts;
+    std::span<const BooleanRow<Values, Changes>> booleans;
+
+    constexpr void for_each(auto visit) const {
+        for (const auto& row : numbers) visit(row);
+        for (const auto& row : texts) visit(row);
+        for (const auto& row : booleans) visit(row);
+    }
+    constexpr std::size_t size() const { return numbers.size() + texts.size() + booleans.size(); }
+    /// Returns the version of the newest attribute.
+    constexpr FormatVersion newest() const {
+        auto version = oldest;
+        for_each([&version](const auto& row) { version = std::max(version, row.since); });
+        return version;
+    }
+};
+
+constexpr bool is_tagged(const auto& row) { return row.since > last_fixed_format; }
+
+/// Whether answers and exports list a boolean: the oldest always, the others when they are on.
+bool is_listed(const auto& row, const auto& values) {
+    return row.since <= topic_format || values.*row.value;
+}
+
+/// An array of rows in the order of their tags, which is the order of the fixed positions.
+template <const auto& rows>
+inline constexpr auto by_tag = [] {
+    auto sorted = rows;
+    std::sort(sorted.begin(), sorted.end(), [](auto& a, auto& b) { return a.tag < b.tag; });
+    return sorted;
+}();
+
+/// Applies `changes`. Stops at the first one out of range and returns a refusal with its wire name.
+template <class Table>
+std::optional<Refusal> change(const Table& table, typename Table::Values& values,
+                              const typename Table::Changes& changes) {
+    std::optional<Refusal> refusal;
+    table.for_each([&](const auto& row) {
+        const auto& wanted = changes.*row.change;
+        if (refusal || !wanted) return;
+        bool is_valid = true;
+        if constexpr (requires { row.range; }) is_valid = row.range.takes(*wanted);
+        if constexpr (requires { row.bytes_max; }) is_valid = wanted->size() <= row.bytes_max;
+        if (is_valid) {
+            values.*row.value = *wanted;
+        } else {
+            refusal = Refusal{Reason::out_of_range, std::string(row.name)};
+        }
+    });
+    return refusal;
+}
+
+template <class Table>
+bool names_any(const Table& table, const typename Table::Changes& changes) {
+    bool is_named = false;
+    table.for_each([&](const auto& row) { is_named |= (changes.*row.change).has_value(); });
+    return is_named;
+}
+
+inline void encode_value(std::int64_t number, Encoder& out) { out.zigzag(number); }
+inline void encode_value(bool is_on, Encoder& out) { out.u8(is_on ? 1 : 0); }
+inline void encode_value(std::string_view text, Encoder& out) { out.text(text); }
+inline void decode_value(std::int64_t& number, Decoder& in) { number = in.zigzag(); }
+inline void decode_value(bool& is_on, Decoder& in) { is_on = in.u8() != 0; }
+inline void decode_value(std::string_view& text, Decoder& in) { text = in.text(); }
+inline void decode_value(std::string& text, Decoder& in) { text = in.text(); }
+template <class Value>
+void decode_value(std::optional<Value>& change, Decoder& in) {
+    decode_value(change.emplace(), in);
+}
+
+// Below, `fields` are the table's Values or its Changes.
+
+/// Calls `visit(row, value)` for each value that is not the default, or each change that is named.
+template <class Table, class Fields>
+void for_each_set(const Table& table, const Fields& fields, auto visit) {
+    table.for_each([&](const auto& row) {
+        if constexpr (std::is_same_v<Fields, typename Table::Changes>) {
+            if (const auto& wanted = fields.*row.change) visit(row, *wanted);
+        } else {
+            static const Fields defaults{};
+            if (fields.*row.value != defaults.*row.value) visit(row, fields.*row.value);
+        }
+    });
+}
+
+/// Returns the oldest version that can express `fields`.
+FormatVersion version_in(const auto& table, const auto& fields) {
+    auto version = table.oldest;
+    for_each_set(table, fields, [&version](const auto& row, const auto&) {
+        version = std::max(version, row.since);
+    });
+    return version;
+}
+
+/// Writes the list of tagged attributes, if a row or command of `version` has one.
+void encode_tagged(const auto& table, const auto& fields, FormatVersion version, Encoder& out) {
+    if (version <= last_fixed_format) return;
+    std::map<unsigned, std::string> entries;
+    for_each_set(table, fields, [&entries](const auto& row, const auto& value) {
+        if (!is_tagged(row)) return;
+        Encoder entry(entries[row.tag]);
+        encode_value(value, entry);
+    });
+    out.varint(entries.size());
+    for (const auto& [tag, bytes] : entries) out.varint(tag).raw(bytes);
+}
+
+/// Reads it into `fields`, whose tagged attributes must be at their defaults. Makes `in` fail at a
+/// tag that is out of order or that `version` does not have.
+template <class Table, class Fields>
+void decode_tagged(const Table& table, Fields& fields, FormatVersion version, Decoder& in) {
+    if (version <= last_fixed_format) return;
+    std::uint64_t least = 0;
+    for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+        const auto tag = in.varint();
+        bool is_known = false;
+        table.for_each([&](const auto& row) {
+            if (row.tag != tag || !is_tagged(row) || row.since > version) return;
+            is_known = true;
+            if constexpr (std::is_same_v<Fields, typename Table::Changes>) {
+                decode_value(fields.*row.change, in);
+            } else {
+                decode_value(fields.*row.value, in);
+            }
+        });
+        if (!is_known || tag < least) in.raw(in.left() + 1);  // reading past the end fails
+        least = tag + 1;
+    }
+}
+
+// Checks of a table, for static_assert.
+
+/// Whether no two rows have the same tag, API name, option or field.
+constexpr bool has_distinct_rows(const auto& table) {
+    std::size_t matches = 0;
+    table.for_each([&](const auto& one) {
+        table.for_each([&](const auto& other) {
+            bool is_same = one.tag == other.tag || one.name == other.name ||
+                           (!one.option.empty() && one.option == other.option);
+            if constexpr (std::is_same_v<decltype(one), decltype(other)>)
+                is_same = is_same || one.value == other.value || one.change == other.change;
+            if (is_same) ++matches;
+        });
+    });
+    return matches == table.size();
+}
+
+struct AnyField {
+    template <class Field>
+    operator Field() const;
+};
+
+/// Returns the number of fields of an aggregate: the most initialisers that it takes.
+template <class Aggregate, class... Fields>
+constexpr std::size_t field_count() {
+    if constexpr (requires { Aggregate{Fields{}..., AnyField{}}; }) {
+        return field_count<Aggregate, Fields..., AnyField>();
+    } else {
+        return sizeof...(Fields);
+    }
+}
+
+}  // namespace cmq::broker

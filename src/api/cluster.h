@@ -1,0 +1,158 @@
+// api/cluster.h: requests about the cluster itself, and their answers.
+//
+// None of these is a command of the state machine: who votes is in the log's configuration, and
+// only the leader knows who is in sync. The directory (broker/catalog/directory.h) adds the
+// addresses.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "api/format_version.h"
+#include "api/node_id.h"
+
+namespace cmq::broker {
+
+struct DescribeCluster {};
+/// The same, with the NodeHealth of each node that answers.
+struct SurveyCluster {};
+/// Makes a token that admits one new node (auth/join_token.h).
+struct CreateJoinToken {
+    std::chrono::seconds lifetime{3600};  // 60 to 86400
+};
+/// Removes a node for good. Without `force` it is refused if all remaining copies would lie in one
+/// zone.
+struct RemoveNode {
+    NodeId node;
+    bool force = false;
+};
+/// Transfers leadership to `node`, or (0) to the best successor.
+struct TransferLead {
+    NodeId node;
+};
+/// Prepares `node` for being stopped: it hands over leadership, and leads again only after a
+/// restart.
+struct DrainNode {
+    NodeId node;
+};
+
+/// Pushes a test message to the endpoint of a subscription, ahead of those that wait.
+struct TestSubscription {
+    std::uint64_t space = 0;
+    std::string topic, name;
+};
+
+enum class NodeRole : std::uint8_t { leader, voter, learner };
+enum class NodeState : std::uint8_t { up, down, catching_up };
+/// What a node that catches up gets: a whole state (D2), the bodies that its state wants, or
+/// entries of the log.
+enum class Catching : std::uint8_t { nothing, state, bodies, log };
+/// The result of the last comparison of a node's state with the others' (engine/members/digests.h).
+enum class DigestMatch : std::uint8_t { unknown, matches, differs };
+
+// Shards (broker/shards.h). Values of these enumerations are part of the format.
+
+inline constexpr ShardId first_shard{1};
+
+/// An incarnation serves one shard at most, and never goes back to an earlier duty.
+enum class Duty : std::uint8_t {
+    spare = 0,
+    incoming = 1,  // copies the parent of its shard, which is only planned
+    replica = 2,   // also a node that makes a backup
+    leaving = 3,   // its shard's leader is to remove it
+    released = 4,  // that is done: it erases its data, and joins as a spare
+};
+
+enum class ShardStage : std::uint8_t { planned = 0, live = 1, abandoned = 2 };
+
+enum class SplitStage : std::uint8_t {
+    frozen = 1,     // undecided: nothing touches the departing names
+    cancelled = 2,  // they thawed; another attempt may follow
+    finished = 3,   // they are the child's; both sides still store everything
+    trimmed = 4,    // this side has deleted what it does not own
+};
+
+struct ScaleSettings {
+    std::int64_t replicas = 0;            // 3 or 5; 0: every node holds a copy
+    std::int64_t heal_after = 600;        // s of silence
+    std::int64_t rezone_after = 3'600;    // s for which a lost zone must be well again
+    std::int64_t split_at_disk = 60;      // percent; 0: never
+    std::int64_t split_at_load = 70;      // percent of the leader's time; 0: never
+    std::int64_t split_load_for = 300;    // s
+    std::int64_t copy_rate = 52'428'800;  // bytes a second to each incoming node
+    friend bool operator==(const ScaleSettings&, const ScaleSettings&) = default;
+};
+
+/// A shard in a ClusterView. The fields from `leader` on are from its leader's latest report.
+struct ShardSummary {
+    ShardId id{};
+    ShardStage stage = ShardStage::live;
+    ShardEpoch epoch{};
+    ShardId parent{};  // 0: it began empty
+    NodeId leader{};   // 0: no leader has reported lately
+    std::uint64_t term = 0, commit = 0, copies_in_sync = 0;
+    std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
+    unsigned busy_percent = 0;
+    unsigned disk_percent = 0;          // of its fullest replica
+    std::optional<SplitStage> split{};  // of its latest split
+    bool is_recovering = false;
+};
+
+/// What only the node itself knows (node/health_survey.h).
+struct NodeHealth {
+    std::uint64_t disk_free_bytes = 0;
+    std::uint64_t disk_reserve_bytes = 0;
+    bool is_disk_low = false;                    // sends are refused
+    std::optional<Stamp> certificate_expires{};  // the first of its certificates to do so
+};
+
+struct NodeView {
+    NodeId id;
+    std::string address;   // of its listener for other nodes
+    std::string endpoint;  // where clients find it
+    std::string zone;
+    NodeRole role = NodeRole::voter;
+    NodeState state = NodeState::up;
+    std::uint64_t lag = 0;  // committed entries that it does not have yet
+    bool in_sync = false;   // is up, and a synchronous copy (D9)
+    Catching catching = Catching::nothing;
+    unsigned percent = 0;  // of the state: received so far
+    FormatVersion knows;   // the newest that its program knows; 0: it did not say yet
+    DigestMatch digest = DigestMatch::unknown;
+    std::string name{};           // as in NodeEntry
+    ShardId shard = first_shard;  // 0: a spare
+    Duty duty = Duty::replica;
+    std::optional<NodeHealth> health{};  // filled in by the node that the client asked
+};
+struct ClusterView {
+    std::vector<NodeView> nodes;  // by id
+    std::uint64_t copies_in_sync = 0;
+    NodeId leader;  // 0: none is known
+    std::uint64_t term = 0;
+    std::uint64_t commit = 0;
+    FormatVersion format;                // in force
+    std::vector<ShardSummary> shards{};  // by id; none while `settings.replicas` is 0
+    ScaleSettings settings{};
+};
+struct JoinToken {
+    std::string text;
+};
+
+/// What TestSubscription sent, and what came back.
+struct Tested {
+    std::string request;  // its first line and its headers, without secrets
+    std::string body;
+    int status = 0;       // of the answer; 0: there was none
+    std::string answer;   // its beginning
+    std::string failure;  // why the message would be tried again; empty: it was taken
+    std::chrono::milliseconds took{0};
+};
+
+/// Whether removing `removed` would leave all copies in one zone that now lie in several. Copies
+/// are the voters, and the learners in sync.
+bool would_leave_one_zone(const ClusterView& cluster, NodeId removed);
+
+}  // namespace cmq::broker

@@ -1,0 +1,100 @@
+// api/format_version.h: one version number for all formats that nodes share.
+//
+// A cluster has one version in force, which is part of the state. It covers the log entries with
+// their commands, the rows of the state and so its snapshots, and the messages between nodes. It
+// only rises, by a command, once every node is known to support the next version
+// (engine/core/formats.h): so nodes of two releases run together during an upgrade. The version is
+// the first byte of an entry and of the state's row, and stands at the head of each message
+// (engine/core/journal_watch.h). Files that only one node reads, such as its log segments, have
+// versions of their own.
+//
+//     1   the first
+//     2   the key of a node in the directory; jumps of the clock
+//     3   topics and subscriptions
+//     4   remainders of log entries (engine/core/entry.h)
+//     5   nodes forward calls instead of HTTP requests (cluster/route/call_codec.h)
+//     6   messages become dead letters when it is time, without another receive
+//     7   moving and stopping the clock; transactions
+//     8   a message that was rolled back can be sent again under its deduplication id
+//     9   what the SQS API needs: longer names and attributes, labels, delays of queues, repeated
+//         receives, late deletes, filter policies, envelopes
+//     10  a restored copy skips the ids and handles that the original may have given out
+//     11  digest_format: replicas compare digests of their states; RepairQueryLimits; a queue's
+//         undecided transactions are rescheduled when it is changed or cleared
+//         watch_format: the question Watch
+//         push_format: Content::scf; rows keep the sizes of messages that wait for a subscription,
+//         so its limit in bytes is exact; those that expire count as dropped
+//         content_format: trace context counts neither for deduplication nor for the limits of
+//         attributes, nor does the overhead of Base64 for those limits; a delay must be shorter
+//         than the retention; a schedule's body must fit its queue; RunSchedule::failure; the
+//         question ListSchedulePage
+//     12  jobs_format: attributes with tags (attribute_table.h); commands for single messages; the
+//         reason of a failure; dead letters and headers of subscriptions; priorities and fair
+//         queues; wider ranges of attributes
+//     13  amazon_format: leases, redrive policies and subscriptions that follow Amazon's rules;
+//         the copies of a published message are numbered, and ids have a salt; sizes of SQS
+//     14  tenant_format: namespaces, keys, quotas and the audit log; sealed secrets and their
+//         rotation; the sizes of stored messages
+//     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h);
+//         topics count what is published
+//
+// Each command and each row also begins with a version: the oldest that can express it. So a
+// command without new fields is encoded as before, and the previous release can read it; and the
+// first byte tells a leader whether it may write the command yet.
+//
+// To add a field: read and write it last, only where the version of the command (its `traits()` in
+// command.h) or of the row is the new one, and give it a default that means "as before". A row may
+// have it only once its version is in force: apply looks at Core::format.
+//
+// To add a command: name its version here; declare it with its `traits()` in command.h, and list it
+// last in `Action`; give it a tag, a `Put` and a case for reading in codec.cpp; declare its `on` in
+// apply/core.h, and define that in one of apply/apply*.cpp.
+#pragma once
+
+#include "base/ids.h"
+#include "base/result.h"
+
+namespace cmq::broker {
+
+using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in a byte
+
+/// What this source can read. A new log begins with the oldest.
+inline constexpr FormatVersion oldest_format{1};
+inline constexpr FormatVersion latest_format{15};
+inline constexpr FormatVersion format_max{255};
+inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
+inline constexpr FormatVersion topic_format{3};
+inline constexpr FormatVersion remainder_format{4};
+inline constexpr FormatVersion call_format{5};
+inline constexpr FormatVersion burial_format{6};
+inline constexpr FormatVersion clock_format{7};
+inline constexpr FormatVersion transaction_format{7};
+inline constexpr FormatVersion resend_format{8};
+inline constexpr FormatVersion sqs_format{9};
+inline constexpr FormatVersion skip_format{10};
+inline constexpr FormatVersion digest_format{11};
+inline constexpr FormatVersion watch_format{11};
+inline constexpr FormatVersion push_format{11};
+inline constexpr FormatVersion content_format{11};
+inline constexpr FormatVersion jobs_format{12};
+inline constexpr FormatVersion amazon_format{13};
+inline constexpr FormatVersion tenant_format{14};
+inline constexpr FormatVersion shard_format{15};
+
+/// The newest version that this program knows: `latest_format`, except in the program that stands
+/// for the previous release in tests (Makefile, cmq_previous).
+FormatVersion newest_format();
+
+/// Whether a row that begins with `version` can be read. `latest`: the version of the newest layout
+/// for this kind of row.
+bool can_read_row(std::uint8_t version, FormatVersion latest = oldest_format);
+
+/// The error for data of a newer version; it says what to do. Its code is `exists`, not `corrupt`:
+/// nothing is damaged.
+Error too_new(FormatVersion used, FormatVersion known);
+
+constexpr std::uint8_t byte_of(FormatVersion version) {
+    return static_cast<std::uint8_t>(version.value);
+}
+
+}  // namespace cmq::broker

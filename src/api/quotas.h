@@ -1,0 +1,21 @@
+// api/quotas.h: what counts against the quotas of a namespace (api/tenants.h).
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "broker/command.h"
+
+namespace cmq::broker {
+
+/// A quota refuses with the same reason as the nearest limit of the API, and with this field.
+inline constexpr std::string_view quota_field = "quota";
+
+/// Returns how many bytes one message counts for, in each queue that holds it.
+inline std::uint32_t stored_size(std::string_view body, const Properties& properties) {
+    auto bytes = body.size();
+    for (const auto& [name, value] : properties.attributes) bytes += name.size() + value.size();
+    return static_cast<std::uint32_t>(bytes);
+}
+
+}  // namespace cmq::broker

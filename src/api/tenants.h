@@ -1,0 +1,128 @@
+// api/tenants.h: namespaces, their quotas and their keys, as the state shows them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "api/access.h"
+
+namespace cmq::broker {
+
+using Namespace = Id<struct NamespaceTag>;  // one customer; the first has 1
+inline constexpr Namespace default_namespace{1};
+inline constexpr Namespace namespace_max{(std::uint64_t{1} << 62) - 1};  // see space_of
+
+/// Stands for whoever can read the root key: an operator of the default namespace that has no row,
+/// so that no command can lock it out.
+inline constexpr std::string_view owner_key_id = "AKIDclusterowner";
+
+/// The limits of a namespace; nothing: unlimited.
+struct Quotas {
+    std::optional<std::int64_t> queues{}, topics{}, keys{}, stored_bytes{};
+    std::optional<std::int64_t> messages_per_second{}, control_per_second{};
+    friend bool operator==(const Quotas&, const Quotas&) = default;
+};
+/// In a change of quotas, this value removes a limit, and nothing leaves it as it is.
+inline constexpr std::int64_t unlimited = -1;
+
+struct QuotaRow {
+    std::optional<std::int64_t> Quotas::*limit;
+    std::string_view name;          // of the HTTP API
+    std::string_view option, help;  // of the command line
+};
+inline constexpr std::array quota_rows{
+    QuotaRow{&Quotas::queues, "maxQueues", "--max-queues", "maximum number of queues"},
+    QuotaRow{&Quotas::topics, "maxTopics", "--max-topics", "maximum number of topics"},
+    QuotaRow{&Quotas::keys, "maxKeys", "--max-keys", "maximum number of permanent keys"},
+    QuotaRow{&Quotas::stored_bytes, "maxBytes", "--max-bytes", "maximum size of stored messages"},
+    QuotaRow{&Quotas::messages_per_second, "messagesPerSecond", "--messages-per-second",
+             "maximum rate of sent and published messages"},
+    QuotaRow{&Quotas::control_per_second, "controlPerSecond", "--control-per-second",
+             "maximum rate of control requests"}};
+
+struct Usage {
+    std::uint64_t queues = 0, topics = 0, keys = 0;
+    std::uint64_t stored_bytes = 0;  // includes deleted messages that a rewind can bring back
+    friend bool operator==(const Usage&, const Usage&) = default;
+};
+
+struct NamespaceView {
+    Namespace number{};
+    std::string name{};
+    Stamp created{};
+    Quotas quotas{};
+    Usage usage{};
+    std::vector<ShardId> shards{};  // that own parts of it, rising; none: there is only one shard
+};
+struct NamespaceList {
+    std::uint64_t total = 0;
+    std::vector<NamespaceView> namespaces{};  // by number
+};
+
+/// What a key is made from. Times are wall clock times.
+struct KeyDefinition {
+    std::string id{};
+    Namespace space{};
+    std::string sealed_secret{};  // auth/root_keys.h
+    std::string sealed_token{};   // empty: requests need no token
+    std::string description{};
+    Rights rights{};
+    bool enabled = true;
+    bool allow_sha1 = true, allow_unsigned_at = true;  // see auth::Credential
+    std::optional<Stamp> expires{};
+    std::string parent{};      // id of the key that made this temporary key; empty: it is permanent
+    bool for_console = false;  // a temporary key that may also manage keys and make links
+    friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
+};
+
+/// A subscription, dead-letter queue or schedule that a key made.
+struct LinkView {
+    std::string kind{};  // "subscription", "dead-letter queue", "schedule"
+    std::string from{}, to{};
+};
+
+struct KeyView {
+    KeyDefinition key{};  // answers to queries leave out what is sealed
+    std::string namespace_name{};
+    Stamp created{};
+    bool is_from_file = false;         // declared in a file, and no command has changed it since
+    std::optional<Stamp> last_used{};  // filled in by the node that answers, not by the state
+};
+struct KeyList {
+    std::uint64_t total = 0;
+    std::vector<KeyView> keys{};  // by id
+    /// Changes in the nodes' files of keys that were ignored, for operators; on the first page.
+    std::vector<std::string> warnings{};
+};
+
+/// The answer to a command that creates, changes or deletes a key.
+struct KeyChanged {
+    KeyView view{};
+    LogIndex index{};               // of the command: a table of keys as of then has the change
+    std::vector<LinkView> links{};  // that remain, if the key was disabled or deleted
+    // Filled in by the node that the client asked:
+    std::string secret{};                  // of a new key; it is never shown again
+    std::vector<std::uint64_t> lacking{};  // nodes that were not seen to have the change
+};
+
+/// The answer to DeclareKeys.
+struct KeysDeclared {
+    LogIndex index{};                    // a table of keys as of then has taken in the file
+    std::vector<std::string> ignored{};  // entries of the file that are not in force, for people
+};
+
+/// All that a node needs to admit clients, after entry `as_of` changed any of it.
+struct TenantsView {
+    LogIndex as_of{};
+    std::vector<NamespaceView> namespaces{};  // without their usage
+    std::vector<KeyDefinition> keys{};
+    std::vector<std::uint64_t> imported{};  // nodes whose files of keys have been taken in
+    std::vector<std::string> deleted{};     // ids from files that no file may bring back
+};
+
+}  // namespace cmq::broker

@@ -1,0 +1,48 @@
+// api/trace_context.h: the W3C trace context of a message
+// (https://www.w3.org/TR/trace-context/).
+//
+// It travels in the attributes "traceparent" and "tracestate", but is not content: tracing adds it
+// without the sender's knowledge, and changes it with every attempt.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "api/limits.h"
+
+namespace cmq::broker {
+
+inline constexpr std::string_view trace_parent_name = "traceparent";
+inline constexpr std::string_view trace_state_name = "tracestate";
+inline constexpr std::size_t trace_state_bytes_max = 512;  // what the standard asks to pass on
+
+/// Returns whether an attribute is trace context. A malformed traceparent and an oversized
+/// tracestate are ordinary attributes.
+bool is_trace_context(std::string_view name, std::string_view value);
+
+/// Returns `state` within trace_state_bytes_max. As the standard requires, it drops whole entries:
+/// first those of more than 128 bytes, then the last ones. Returns an empty string if an entry is
+/// not printable ASCII.
+std::string truncated_trace_state(std::string_view state);
+
+/// Adds a trace context to a message that has none; `state` may be empty. It stays within
+/// message_attributes_max, beyond which a broker of an older release would refuse the message.
+template <class Text>
+void add_trace_context(std::vector<std::pair<Text, Text>>& attributes, const Text& parent,
+                       const Text& state) {
+    const auto add = [&attributes](std::string_view name, const Text& value) {
+        const auto has_name = [name](const auto& attribute) { return attribute.first == name; };
+        if (attributes.size() >= message_attributes_max ||
+            std::ranges::any_of(attributes, has_name))
+            return false;
+        attributes.emplace_back(name, value);
+        return true;
+    };
+    if (add(trace_parent_name, parent) && !state.empty()) add(trace_state_name, state);
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,36 @@
+#include "broker/catalog/retry.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/hash.h"
+
+namespace cmq::broker {
+
+using std::chrono::milliseconds;
+
+std::optional<milliseconds> retry_after(Retry strategy, unsigned attempt, MessageId message,
+                                        QueueId subscription) {
+    constexpr milliseconds second{1'000};
+    if (strategy == Retry::backoff) {
+        if (attempt > backoff_retries) return std::nullopt;
+        const auto drawn =
+            xxh3(std::string_view{}, message.value + attempt + (subscription.value << 32)) % 10'001;
+        return 10 * second + milliseconds(drawn);
+    }
+    constexpr unsigned longest = 9;  // 2^9 s
+    if (attempt > decay_retries) return std::nullopt;
+    return (1U << std::min(attempt - 1, longest)) * second;
+}
+
+milliseconds stream_retry_after(unsigned attempt) {
+    constexpr unsigned longest = 10;  // s
+    return milliseconds{1'000} * std::min(1U << std::min(attempt - 1, 4U), longest);
+}
+
+milliseconds longest_pause(Protocol protocol, Retry strategy) {
+    if (protocol == Protocol::stream) return std::chrono::seconds{10};
+    return std::chrono::seconds{strategy == Retry::backoff ? 20 : 512};
+}
+
+}  // namespace cmq::broker

@@ -1,0 +1,62 @@
+// net/call/status_reader.h: reads a response of which only the status line has to be well-formed.
+//
+// The header and the body are followed only to keep Retry-After and the start of the body, and to
+// learn whether the connection can carry another request. Memory does not grow with the response.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+
+namespace cmq::net {
+
+class StatusReader {
+public:
+    /// On a reused connection, stray bytes of the previous response may precede the status line.
+    enum class Connection { fresh, reused };
+
+    /// Keeps the first `body_max` bytes of the body.
+    StatusReader(std::size_t body_max, Connection connection)
+        : body_max_(body_max), connection_(connection) {}
+
+    /// Consumes the next bytes. errors  invalid: the response does not begin with a status line.
+    Status feed(std::string_view bytes);
+    /// Tells the reader that the connection has ended.
+    void end();
+
+    /// Returns the status of the final response; 0 until its status line has been read.
+    int status() const { return status_ >= 200 ? status_ : 0; }
+    /// Returns whether the response has ended, or its end cannot be found.
+    bool is_done() const { return state_ == State::done; }
+    bool is_reusable() const { return is_done() && !closes_; }
+    const std::string& body() const { return body_; }
+    /// Returns the value of the header Retry-After; empty if no complete line had it.
+    const std::string& retry_after() const { return retry_after_; }
+
+private:
+    enum class State { status_line, field, counted, chunk_size, chunk, trailer, until_end, done };
+
+    std::size_t read_body(std::string_view bytes);
+    Status read_line(std::string_view line);
+    Status read_status_line(std::string_view line);
+    void read_field(std::string_view line);
+    void begin_body();
+    void read_chunk_size(std::string_view line);
+    void give_up();
+
+    std::size_t body_max_;
+    Connection connection_;
+    State state_ = State::status_line;
+    int status_ = 0;
+    std::string line_, body_, retry_after_;
+    std::optional<std::uint64_t> length_;
+    std::uint64_t left_ = 0;  // bytes left of the body, or of the chunk
+    bool is_chunked_ = false;
+    bool closes_ = false;
+};
+
+}  // namespace cmq::net

@@ -1,0 +1,489 @@
+#include "net/serve/connection.h"
+
+#include <poll.h>
+
+#include <array>
+#include <boost/asio/post.hpp>
+
+#include "base/bytes.h"
+#include "base/text.h"
+#include "net/serve/http_parser.h"
+#include "net/serve/send_progress.h"
+
+namespace cmq::net {
+namespace {
+
+constexpr std::chrono::seconds linger_time{2};
+
+std::string_view phrase(int status) {
+    switch (status) {
+        case 200:
+            return "OK";
+        case 302:
+            return "Found";
+        case 400:
+            return "Bad Request";
+        case 403:
+            return "Forbidden";
+        case 404:
+            return "Not Found";
+        case 408:
+            return "Request Timeout";
+        case 413:
+            return "Content Too Large";
+        case 414:
+            return "URI Too Long";
+        case 415:
+            return "Unsupported Media Type";
+        case 431:
+            return "Request Header Fields Too Large";
+        case 500:
+            return "Internal Server Error";
+        case 503:
+            return "Service Unavailable";
+        case 505:
+            return "HTTP Version Not Supported";
+        default:
+            return "Status";
+    }
+}
+
+/// Returns the name of the foreign protocol that begins like `greeting`.
+std::string_view protocol_of(std::string_view greeting) {
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 7> known{
+        {{"\x16\x03", "TLS"},
+         {"AMQP", "AMQP"},
+         {"*", "Redis"},
+         {"\x10", "MQTT"},
+         {{"\0\0", 2}, "CMQ over TCP"},
+         {"GET ", "HTTP"},
+         {"POST ", "HTTP"}}};
+    for (const auto& [begin, name] : known)
+        if (greeting.starts_with(begin)) return name;
+    return "something unknown";
+}
+
+/// Assigning an empty string would keep the memory, and idle connections must be small.
+void release(std::string& text) { std::string().swap(text); }
+
+void append(std::string& bytes, const Pending& pending, const std::string& date,
+            const std::string& alt_svc) {
+    const auto& response = pending.ready->response;
+    bytes.reserve(bytes.size() + response.body.size() + 200);
+    bytes.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+    bytes.append(phrase(response.status));
+    bytes.append("\r\nDate: ").append(date);
+    bytes.append("\r\nContent-Type: ").append(response.content_type);
+    bytes.append("\r\nContent-Length: ").append(std::to_string(response.body.size()));
+    bytes.append(response.fields);
+    if (pending.has_alt_svc) bytes.append("\r\nAlt-Svc: ").append(alt_svc);
+    if (!pending.keep_alive) bytes.append("\r\nConnection: close");
+    if (pending.keep_alive && pending.http_1_0) bytes.append("\r\nConnection: keep-alive");
+    bytes.append("\r\n\r\n");
+    if (!pending.head_only) bytes.append(response.body);
+}
+
+/// Whether the client asked for `port`, by the Host field of its request.
+bool names_port(const Request& request, std::uint16_t port) {
+    const auto host = request.header("Host");
+    const bool has_port = host.find(':', host.find(']') + 1) != host.npos;
+    if (!has_port) return port == (request.secure ? 443 : 80);
+    return host.ends_with(':' + std::to_string(port));
+}
+
+void append_packet(std::string& bytes, std::string_view body) {
+    const auto length = static_cast<std::uint32_t>(PacketParser::head_bytes + body.size());
+    Encoder(bytes).raw({"\0\0", 2}).u32(length).raw(body);
+}
+
+/// An answer that ends its connection does not count: nothing follows it.
+bool is_denial(const Response& response) {
+    const bool is_client_error = response.status >= 400 && response.status < 500;
+    return !response.close && (response.denied || (is_client_error && !response.known));
+}
+
+bool has_hung_up(const Guest& guest) {
+    pollfd socket{guest.descriptor, POLLRDHUP, 0};
+    return ::poll(&socket, 1, 0) > 0;
+}
+
+std::unique_ptr<RequestParser> parser_for(const Listener& listener, const bool& is_known) {
+    if (listener.speaks == Speaks::http) return std::make_unique<HttpParser>(listener.limits);
+    return std::make_unique<PacketParser>(listener.limits, is_known);
+}
+
+}  // namespace
+
+Connection::Connection(const std::shared_ptr<Share>& share, Guest guest)
+    : listener_(share->listener),
+      share_(share),
+      io_(share->io),
+      guest_(std::move(guest)),
+      request_memory_(listener_->memory->strangers),
+      answer_memory_(listener_->memory->strangers),
+      pending_(speaks_http() ? Unanswered::Order::of_requests : Unanswered::Order::of_answers),
+      request_since_(now()),
+      write_since_(request_since_),
+      progress_at_(request_since_) {}
+
+Connection::~Connection() {
+    if (turn_ != 0) listener_->memory->strangers_by_age.remove(turn_);
+}
+
+/// Limits how long a request may take to arrive and how long a client may make no progress, but not
+/// how long a request waits for its response. While memory is short, a response must be read within
+/// `unread_time`, however steadily it is read.
+void Connection::check_deadline(Steady now) {
+    const auto& limits = listener_->limits;
+    if (closed_) return;
+    if (is_delayed_) {
+        is_delayed_ = false;
+        request_since_ = now;
+        return flush();
+    }
+    // The end of a write says little about a slow reader: the kernel buffers megabytes, and accepts
+    // more only after a third of them are gone. So the kernel is asked what the client has taken.
+    if (is_draining_) {
+        const auto progress = send_progress_of(guest_.descriptor);
+        is_draining_ = writing_ || progress.has_more;
+        const auto bytes = static_cast<std::uint32_t>(progress.acknowledged_bytes);
+        if (std::exchange(acknowledged_, bytes) != bytes) progress_at_ = now;
+    }
+    if (lingering_ && now >= progress_at_ + linger_time) return close();
+    const bool is_stalled = now >= progress_at_ + limits.idle_time;
+    const bool is_in_the_way =
+        listener_->memory->replies->is_short() && now >= write_since_ + limits.unread_time;
+    if (writing_ && (is_stalled || is_in_the_way)) return close();
+    if (last_) return;
+    if (full() || !reading_) {  // it is not the client that holds up its request
+        request_since_ = now;
+        return;
+    }
+    const bool is_receiving = parser_ && parser_->begun();
+    if (is_receiving && now >= request_since_ + limits.request_time)
+        return refuse(408, "the request took longer than " +
+                               std::to_string(limits.request_time.count()) + " s to arrive");
+    if (!idle() || !is_stalled) return;
+    if (!is_receiving) return close();
+    refuse(408,
+           "no part of the request arrived for " + std::to_string(limits.idle_time.count()) + " s");
+}
+
+void Connection::make_room() {
+    if ((idle() || is_delayed_) && !known_) close();
+}
+
+/// Requests already received are answered, and the last response says `Connection: close`: later
+/// requests are certainly not processed (RFC 9112, 9.6).
+void Connection::take_no_more() {
+    if (pending_.empty() || std::exchange(last_, true)) return;
+    if (speaks_http()) pending_.last().keep_alive = false;
+    surplus_ = true;
+}
+
+void Connection::end_when_idle(const SessionFilter& only) {
+    if (only && !(session_ && only(*session_))) return;
+    if (!last_ && parser_ && parser_->begun() && speaks_http())
+        return refuse(503, "the server stops");
+    take_no_more();
+    last_ = true;
+    if (!idle() || lingering_) return;
+    known_ && !listener_->farewell.empty() ? flush() : close();
+}
+
+void Connection::read() {
+    if (reading_ || closed_ || full()) return;
+    reading_ = true;
+    begin_read();
+}
+
+void Connection::on_read(Failure failure, std::string_view bytes) {
+    reading_ = false;
+    if (failure || bytes.empty()) return close();
+    if (closed_) return;
+    listener_->bytes_in.fetch_add(bytes.size(), std::memory_order_relaxed);
+    // Sending does not excuse a client from reading, and what follows its last request is ignored.
+    if (!writing_ && !last_) progress_at_ = now();
+    use(bytes);
+    read();
+}
+
+/// Processes `bytes` after the rest of earlier ones; keeps what is incomplete.
+void Connection::use(std::string_view bytes) {
+    if (in_.empty()) {
+        process(bytes);
+        in_.assign(bytes);
+    } else {
+        in_.append(bytes);
+        std::string_view rest = in_;
+        process(rest);
+        in_.erase(0, in_.size() - rest.size());
+    }
+    if (last_ && !in_.empty()) surplus_ = true;
+    if (last_ || in_.empty()) release(in_);
+    if (!last_ && !closed_ && !hold_request())
+        refuse(503, "too many large requests at once, try again");
+}
+
+/// Returns false if the budget for requests being received is exhausted.
+bool Connection::hold_request() {
+    const auto bytes = in_.size() + (parser_ ? parser_->held_bytes() : 0);
+    const bool is_held = request_memory_.resize(bytes > listener_->limits.free_bytes ? bytes : 0);
+    take_turn();
+    return is_held;
+}
+
+/// Takes or gives up its place among the holders of the strangers' memory.
+void Connection::take_turn() {
+    auto& holders = listener_->memory->strangers_by_age;
+    const auto bytes = known_ ? 0 : request_memory_.bytes() + answer_memory_.bytes();
+    if (bytes == 0) {
+        if (turn_ != 0) holders.remove(std::exchange(turn_, 0));
+        return;
+    }
+    if (turn_ == 0) join(holders, turn_, weak_from_this(), share_);
+    holders.resize(turn_, bytes);
+}
+
+void join(Holders& holders, Holders::Number& turn, std::weak_ptr<Connection> connection,
+          std::weak_ptr<Share> share) {
+    turn = holders.add([connection = std::move(connection), share = std::move(share), &turn] {
+        const auto its_share = share.lock();
+        if (!its_share) return;  // its loop ends
+        boost::asio::post(its_share->io, [connection, &turn] {
+            const auto present = connection.lock();
+            if (present && turn != 0) present->cut();
+        });
+    });
+}
+
+/// Memory of a complete request until it is answered, which may take long. Charged to the budget of
+/// authenticated clients, because the signature is checked right away. Returns nothing if there is
+/// not enough.
+std::optional<Portion> Connection::take_over(const Request& request) {
+    request_memory_ = Portion(known_ ? listener_->memory->requests : listener_->memory->strangers);
+    take_turn();
+    Portion whole(listener_->memory->requests);
+    const auto bytes = request.path.size() + request.query.size() + request.body.size();
+    if (bytes > listener_->limits.free_bytes && !whole.resize(bytes)) return std::nullopt;
+    return whole;
+}
+
+/// Returns false if the budget for unread responses has no room for `more` bytes.
+bool Connection::hold_answers(std::size_t more) {
+    const bool is_held = answer_memory_.resize(unread_bytes() + more);
+    take_turn();
+    return is_held;
+}
+
+void Connection::become_known() {
+    if (std::exchange(known_, true)) return;
+    request_memory_ = Portion(listener_->memory->requests);
+    answer_memory_ = Portion(listener_->memory->replies);
+    take_turn();
+}
+
+void Connection::process(std::string_view& in) {
+    if (!parser_ && in.empty()) return flush();
+    if (!parser_) parser_ = parser_for(*listener_, known_);
+    processing_ = true;
+    bool fresh = !parser_->begun();
+    while (!closed_ && !last_ && !in.empty() && !full()) {
+        const auto need = parser_->feed(in);
+        if (!need) {
+            if (!parser_->begun()) note_other(protocol_of(in));
+            refuse(need.error().status, need.error().what);
+        } else if (*need == RequestParser::Need::more) {
+            break;
+        } else {
+            fresh = true;
+            hand_over(parser_->take());
+        }
+    }
+    if (parser_ && parser_->is_blank()) parser_.reset();
+    if (parser_ && fresh) request_since_ = now();
+    processing_ = false;
+    flush();
+    invite_body();
+}
+
+/// Sends "100 Continue" once all earlier requests are answered.
+void Connection::invite_body() {
+    if (closed_ || last_ || !idle() || !parser_ || !parser_->wants_continue()) return;
+    out_ = "HTTP/1.1 100 Continue\r\n\r\n";
+    write();
+}
+
+void Connection::hand_over(Request request) {
+    auto memory = take_over(request);
+    if (!memory) return refuse(503, "too many large requests at once, try again");
+    listener_->requests.fetch_add(1, std::memory_order_relaxed);
+    if (idle() && !known_) listener_->keep(guest_.place);
+    auto pending = std::make_shared<Pending>();
+    pending->connection = weak_from_this();
+    // Only HTTP can announce the end of a connection; packets are taken until `stop`.
+    pending->keep_alive = parser_->keep_alive() && !(listener_->stopping && speaks_http());
+    surplus_ = parser_->keep_alive() && !pending->keep_alive;  // the client does not know yet
+    pending->http_1_0 = parser_->http_1_0();
+    pending->head_only = request.method == "HEAD";
+    request.secure = secure();
+    pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
+                           names_port(request, listener_->port);
+    pending->bytes = static_cast<std::uint32_t>(request.body.size());
+    last_ = last_ || !pending->keep_alive;
+    pending_.add(pending);
+    request.session = session_;
+    request.remote = guest_.remote;
+    if (memory->bytes() > 0) request.memory = std::make_shared<Portion>(*std::move(memory));
+    listener_->handle(std::move(request), std::move(pending));
+}
+
+void Connection::refuse(int status, std::string what) {
+    listener_->refused.fetch_add(1, std::memory_order_relaxed);
+    if (!speaks_http()) return close();
+    surplus_ = true;  // the beginning of the next request is unknown
+    const auto pending = std::make_shared<Pending>();
+    pending->connection = weak_from_this();
+    pending_.add(pending);
+    complete(*pending, {status, "application/json", "{\"error\":\"" + what + "\"}", true}, {});
+    parser_.reset();  // frees the unfinished request
+    (void)request_memory_.resize(0);
+    take_turn();
+}
+
+void Connection::watch(Pending& pending, std::function<void()> gone) {
+    if (pending.is_gone) return gone();
+    if (!pending.ready) pending.gone = std::move(gone);
+}
+
+void Connection::tell(std::string packet, std::function<void(bool)> written) {
+    if (closed_ || last_ || unread_bytes() > listener_->limits.unread_bytes) return written(false);
+    const auto pending = std::make_shared<Pending>();
+    pending->connection = weak_from_this();
+    pending_.add(pending);
+    Response response;
+    response.body = std::move(packet);
+    complete(*pending, std::move(response), std::move(written));
+}
+
+void Connection::complete(Pending& pending, Response response, std::function<void(bool)> written) {
+    // A full connection is not read, and a write succeeds even though its client has left.
+    if (written && !pending.is_gone && !reading_ && has_hung_up(guest_)) close();
+    if (pending.is_gone) {
+        if (written) written(false);
+        return;
+    }
+    if (!speaks_http() && response.status != 200) return close();  // an error page is no packet
+    if (response.known) become_known();
+    if (response.session) session_ = std::move(response.session);
+    if (is_denial(response) && listener_->count_denial(guest_.remote)) {
+        is_delayed_ = true;
+        if (!known_) listener_->offer(guest_.place);  // It must not keep a valid client out.
+    }
+    // Short responses are always sent: a client that misses a confirmation repeats its request.
+    const bool is_short = response.body.size() <= listener_->limits.free_bytes;
+    if (!hold_answers(response.body.size()) && !is_short) {
+        if (written) std::exchange(written, {})(false);
+        if (!speaks_http()) response.body = std::exchange(response.instead, {});
+        if (!speaks_http() && response.body.empty()) return close();
+        if (speaks_http())
+            response = {503, "application/json",
+                        "{\"error\":\"too many unread answers, read them or try again\"}", true};
+    }
+    if (response.close) take_no_more();
+    pending.gone = {};
+    pending_.answer(pending, {std::move(response), std::move(written)});
+    if (!processing_) flush_soon();
+}
+
+/// The answers of one commit wait in a row on the loop. Behind them, one write takes them all.
+void Connection::flush_soon() {
+    if (pending_.size() == 1) return flush();
+    if (writing_ || std::exchange(flushing_, true)) return;
+    boost::asio::post(io_, [self = shared_from_this()] {
+        self->flushing_ = false;
+        self->flush();
+    });
+}
+
+/// Writes all responses that are next in order, unless others are being written.
+void Connection::flush() {
+    if (writing_ || closed_ || lingering_ || is_delayed_) return;
+    const auto share = share_.lock();
+    if (!share) return;  // the loop ends
+    out_.clear();
+    if (!speaks_http() && !ended_)  // a buffer that grew would copy the first packets again
+        out_.reserve(pending_.ready_bytes() + pending_.ready_count() * PacketParser::head_bytes);
+    while (!ended_) {
+        const auto next = pending_.next();
+        if (!next) break;
+        auto& [response, written] = *next->ready;
+        speaks_http() ? append(out_, *next, share->date(), listener_->alt_svc)
+                      : append_packet(out_, response.body);
+        if (written) to_tell_.push_back(std::move(written));
+        ended_ = speaks_http() && !next->keep_alive;
+    }
+    if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
+        append_packet(out_, listener_->farewell);
+        ended_ = surplus_ = true;
+    }
+    if (!out_.empty()) write();
+}
+
+void Connection::write() {
+    writing_ = is_draining_ = true;
+    progress_at_ = write_since_ = now();
+    begin_write(out_);
+}
+
+void Connection::on_written(Failure failure) {
+    writing_ = false;
+    listener_->bytes_out.fetch_add(failure ? 0 : out_.size(), std::memory_order_relaxed);
+    for (auto& tell : std::exchange(to_tell_, {})) tell(!failure);
+    if (failure) return close();
+    if (closed_) return;
+    release(out_);
+    (void)hold_answers(0);  // shrinking always works
+    flush();
+    if (writing_) return;
+    if (ended_ || (last_ && pending_.empty())) return end();
+    progress_at_ = now();
+    if (idle() && !known_) listener_->offer(guest_.place);
+    use({});
+    read();
+}
+
+/// After the last response. Closing a socket with unread bytes resets it, and the reset may
+/// overtake our response, so the rest of what the client sends is read first.
+void Connection::end() {
+    if (!surplus_ && in_.empty() && pending_.empty()) return close();
+    abandon();
+    lingering_ = true;
+    progress_at_ = now();
+    shut_down_send();
+    read();
+}
+
+/// Drops all unanswered requests and notifies their handlers.
+void Connection::abandon() {
+    const auto dropped = pending_.take_all();
+    if (!writing_) release(out_);
+    (void)hold_answers(0);
+    for (const auto& pending : dropped) {
+        pending->is_gone = true;
+        if (pending->ready && pending->ready->written) pending->ready->written(false);
+        if (pending->gone) std::exchange(pending->gone, {})();
+    }
+}
+
+void Connection::close() {
+    if (std::exchange(closed_, true)) return;
+    const auto self = shared_from_this();
+    abandon();
+    if (!writing_)
+        for (auto& tell : std::exchange(to_tell_, {})) tell(false);
+    shut_down();
+    if (const auto share = share_.lock()) share->remove(guest_.place);
+}
+
+}  // namespace cmq::net

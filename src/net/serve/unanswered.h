@@ -1,0 +1,95 @@
+// net/serve/unanswered.h: the requests of one connection whose responses are not written yet.
+//
+// HTTP responses go out in the order of the requests. In CMQ's TCP protocol each response names its
+// request, and none waits for another.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "net/client_types.h"
+
+namespace cmq::net {
+
+class Connection;
+
+/// A request whose response is not written yet.
+struct Pending {
+    struct Ready {
+        Response response;
+        std::function<void(bool)> written;
+    };
+
+    std::weak_ptr<Connection> connection;
+    std::unique_ptr<Ready> ready;  // null: not answered yet, which may last long
+    std::function<void()> gone;
+    std::size_t place = 0;    // see Unanswered
+    std::uint32_t bytes = 0;  // of the request
+    bool is_gone : 1 = false;
+    bool keep_alive : 1 = true;
+    bool http_1_0 : 1 = false;
+    bool head_only : 1 = false;
+    bool has_alt_svc : 1 = false;
+};
+
+class Unanswered {
+public:
+    enum class Order : std::uint8_t { of_requests, of_answers };
+    explicit Unanswered(Order order) : order_(order) {}
+
+    void add(std::shared_ptr<Pending> pending) {
+        pending->place = erased_ + row_.size();
+        asked_bytes_ += pending->bytes;
+        row_.push_back(std::move(pending));
+    }
+    void answer(Pending& pending, Pending::Ready ready) {
+        asked_bytes_ -= pending.bytes;
+        ready_bytes_ += ready.response.body.size();
+        pending.ready = std::make_unique<Pending::Ready>(std::move(ready));
+        if (order_ == Order::of_requests) return;
+        auto& first_waiting = row_[taken_ + answered_++];
+        auto& present = row_[pending.place - erased_];
+        std::swap(first_waiting->place, pending.place);
+        std::swap(first_waiting, present);
+    }
+    /// Returns the request whose response is written next; null: none is ready.
+    std::shared_ptr<Pending> next() {
+        if (empty() || !row_[taken_]->ready) return {};
+        auto next = std::move(row_[taken_++]);
+        ready_bytes_ -= next->ready->response.body.size();
+        if (order_ == Order::of_answers) --answered_;
+        if (taken_ >= size()) {
+            row_.erase(row_.begin(), row_.begin() + taken_);
+            erased_ += std::exchange(taken_, 0);
+        }
+        return next;
+    }
+    std::vector<std::shared_ptr<Pending>> take_all() {
+        row_.erase(row_.begin(), row_.begin() + taken_);
+        asked_bytes_ = ready_bytes_ = taken_ = answered_ = 0;
+        return std::exchange(row_, {});
+    }
+
+    Pending& last() { return *row_.back(); }
+    bool empty() const { return size() == 0; }
+    std::size_t size() const { return row_.size() - taken_; }
+    std::size_t asked_bytes() const { return asked_bytes_; }  // of requests without an answer
+    std::size_t ready_bytes() const { return ready_bytes_; }  // of answers
+    std::size_t ready_count() const { return answered_; }     // only with Order::of_answers
+
+private:
+    // In the order of the responses, as far as that is known. An empty deque would take 576 bytes.
+    //
+    //     erased | taken | answered (of_answers only) | the others
+    std::vector<std::shared_ptr<Pending>> row_;
+    std::size_t erased_ = 0;  // places count from the first request ever
+    std::size_t asked_bytes_ = 0, ready_bytes_ = 0;
+    std::uint32_t taken_ = 0, answered_ = 0;
+    Order order_;
+};
+
+}  // namespace cmq::net

@@ -1,0 +1,250 @@
+#include "wire/form.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "base/byte_search.h"
+#include "base/text.h"
+#include "protocol/decoding.h"
+
+namespace cmq::protocol {
+namespace {
+
+/// How many parameters to make room for. A short form is counted, because a receive keeps them
+/// while it waits. Counting those of a long one would read every body once more: there is room for
+/// a batch of 16 and its signature.
+std::size_t room_for(std::string_view form) {
+    constexpr std::size_t short_form = 512, batch = 32;
+    if (form.size() > short_form) return batch;
+    return static_cast<std::size_t>(std::ranges::count(form, '&')) + 1;
+}
+
+/// Escapes come in clusters, as in JSON or in text that is not ASCII. So this many bytes after an
+/// escape are handled one by one, before the search for a long run begins again.
+constexpr std::size_t cluster_bytes = 64;
+
+constexpr std::string_view upper_hex_digits = "0123456789ABCDEF";
+constexpr unsigned char no_hex_digit = 16;
+
+constexpr auto hex_values = [] {
+    std::array<unsigned char, 256> values{};
+    values.fill(no_hex_digit);
+    for (const auto digits : {upper_hex_digits, std::string_view("0123456789abcdef")})
+        for (unsigned char value = 0; value < 16; ++value)
+            values[static_cast<unsigned char>(digits[value])] = value;
+    return values;
+}();
+
+constexpr auto is_reserved = [](auto byte) {
+    return (((byte >= 'a') & (byte <= 'z')) | ((byte >= 'A') & (byte <= 'Z')) |
+            ((byte >= '0') & (byte <= '9')) | (byte == '-') | (byte == '.') | (byte == '_') |
+            (byte == '~')) == 0;
+};
+
+struct EncodedByte {
+    std::array<char, 3> text;
+    unsigned char size;
+};
+
+constexpr auto byte_encodings = [] {
+    std::array<EncodedByte, 256> all{};
+    for (std::size_t byte = 0; byte < all.size(); ++byte)
+        all[byte] =
+            is_reserved(static_cast<unsigned char>(byte))
+                ? EncodedByte{{'%', upper_hex_digits[byte / 16], upper_hex_digits[byte % 16]}, 3}
+                : EncodedByte{{static_cast<char>(byte), 0, 0}, 1};
+    return all;
+}();
+
+void append_form_encoded(std::string& encoded, std::string_view text) {
+    while (true) {
+        const auto plain = bytes_before(text, is_reserved);
+        encoded.append(text.substr(0, plain));
+        if (plain == text.size()) return;
+        const auto cluster = text.substr(plain, cluster_bytes);
+        std::array<char, cluster_bytes * sizeof(EncodedByte)> buffer;
+        std::size_t size = 0;
+        for (const char c : cluster) {
+            const auto& byte = byte_encodings[static_cast<unsigned char>(c)];
+            std::memcpy(buffer.data() + size, &byte, sizeof byte);  // The surplus is overwritten.
+            size += byte.size;
+        }
+        encoded.append(buffer.data(), size);
+        text.remove_prefix(plain + cluster.size());
+    }
+}
+
+/// Returns false if an escape is malformed. Nothing moves before the first escape.
+bool decode_in_place(std::string& text) {
+    char* out = text.data();
+    const char* in = out;
+    const char* const end = in + text.size();
+    while (in < end) {
+        const auto plain =
+            bytes_before({in, end}, [](auto byte) { return (byte == '%') | (byte == '+'); });
+        if (out != in) std::memmove(out, in, plain);
+        out += plain;
+        in += plain;
+        const char* const cluster_end =
+            in + std::min(cluster_bytes, static_cast<std::size_t>(end - in));
+        while (in < cluster_end) {
+            const char c = *in++;
+            if (c != '%') {
+                *out++ = c == '+' ? ' ' : c;
+                continue;
+            }
+            if (end - in < 2) return false;
+            const auto high = hex_values[static_cast<unsigned char>(*in++)];
+            const auto low = hex_values[static_cast<unsigned char>(*in++)];
+            if (high == no_hex_digit || low == no_hex_digit) return false;
+            *out++ = static_cast<char>(high * 16 + low);
+        }
+    }
+    text.resize(static_cast<std::size_t>(out - text.data()));
+    return true;
+}
+
+bool is_blank(char c) { return c == ' ' || c == '\t'; }
+
+/// Whether the raw name `given` is `name` but for blanks around it. Most have none.
+bool is_called(std::string_view given, std::string_view name) {
+    if (given.size() == name.size()) return given == name;
+    if (given.size() < name.size()) return false;
+    return (is_blank(given.front()) || is_blank(given.back())) && trimmed(given) == name;
+}
+
+/// At most `bytes_max` bytes, without a part of an escape at the end.
+std::string_view beginning_of(std::string_view encoded, std::size_t bytes_max) {
+    if (encoded.size() <= bytes_max) return encoded;
+    encoded = encoded.substr(0, bytes_max);
+    const auto escape = encoded.rfind('%');
+    const bool is_whole = escape == encoded.npos || escape + 3 <= encoded.size();
+    return is_whole ? encoded : encoded.substr(0, escape);
+}
+
+/// The N of "name.N" when `given` is an element of the array `name`.
+std::optional<std::string_view> element_of(std::string_view given, std::string_view name) {
+    if (given.size() <= name.size() + 1 || !given.starts_with(name) || given[name.size()] != '.')
+        return {};
+    return given.substr(name.size() + 1);
+}
+
+}  // namespace
+
+std::string form_encode(std::string_view text) {
+    std::string encoded;
+    encoded.reserve(text.size() + text.size() / 8);
+    append_form_encoded(encoded, text);
+    return encoded;
+}
+
+Decoded<std::string> form_decode(std::string_view text) {
+    std::string decoded(text);
+    if (!decode_in_place(decoded)) return refuse(Row::cannot_parse, "request");
+    return decoded;
+}
+
+Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_bytes_max) {
+    auth::Parameters parameters;
+    parameters.reserve(room_for(text));
+    while (!text.empty()) {
+        const auto end = std::min(text.find('&'), text.size());
+        const auto pair = text.substr(0, end);
+        text.remove_prefix(std::min(end + 1, text.size()));
+        if (pair.empty()) continue;
+        if (parameters.size() == parameters_max) return refuse(Row::cannot_parse, "request");
+        const auto equals = std::min(pair.find('='), pair.size());
+        if (equals > parameter_name_bytes_max)
+            return refuse(Row::parameter_format, pair.substr(0, equals));
+        const auto encoded = pair.substr(std::min(equals + 1, pair.size()));
+        auto& [name, value] =
+            parameters.emplace_back(pair.substr(0, equals), beginning_of(encoded, value_bytes_max));
+        if (!decode_in_place(name)) return refuse(Row::cannot_parse, "request");
+        if (!decode_in_place(value)) return refuse(Row::cannot_parse, trimmed(name));
+    }
+    return parameters;
+}
+
+std::string to_form(const auth::Parameters& parameters) {
+    std::size_t bytes = 0;
+    for (const auto& [name, value] : parameters) bytes += name.size() + value.size() + 2;
+    std::string text;
+    text.reserve(bytes + bytes / 8);
+    for (const auto& [name, value] : parameters) {
+        if (!text.empty()) text += '&';
+        append_form_encoded(text, name);
+        text += '=';
+        append_form_encoded(text, value);
+    }
+    return text;
+}
+
+Decoded<void> Fields::check_repeats() const {
+    std::vector<std::string_view> names;
+    names.reserve(parameters_->size());
+    for (const auto& parameter : *parameters_) names.push_back(trimmed(parameter.first));
+    std::ranges::sort(names);
+    const auto twice = std::ranges::adjacent_find(names);
+    if (twice == names.end()) return {};
+    return refuse(Row::not_repeatable, *twice);
+}
+
+bool Fields::names(std::string_view name) const {
+    return std::ranges::any_of(
+        *parameters_, [name](const auto& parameter) { return is_called(parameter.first, name); });
+}
+
+std::optional<std::string_view> Fields::find(std::string_view name) const {
+    for (const auto& [given, value] : *parameters_)
+        if (is_called(given, name) && !value.empty()) return value;
+    return {};
+}
+
+Decoded<std::string_view> Fields::required(std::string_view name) const {
+    if (const auto value = find(name)) return *value;
+    return refuse(Row::missing, name);
+}
+
+Decoded<std::optional<std::int64_t>> Fields::number(std::string_view name) const {
+    const auto text = find(name);
+    if (!text) return std::nullopt;
+    const auto digits = text->starts_with('-') ? text->substr(1) : *text;
+    const bool all_digits =
+        !digits.empty() && std::ranges::all_of(digits, [](char c) { return c >= '0' && c <= '9'; });
+    if (!all_digits) return refuse(Row::wrong_type, name);
+    const auto value = parse_digits(*text);
+    if (!value || *value > INT64_MAX) return refuse(Row::out_of_range, name);
+    return static_cast<std::int64_t>(*value);
+}
+
+Decoded<std::vector<std::string_view>> Fields::list(std::string_view name) const {
+    using Element = std::pair<std::uint64_t, std::string_view>;
+    std::vector<Element> elements;  // ordered by number
+    for (const auto& [given, value] : *parameters_) {
+        const auto element = element_of(trimmed(given), name);
+        if (!element) continue;
+        const auto number = parse_digits(*element);
+        if (!number) return refuse(Row::parameter_format, trimmed(given));
+        if (elements.empty()) elements.reserve(parameters_->size());
+        const auto place = std::ranges::lower_bound(elements, *number, {}, &Element::first);
+        if (place != elements.end() && place->first == *number)
+            return refuse(Row::not_repeatable, name);
+        elements.emplace(place, *number, value);
+    }
+    std::vector<std::string_view> values;
+    if (elements.empty()) {
+        if (const auto bare = find(name)) values.push_back(*bare);
+        return values;
+    }
+    values.reserve(elements.size());
+    auto expected = elements.front().first;
+    if (expected > 1) return refuse(Row::not_consequent, name);
+    for (const auto& [number, value] : elements) {
+        if (number != expected++) return refuse(Row::not_consequent, name);
+        values.push_back(value);
+    }
+    return values;
+}
+
+}  // namespace cmq::protocol

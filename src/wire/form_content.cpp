@@ -1,0 +1,81 @@
+#include "wire/form_content.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/text.h"
+#include "api/limits.h"
+#include "protocol/decoding.h"
+
+namespace cmq::protocol {
+namespace {
+
+/// In a form, '+' and '/' take three bytes each, so a large body could exceed form_bytes_max.
+/// Smaller bodies keep the standard alphabet, because an older broker stores them undecoded.
+bool needs_url_alphabet(std::span<const std::string_view> bodies) {
+    std::size_t encoded_bytes = 0;
+    for (const auto body : bodies) encoded_bytes += (body.size() + 2) / 3 * 4;
+    return encoded_bytes > static_cast<std::size_t>(broker::batch_bytes_max);
+}
+
+bool is_body_parameter(std::string_view name) {
+    return name == "msgBody" || name.starts_with("msgBody.");
+}
+
+}  // namespace
+
+void add_content(auth::Parameters& form, BodyNames names, std::span<const std::string_view> bodies,
+                 std::span<const AttributeView> attributes) {
+    const bool is_encoded = !std::ranges::all_of(bodies, is_utf8);
+    // An older broker ignores this parameter, but would refuse a second mark as a duplicate.
+    if (!is_encoded && std::ranges::find(attributes, base64_mark) != attributes.end())
+        form.emplace_back("literalBody", "true");
+    const bool is_url_safe = is_encoded && needs_url_alphabet(bodies);
+    for (std::size_t at = 0; at < bodies.size(); ++at) {
+        auto text = is_encoded ? base64_encode(bodies[at]) : std::string(bodies[at]);
+        if (is_url_safe) {
+            std::ranges::replace(text, '+', '-');
+            std::ranges::replace(text, '/', '_');
+        }
+        form.emplace_back(names == BodyNames::single ? "msgBody" : "msgBody." + std::to_string(at),
+                          std::move(text));
+    }
+    const auto add_attribute = [&form](std::size_t at, const AttributeView& attribute) {
+        form.emplace_back("msgAttributeName." + std::to_string(at), attribute.first);
+        form.emplace_back("msgAttributeValue." + std::to_string(at), attribute.second);
+    };
+    for (std::size_t at = 0; at < attributes.size(); ++at) add_attribute(at, attributes[at]);
+    if (is_encoded) add_attribute(attributes.size(), base64_mark);
+}
+
+bool has_base64_mark(const Fields& fields) {
+    const auto names = fields.list("msgAttributeName");
+    const auto values = fields.list("msgAttributeValue");
+    const auto is_literal = truth(fields, "literalBody");
+    if (!names || !values || !is_literal) return false;  // properties_of reports the error
+    if (is_literal->value_or(false)) return false;
+    for (std::size_t at = 0; at < std::min(names->size(), values->size()); ++at)
+        if (AttributeView{(*names)[at], (*values)[at]} == base64_mark) return true;
+    return false;
+}
+
+Decoded<void> decode_marked_bodies(auth::Parameters& form) {
+    // This scan spares unmarked requests the cost of building the two lists.
+    const auto may_mark = [](const auto& field) { return field.second == base64_mark.first; };
+    if (std::ranges::none_of(form, may_mark) || !has_base64_mark(Fields(form))) return {};
+    for (auto& [name, value] : form) {
+        if (!is_body_parameter(trimmed(name))) continue;
+        std::ranges::replace(value, '-', '+');
+        std::ranges::replace(value, '_', '/');
+        auto bytes = base64_decode(value);
+        if (!bytes) {
+            auto error = wire_error(Row::wrong_type, "msgBody");
+            error.text += ": it is marked cmq.encoding=base64, but is not padded Base64";
+            return tl::unexpected(std::move(error));
+        }
+        value = *std::move(bytes);
+    }
+    return {};
+}
+
+}  // namespace cmq::protocol

@@ -1,0 +1,38 @@
+// wire/json_input.h: an input stream from which RapidJSON reads strings in runs.
+//
+// RapidJSON copies strings byte by byte. Its own fast version (RAPIDJSON_SSE2) is only for x86, and
+// reads beyond the end of the text.
+#pragma once
+
+#include <rapidjson/memorystream.h>
+#include <rapidjson/reader.h>
+
+#include <cstring>
+#include <string_view>
+
+#include "base/byte_search.h"
+
+namespace cmq::protocol {
+
+/// Points into `text`, and skips a byte order mark as Document::Parse does. With
+/// kParseValidateEncodingFlag it reads byte by byte, so check the encoding with is_utf8 instead.
+struct JsonInput : rapidjson::MemoryStream {
+    explicit JsonInput(std::string_view text) : MemoryStream(text.data(), text.size()) {
+        for (const char mark : {'\xef', '\xbb', '\xbf'})
+            if (Peek() == mark) Take();
+    }
+};
+
+}  // namespace cmq::protocol
+
+namespace rapidjson {
+
+template <>
+template <>
+inline void Reader::ScanCopyUnescapedString(cmq::protocol::JsonInput& from, StackStream<char>& to) {
+    const auto count = cmq::plain_json_bytes({from.src_, from.end_});
+    if (count > 0) std::memcpy(to.Push(static_cast<SizeType>(count)), from.src_, count);
+    from.src_ += count;
+}
+
+}  // namespace rapidjson
