@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "cmd/commands.h"
+#include "node/config/server.h"
 
 namespace cmq::cmd {
 namespace {
@@ -45,7 +46,9 @@ private:
 }  // namespace
 
 MadeCommand make_docs_man() {
-    return std::make_unique<Docs>("docs man", "Generate the manual pages", manual_pages);
+    return std::make_unique<Docs>("docs man", "Generate the manual pages", [](const Commands& all) {
+        return manual_pages(all, config::server_keys());
+    });
 }
 MadeCommand make_docs_completions() {
     return std::make_unique<Docs>("docs completions",

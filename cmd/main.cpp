@@ -11,6 +11,7 @@
 #include "cli/errors.h"
 #include "cli/output.h"
 #include "cmd/commands.h"
+#include "launch/restart_advice.h"
 #include "net/budget.h"
 
 namespace {
@@ -154,7 +155,7 @@ int main(int count, char** words) {
     int status = exit_code::failed;
     try {
         status = run_command_line(all_commands(), {words + 1, words + count}, std::cout, std::cerr,
-                                  STDIN_FILENO);
+                                  STDIN_FILENO, how_to_restart);
     } catch (const std::exception& error) {  // of a library; ours are values
         std::cerr << "cmq: " << cmq::printable(error.what()) << '\n';
     }

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cli/cluster_warnings.h"
 #include "cli/print.h"
 #include "cli/shard_table.h"

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "api/cluster.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/input.h"

@@ -13,7 +13,7 @@
 #include "config/yaml.h"
 #include "expect/expectation.h"
 #include "flow/expecting.h"
-#include "launch/announcing.h"
+#include "launch/ready_file.h"
 
 namespace cmq::cmd {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cli/cli.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 #include "cli/arguments.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"

@@ -8,10 +8,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
-#include "base/text_input.h"
 #include "api/limits.h"
 #include "api/trace_context.h"
+#include "base/text.h"
+#include "base/text_input.h"
 #include "cli/errors.h"
 #include "cli/input.h"
 #include "cli/interrupt.h"

@@ -1,13 +1,13 @@
 // `cmq trace` tells what became of messages.
 #include <algorithm>
 
-#include "amazon/conversation.h"
+#include "api/limits.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "api/limits.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::cmd {
 namespace {

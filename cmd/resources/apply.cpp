@@ -23,8 +23,8 @@
 #include "config/yaml.h"
 #include "flow/observing.h"
 #include "net/addresses.h"
-#include "wire/error_codes.h"
 #include "schedule/next_run.h"
+#include "wire/error_codes.h"
 
 namespace cmq::cmd {
 namespace {

@@ -1,5 +1,5 @@
-// cmd/resources/apply.h: a file that says which queues, topics, subscriptions and schedules a broker should
-// have.
+// cmd/resources/apply.h: a file that says which queues, topics, subscriptions and schedules a
+// broker should have.
 //
 //     queues:
 //       failed: {}

@@ -4,9 +4,9 @@
 #include <string>
 #include <tuple>
 
+#include "api/limits.h"
 #include "base/clock.h"
 #include "base/text.h"
-#include "api/limits.h"
 #include "cli/attributes.h"
 #include "cli/cli.h"
 #include "cli/errors.h"

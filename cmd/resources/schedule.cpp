@@ -1,6 +1,6 @@
 // `cmq schedule ...` makes, lists and removes messages that recur.
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cli/errors.h"
 #include "cli/input.h"
 #include "cli/interrupt.h"

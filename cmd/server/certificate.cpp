@@ -12,8 +12,8 @@
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/files.h"
-#include "node/config/server.h"
 #include "net/tls/certificates.h"
+#include "node/config/server.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 

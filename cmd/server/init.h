@@ -1,4 +1,5 @@
-// cmd/server/init.h: what a new broker begins with: its cmq.yaml, and what its clients must be told.
+// cmd/server/init.h: what a new broker begins with: its cmq.yaml, and what its clients must be
+// told.
 #pragma once
 
 #include <filesystem>

@@ -1,5 +1,5 @@
-// cmd/server/joining.h: joins a new node to a cluster, for `cmq cluster join`, `cmq cluster replace` and
-// `cmq serve --join`.
+// cmd/server/joining.h: joins a new node to a cluster, for `cmq cluster join`, `cmq cluster
+// replace` and `cmq serve --join`.
 #pragma once
 
 #include <cstdint>

@@ -7,8 +7,8 @@
 
 #include "base/text.h"
 #include "cli/print.h"
-#include "cmd/server/backup.h"
 #include "cmd/commands.h"
+#include "cmd/server/backup.h"
 #include "node/offline.h"
 
 namespace cmq::cmd {

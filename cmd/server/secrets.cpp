@@ -2,8 +2,8 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "api/tenants.h"
+#include "base/text.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/client.h"

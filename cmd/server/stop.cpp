@@ -11,8 +11,8 @@
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/files.h"
-#include "node/config/server.h"
 #include "net/addresses.h"
+#include "node/config/server.h"
 #include "store/files.h"
 
 namespace cmq::cmd {

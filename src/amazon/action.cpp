@@ -4,10 +4,10 @@
 #include <memory>
 #include <set>
 
+#include "api/attributes.h"
 #include "auth/permission.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/attributes.h"
 
 namespace cmq::amazon {
 namespace {
@@ -245,12 +245,7 @@ std::string Talk::url_of(std::string_view queue) const {
 }
 
 std::string Talk::arn_of(std::string_view service, std::string_view name) const {
-    return std::string("arn:aws:")
-        .append(service)
-        .append(':' + region + ':')
-        .append(account)
-        .append(":")
-        .append(name);
+    return amazon::arn_of(service, region, name);
 }
 
 Checked<std::string_view> Talk::queue() const {
@@ -440,16 +435,6 @@ Checked<void> check_encryption(const Talk& talk, std::string_view name, std::str
 
 std::ptrdiff_t characters_in(std::string_view text) {
     return std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; });
-}
-
-std::vector<std::string_view> split(std::string_view text, char separator) {
-    std::vector<std::string_view> parts;
-    for (std::size_t begin = 0; begin <= text.size();) {
-        const auto end = std::min(text.find(separator, begin), text.size());
-        parts.push_back(text.substr(begin, end - begin));
-        begin = end + 1;
-    }
-    return parts;
 }
 
 bool has_only(std::string_view text, std::string_view others) {

@@ -71,9 +71,6 @@ struct Talk {
     bool is_link = false;  // the request has a token instead of a signature (link_token.h)
 };
 
-/// The key decides the namespace, so this is the only account; others in a request are ignored.
-inline constexpr std::string_view account = "000000000000";
-
 /// What follows the account in "arn:aws:SERVICE:REGION:ACCOUNT:NAME"; nothing: it is no such ARN.
 std::optional<std::string_view> name_in(std::string_view arn, std::string_view service);
 
@@ -171,7 +168,6 @@ Checked<void> check_encryption(const Talk& talk, std::string_view name, std::str
 /// Returns a UUID that looks random, and follows from `seed`.
 std::string uuid_of(std::string_view seed);
 std::ptrdiff_t characters_in(std::string_view text);  // of UTF-8
-std::vector<std::string_view> split(std::string_view text, char separator);
 /// Whether it is not empty, and has only ASCII letters, digits and `others`.
 bool has_only(std::string_view text, std::string_view others);
 

@@ -8,20 +8,13 @@
 namespace cmq::amazon {
 namespace {
 
-constexpr std::size_t type_bytes_max = 256, token_bytes_max = 128, list_bytes_max = 262'144;
+constexpr std::size_t token_bytes_max = 128, list_bytes_max = 262'144;
 
 bool is_attribute_name(std::string_view name) {
     if (name.size() > broker::attribute_name_bytes_max || !has_only(name, "-_.")) return false;
     const auto small = lower(name);
     return !small.starts_with("aws.") && !small.starts_with("amazon.") && !name.starts_with('.') &&
            !name.ends_with('.') && name.find("..") == name.npos;
-}
-
-/// One of three, perhaps followed by a label of the client's: "Number.float".
-bool is_type(std::string_view type) {
-    const auto base = type.substr(0, type.find('.'));
-    return (base == "String" || base == "Number" || base == "Binary") &&
-           type.size() <= type_bytes_max && !type.ends_with('.') && is_xml_text(type);
 }
 
 bool is_number_list(std::string_view text) {
@@ -78,12 +71,6 @@ Checked<void> add_order(Talk& talk, Input input, bool is_fifo, Content& content)
 
 }  // namespace
 
-std::string envelope_head(std::string_view id) {
-    return std::string(R"({"Type":"Notification","MessageId":")").append(id).append("\",");
-}
-
-std::string Attribute::text() const { return is_binary() ? base64_encode(value) : value; }
-
 Checked<MessageAttributes> attributes_in(Input input, std::string_view name, Dialect dialect) {
     const auto given = CMQ_TRY(input.map_of_objects(name));
     const auto most = dialect == Dialect::sns_query ? broker::notification_attributes_max
@@ -96,35 +83,6 @@ Checked<MessageAttributes> attributes_in(Input input, std::string_view name, Dia
     for (const auto& [own, value] : given)
         all.push_back(CMQ_TRY(attribute_in(own, value, dialect)));
     return all;
-}
-
-MessageAttributes attributes_in(const broker::Properties& properties) {
-    MessageAttributes all;
-    for (const auto& [name, value] : properties.attributes) {
-        if (name.starts_with(broker::note_prefix)) continue;
-        const auto type = properties.find(std::string(broker::type_note).append(name));
-        auto& attribute =
-            all.emplace_back(Attribute{name, is_type(type) ? type : "String", std::string(value)});
-        if (attribute.is_binary()) attribute.value = base64_decode(value).value_or(attribute.value);
-        if (!is_xml_text(value)) attribute.type = "Binary";
-    }
-    std::ranges::sort(all, {}, &Attribute::name);
-    return all;
-}
-
-std::string md5_of(const MessageAttributes& attributes) {
-    std::string bytes;
-    const auto put = [&bytes](std::string_view text) {
-        for (const int shift : {24, 16, 8, 0}) bytes += static_cast<char>(text.size() >> shift);
-        bytes += text;
-    };
-    for (const auto& attribute : attributes) {
-        put(attribute.name);
-        put(attribute.type);
-        bytes += attribute.is_binary() ? '\2' : '\1';
-        put(attribute.value);
-    }
-    return hex_md5(bytes);
 }
 
 Checked<Content> content_in(Talk& talk, Input input, std::string_view body, bool is_fifo) {
@@ -157,37 +115,6 @@ Checked<std::optional<std::string_view>> token_in(Input input, std::string_view 
         return token;
     return refuse(errors::invalid,
                   std::string(name) + " has 1 to 128 letters, digits or punctuation marks.");
-}
-
-std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy) {
-    const auto in_hex = [](std::uint32_t number, int width) {
-        std::string text;
-        while (width-- > 0) text += "0123456789abcdef"[(number >> (4 * width)) % 16];
-        return text;
-    };
-    const auto digits = sequence_number_of(id);  // the first is none of the id's
-    return in_hex(salt, 8) + '-' + in_hex(copy, 3) + digits.substr(1, 1) + "-4" +
-           digits.substr(2, 3) + "-8" + digits.substr(5, 3) + '-' + digits.substr(8);
-}
-
-std::optional<std::string> own_id_in(std::string_view message_id) {
-    const auto parts = split(message_id, '-');
-    if (parts.size() != 5 || parts[0].size() != 8 || parts[1].size() != 4 || parts[2].empty() ||
-        parts[3].empty() || message_id.find_first_not_of("0123456789abcdef-") != message_id.npos)
-        return {};
-    constexpr std::size_t prefix_bytes = 12;  // the salt, a hyphen and the copy
-    const auto id = parse_digits(std::string(parts[1].substr(3))
-                                     .append(parts[2].substr(1))
-                                     .append(parts[3].substr(1))
-                                     .append(parts[4]));
-    if (!id || message_id_of({*id}, 0).substr(prefix_bytes) != message_id.substr(prefix_bytes))
-        return {};
-    return std::to_string(*id);
-}
-
-std::string sequence_number_of(broker::MessageId id) {
-    const auto digits = std::to_string(id.value);  // of 63 bits: 19 at most
-    return '1' + std::string(19 - std::min<std::size_t>(digits.size(), 19), '0') + digits;
 }
 
 }  // namespace cmq::amazon

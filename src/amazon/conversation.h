@@ -45,9 +45,6 @@ bool is_amazon(const Request& request);
 /// Whether it has no more than the action and its parameters, as people write it for curl.
 bool is_bare_call(const Request& request);
 
-/// Returns our id for a MessageId that SQS clients were given; nothing: it is none.
-std::optional<std::string> own_id_in(std::string_view message_id);
-
 struct Response {
     int status = 200;
     std::string content_type, body;

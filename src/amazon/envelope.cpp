@@ -4,16 +4,13 @@
 #include <utility>
 
 #include "amazon/content.h"
+#include "api/attributes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/attributes.h"
 #include "broker/catalog/confirmation.h"
 
 namespace cmq::amazon {
 namespace {
-
-/// A stored envelope ends with its UnsubscribeURL, which lacks the name of the subscription.
-constexpr std::string_view unaddressed_end = R"(:"})";
 
 /// Nothing is signed: validators fetch certificates only from Amazon's hosts. Parsers need these
 /// members nevertheless.
@@ -84,25 +81,6 @@ std::string envelope_of(const Publication& publication, std::string_view message
     // Members are written in alphabetical order, so this one comes last.
     rest["UnsubscribeURL"] = unsubscribe_url(origin, topic_arn) + ':';
     return envelope_head(id) + to_text(rest).substr(1);
-}
-
-std::string subscription_name_for(std::string_view queue) {
-    return "sqs-" + std::string(queue.substr(0, std::min<std::size_t>(queue.find('.'), 40))) + '-' +
-           hex_sha256(queue).substr(0, 12);
-}
-
-std::string addressed_to_queue(std::string_view envelope, const broker::Properties& properties,
-                               std::string_view queue, const broker::Delivery& delivery) {
-    std::string text(envelope);
-    if (!text.ends_with(unaddressed_end)) return text;  // An earlier release stored it.
-    const auto source = delivery.origin ? std::string_view(delivery.origin->queue) : queue;
-    const auto subscription = broker::subscription_in(source);
-    text.insert(text.size() - 2,
-                subscription ? std::string(subscription->name) : subscription_name_for(source));
-    if (!properties.find(dedup_note).empty())
-        text.insert(envelope_head(properties.find(broker::notification_note)).size(),
-                    R"("SequenceNumber":")" + sequence_number_of(delivery.id) + R"(",)");
-    return text;
 }
 
 Notice notification_for(const broker::PushTarget& target, const broker::Delivery& delivery,

@@ -11,6 +11,7 @@
 
 #include "base/ids.h"
 #include "broker/reply.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::amazon {
 
@@ -35,14 +36,6 @@ struct Publication {
 };
 std::string envelope_of(const Publication& publication, std::string_view message,
                         const broker::Properties& properties);
-
-/// Returns the name that Subscribe gives to the subscription of `queue`, so that subscribing again
-/// finds it.
-std::string subscription_name_for(std::string_view queue);
-
-/// Returns a stored envelope as a client of SQS receives it from `queue`.
-std::string addressed_to_queue(std::string_view envelope, const broker::Properties& properties,
-                               std::string_view queue, const broker::Delivery& delivery);
 
 /// What is posted to the endpoint of an HTTP subscription.
 struct Notice {

@@ -93,6 +93,4 @@ tl::unexpected<Failure> refuse_without_dedup_id(std::string_view noun) {
                       "MessageDeduplicationId provided explicitly");
 }
 
-std::string quoted_text(std::string_view text) { return '"' + protocol::echo(text) + '"'; }
-
 }  // namespace cmq::amazon

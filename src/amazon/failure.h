@@ -73,7 +73,4 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal);
 /// For a message without a deduplication id. `noun` is "queue" or "topic".
 tl::unexpected<Failure> refuse_without_dedup_id(std::string_view noun);
 
-/// What a client sent, in quotes, and short enough for an error message.
-std::string quoted_text(std::string_view text);
-
 }  // namespace cmq::amazon

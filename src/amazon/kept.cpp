@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::amazon {
 namespace {

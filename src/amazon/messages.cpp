@@ -4,9 +4,9 @@
 
 #include "amazon/content.h"
 #include "amazon/envelope.h"
+#include "api/attributes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/attributes.h"
 #include "broker/codec.h"
 #include "wire/form.h"
 
@@ -17,11 +17,6 @@ constexpr std::size_t message_bytes_max = 1'048'576;  // and of a batch
 constexpr std::int64_t receive_count_max = 10;
 constexpr std::string_view message_unavailable =
     "Message does not exist or is not available for visibility timeout change";
-
-/// Our handle and a checksum, by which one that was never valid is told from one that no longer is.
-std::string receipt_of(std::string_view queue, std::uint64_t handle) {
-    return std::to_string(handle) + '-' + std::to_string(xxh3(queue, handle));
-}
 
 Checked<std::uint64_t> handle_in(Input input, std::string_view queue) {
     const auto receipt = CMQ_TRY(input.required("ReceiptHandle"));
@@ -128,75 +123,6 @@ Next for_batch(Talk& talk) {
                         [&](Input entry) { return work_of(talk, queue, entry); });
 }
 
-/// What a receive wants to know of its messages.
-struct Wanted {
-    std::vector<std::string_view> system, own;  // names of attributes
-
-    bool has_system(std::string_view name) const {
-        return std::ranges::any_of(system,
-                                   [name](auto one) { return one == "All" || one == name; });
-    }
-    bool has_own(std::string_view name) const {
-        return std::ranges::any_of(own, [name](std::string_view one) {
-            if (one == "All" || one == "*" || one == name) return true;
-            return one.ends_with(".*") && name.starts_with(one.substr(0, one.size() - 2));
-        });
-    }
-};
-
-Json system_attributes_of(const Talk& talk, std::string_view queue,
-                          const broker::Delivery& delivery, const broker::Properties& properties) {
-    const auto milliseconds = [](Stamp time) { return std::to_string(milliseconds_of(time)); };
-    const auto& origin = delivery.origin;
-    const bool is_fifo = broker::is_fifo_name(queue);
-    Json all{{"SenderId", account},
-             {"SentTimestamp", milliseconds(origin && !is_fifo ? origin->born : delivery.enqueued)},
-             {"ApproximateFirstReceiveTimestamp", milliseconds(delivery.first_received)},
-             {"ApproximateReceiveCount",
-              std::to_string(delivery.receives + (origin ? origin->receives : 0))}};
-    const auto add = [&all](const char* name, std::string_view value) {
-        if (!value.empty()) all[name] = value;
-    };
-    add("MessageGroupId", properties.group);
-    add("AWSTraceHeader", properties.find(trace_note));
-    if (origin) add("DeadLetterQueueSourceArn", talk.arn_of("sqs", origin->queue));
-    if (is_fifo) add("MessageDeduplicationId", properties.find(dedup_note));
-    if (is_fifo) add("SequenceNumber", sequence_number_of(delivery.id));
-    return all;
-}
-
-/// A body that XML cannot carry, which came through another API, is in Base64.
-Json message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
-                std::string_view body, const broker::Properties& properties, const Wanted& wanted) {
-    const auto notification = properties.find(notification_note);
-    const bool is_envelope = !notification.empty() && body.starts_with(envelope_head(notification));
-    const bool is_text = is_xml_text(body);
-    auto text = !is_text      ? base64_encode(body)
-                : is_envelope ? addressed_to_queue(body, properties, queue, delivery)
-                              : std::string(body);
-    Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
-                 {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
-                 {"MD5OfBody", hex_md5(text)}};
-    message["Body"] = std::move(text);
-    const auto system = wanted.system.empty()
-                            ? Json::object()
-                            : system_attributes_of(talk, queue, delivery, properties);
-    for (const auto& [name, value] : system.items())
-        if (wanted.has_system(name)) message["Attributes"][name] = value;
-    auto attributes = is_envelope ? MessageAttributes() : attributes_in(properties);
-    std::erase_if(attributes, [&](const Attribute& one) { return !wanted.has_own(one.name); });
-    if (!is_text) {
-        std::erase_if(attributes, [](const Attribute& one) { return one.name == "cmq.encoding"; });
-        attributes.push_back({"cmq.encoding", "String", "base64"});
-        std::ranges::sort(attributes, {}, &Attribute::name);
-    }
-    for (const auto& one : attributes)
-        message["MessageAttributes"][std::string(one.name)] = {
-            {"DataType", one.type}, {one.is_binary() ? "BinaryValue" : "StringValue", one.text()}};
-    if (!attributes.empty()) message["MD5OfMessageAttributes"] = md5_of(attributes);
-    return message;
-}
-
 Next receive_message(Talk& talk) {
     const auto input = talk.input();
     broker::Receive receive{CMQ_TRY(talk.queue())};
@@ -228,8 +154,8 @@ Next receive_message(Talk& talk) {
         for (std::size_t at = 0; at < deliveries.size(); ++at) {
             const auto properties =
                 broker::decode_properties(bodies[at].properties).value_or(broker::Properties{});
-            result["Messages"].push_back(
-                message_of(talk, queue, deliveries[at], bodies[at].text, properties, wanted));
+            result["Messages"].push_back(message_of(talk.region, queue, deliveries[at],
+                                                    bodies[at].text, properties, wanted));
         }
         return finish(std::move(result));
     };
@@ -237,14 +163,6 @@ Next receive_message(Talk& talk) {
 }
 
 }  // namespace
-
-Json whole_message_of(const Talk& talk, std::string_view queue, const broker::Delivery& delivery,
-                      std::string_view body, const broker::Properties& properties) {
-    Wanted all;
-    all.system.emplace_back("All");
-    all.own.emplace_back("All");
-    return message_of(talk, queue, delivery, body, properties, all);
-}
 
 std::span<const Action> message_actions() {
     static constexpr std::array all{

@@ -9,8 +9,8 @@
 #include <memory>
 
 #include "amazon/action.h"
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::amazon {
 namespace {

@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "amazon/kept.h"
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::amazon {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "amazon/content.h"
 #include "amazon/kept.h"
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::amazon {
 namespace {

@@ -9,9 +9,9 @@
 #include "amazon/queue_subscriptions.h"
 #include "amazon/redrive_policy.h"
 #include "amazon/web_subscriptions.h"
+#include "api/attributes.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/attributes.h"
 #include "broker/catalog/confirmation.h"
 #include "broker/catalog/policy.h"
 

@@ -1,5 +1,6 @@
 // amazon/web_subscriptions.h: the subscriptions of SNS by HTTP and HTTPS. Each is a webhook that
-// gets its requests in the format of SNS, once its endpoint has confirmed (broker/catalog/confirmation.h).
+// gets its requests in the format of SNS, once its endpoint has confirmed
+// (broker/catalog/confirmation.h).
 #pragma once
 
 #include <string_view>

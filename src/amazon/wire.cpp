@@ -236,12 +236,4 @@ std::string_view code_of(const Kind& kind, Dialect dialect) {
     return code.empty() ? kind.name : code;
 }
 
-bool is_xml_text(std::string_view text) {
-    const auto is_control = [](auto byte) {
-        return (byte < ' ') & (byte != '\t') & (byte != '\n') & (byte != '\r');
-    };
-    return is_utf8(text) && bytes_before(text, is_control) == text.size() &&
-           text.find("\xef\xbf\xbe") == text.npos && text.find("\xef\xbf\xbf") == text.npos;
-}
-
 }  // namespace cmq::amazon

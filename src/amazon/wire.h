@@ -7,6 +7,7 @@
 #include "amazon/conversation.h"
 #include "amazon/failure.h"
 #include "wire/json_text.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::amazon {
 
@@ -22,9 +23,5 @@ Response encode(Dialect dialect, const Failure& failure, std::string_view reques
 
 /// The code of an error in the Query protocol, and for an entry of a batch.
 std::string_view code_of(const Kind& kind, Dialect dialect);
-
-/// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
-/// protocols.
-bool is_xml_text(std::string_view text);
 
 }  // namespace cmq::amazon

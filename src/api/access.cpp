@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 
 namespace cmq::broker {
 namespace {

@@ -23,10 +23,10 @@
 #include <string_view>
 #include <type_traits>
 
-#include "base/bytes.h"
 #include "api/format_version.h"
 #include "api/limits.h"
-#include "broker/reply.h"
+#include "api/refusal.h"
+#include "base/bytes.h"
 
 namespace cmq::broker {
 

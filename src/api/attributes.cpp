@@ -1,4 +1,5 @@
 #include "api/attributes.h"
+#include "base/text.h"
 
 #include <algorithm>
 #include <utility>
@@ -179,6 +180,12 @@ bool is_topic_name(std::string_view name) {
 bool is_plain_name(std::string_view name) {
     return !name.empty() && name.size() <= static_cast<std::size_t>(plain_name_bytes_max) &&
            is_letter(name.front()) && std::ranges::all_of(name, is_name_character);
+}
+
+bool is_tag(std::string_view text) {
+    const auto begins_character = [](char byte) { return (byte & 0xc0) != 0x80; };
+    return !text.empty() && std::ranges::count_if(text, begins_character) <= tag_characters_max &&
+           is_utf8(text) && !has_control_characters(text);
 }
 
 std::optional<SubscriptionName> subscription_in(std::string_view queue) {

@@ -3,9 +3,9 @@
 // client, the options, `show`, and the files of `cmq apply`.
 //
 // To add an attribute:
-//   1. Add an optional field to AttributeChanges or SubscriptionChanges (command.h), and a field to
-//      Attributes or SubscriptionAttributes (reply.h), initialised to its default. Rows leave out
-//      defaults, so a default never changes.
+//   1. Add an optional field to AttributeChanges or SubscriptionChanges (attribute_values.h),
+//      and a field to Attributes or SubscriptionAttributes, initialised to its default. Rows leave
+//      out defaults, so a default never changes.
 //   2. Add its row here, with an unused tag and a format version that no release has had
 //      (format_version.h). Its range or size goes into limits.h. A field without a row does not
 //      compile. For a topic, name the row in the topic's table as well.
@@ -17,12 +17,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tl/expected.hpp>
 
-#include "base/bytes.h"
 #include "api/attribute_table.h"
-#include "broker/command.h"
+#include "api/attribute_values.h"
 #include "api/limits.h"
-#include "broker/reply.h"
+#include "api/refusal.h"
+#include "base/bytes.h"
 
 namespace cmq::broker {
 
@@ -223,6 +224,8 @@ bool is_topic_name(std::string_view name);
 /// The rule of the CMQ API, which subscriptions and schedules have, too: a letter, then letters,
 /// digits, '-' and '_'; at most 64.
 bool is_plain_name(std::string_view name);
+/// 1 to 16 characters, none of them a control character: tags travel in HTTP headers.
+bool is_tag(std::string_view text);
 /// A queue with such a name is a FIFO queue.
 inline bool is_fifo_name(std::string_view name) { return name.ends_with(".fifo"); }
 

@@ -56,6 +56,7 @@ enum class DigestMatch : std::uint8_t { unknown, matches, differs };
 // Shards (broker/shards.h). Values of these enumerations are part of the format.
 
 inline constexpr ShardId first_shard{1};
+inline constexpr ShardId shard_max{1'023};  // numbers are never reused
 
 /// An incarnation serves one shard at most, and never goes back to an earlier duty.
 enum class Duty : std::uint8_t {

@@ -73,10 +73,11 @@ inline constexpr std::int64_t subscription_page_max = 100;
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};
 inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int64_t{10} << 30};
 inline constexpr Range subscription_lifetime{60, 86'400, 300};  // s
-inline constexpr std::int64_t confirmation_lifetime = 172'800;  // s; see broker/catalog/confirmation.h
-inline constexpr std::size_t sns_setting_bytes_max = 2'048;     // of a subscription
-inline constexpr std::size_t sns_kept_bytes_max = 8'192;  // of a subscription; see amazon/kept.h
-inline constexpr Range parallel{1, 64, 1};                // concurrent pushes per subscription
+inline constexpr std::int64_t confirmation_lifetime =
+    172'800;                                                 // s; see broker/catalog/confirmation.h
+inline constexpr std::size_t sns_setting_bytes_max = 2'048;  // of a subscription
+inline constexpr std::size_t sns_kept_bytes_max = 8'192;     // of a subscription; see amazon/kept.h
+inline constexpr Range parallel{1, 64, 1};                   // concurrent pushes per subscription
 inline constexpr std::size_t endpoint_bytes_max = 500;
 inline constexpr std::size_t secret_bytes_max = 128;
 inline constexpr std::size_t webhook_headers_max = 20;
@@ -95,6 +96,7 @@ inline constexpr std::size_t selected_max = 100;       // messages that one requ
 inline constexpr std::size_t filters_max = 5;
 inline constexpr std::ptrdiff_t tag_characters_max = 16;
 inline constexpr std::ptrdiff_t schedules_max = 1'000;  // per namespace
+inline constexpr std::uint64_t schedule_page_max = 50;
 inline constexpr std::size_t schedule_body_bytes_max = 16'384;
 inline constexpr std::size_t cron_bytes_max = 256;           // the same of a time zone's name
 inline constexpr Range schedule_interval{1, 31'536'000, 0};  // s

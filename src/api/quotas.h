@@ -3,8 +3,7 @@
 
 #include <cstdint>
 #include <string_view>
-
-#include "broker/command.h"
+#include "api/message.h"
 
 namespace cmq::broker {
 

@@ -8,10 +8,21 @@
 #include <optional>
 #include <string_view>
 
+#include "api/cluster.h"
 #include "api/limits.h"
-#include "broker/shards.h"
+#include "api/traits.h"
 
 namespace cmq::broker {
+
+/// `cmq cluster set`, in the first shard. What is not given stays.
+struct SetScale {
+    std::optional<std::int64_t> replicas{}, heal_after{}, rezone_after{};
+    std::optional<std::int64_t> split_at_disk{}, split_at_load{}, split_load_for{}, copy_rate{};
+    Traits traits() const {
+        return Traits(shard_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::other, {}, no_payload, Role::cluster_operator);
+    }
+};
 
 struct ScaleRow {
     enum class Unit : std::uint8_t { count, seconds, bytes };

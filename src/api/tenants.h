@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/ids.h"
 #include "api/access.h"
+#include "base/ids.h"
 
 namespace cmq::broker {
 

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "api/attribute_values.h"
+#include "api/message.h"
 #include "base/result.h"
-#include "broker/command.h"
-#include "broker/reply.h"
 
 namespace cmq::broker {
 

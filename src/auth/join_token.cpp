@@ -1,9 +1,9 @@
 #include "auth/join_token.h"
 
-#include "wire/signature.h"
 #include "base/bytes.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 namespace {

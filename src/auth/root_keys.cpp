@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <memory>
 
-#include "wire/signature.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "broker/sealed.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 namespace {

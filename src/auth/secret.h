@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "wire/signature.h"
 #include "base/ids.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 

@@ -4,11 +4,11 @@
 #include <array>
 #include <utility>
 
-#include "base/text.h"
 #include "api/attributes.h"
 #include "api/limits.h"
-#include "broker/sealed.h"
 #include "api/webhook.h"
+#include "base/text.h"
+#include "broker/sealed.h"
 
 namespace cmq::auth {
 namespace {

@@ -19,11 +19,10 @@
 #include <utility>
 #include <vector>
 
-#include "auth/secret.h"
-#include "wire/signature.h"
-#include "base/ids.h"
-#include "broker/command.h"
 #include "api/tenants.h"
+#include "auth/secret.h"
+#include "base/ids.h"
+#include "wire/signature.h"
 
 namespace cmq::auth {
 
@@ -107,14 +106,6 @@ struct Claim {
     std::string token;
     std::int64_t timestamp = 0;     // s
     std::optional<Tc3Claim> tc3{};  // for API 3.0; `signed_parameters` is then ignored
-};
-
-enum class Denial {
-    failed,  // wrong signature or token
-    stale,   // timestamp outside the window
-    unknown_id,
-    malformed_id,  // unknown, and not of the form AKID...
-    disabled,      // or expired
 };
 
 struct Caller {

@@ -396,6 +396,16 @@ std::string printable(std::string_view text, Layout layout) {
     return out;
 }
 
+std::vector<std::string_view> split(std::string_view text, char separator) {
+    std::vector<std::string_view> parts;
+    for (std::size_t begin = 0; begin <= text.size();) {
+        const auto end = std::min(text.find(separator, begin), text.size());
+        parts.push_back(text.substr(begin, end - begin));
+        begin = end + 1;
+    }
+    return parts;
+}
+
 Result<Url> parse_url(std::string_view text) {
     const auto wrong = [&](std::string_view what) {
         if (has_userinfo(text)) what = no_userinfo;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -54,6 +55,9 @@ enum class Layout { one_line, kept };  // line breaks and tabs are escaped, or k
 std::string printable(std::string_view text, Layout layout = Layout::one_line);
 
 /// The address of an HTTP server, as people write it.
+/// Returns the parts between separators, also the empty ones.
+std::vector<std::string_view> split(std::string_view text, char separator);
+
 struct Url {
     bool secure = false;
     std::string host;  // a name or an address; IPv6 without brackets

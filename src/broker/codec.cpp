@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/bytes.h"
 #include "api/attributes.h"
+#include "base/bytes.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::broker {

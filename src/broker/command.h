@@ -14,75 +14,18 @@
 #include <variant>
 #include <vector>
 
-#include "base/ids.h"
+#include "api/attribute_values.h"
 #include "api/format_version.h"
 #include "api/limits.h"
+#include "api/message.h"
 #include "api/node_id.h"
+#include "api/traits.h"
+#include "base/ids.h"
 #include "broker/rotation.h"
 #include "broker/shards.h"
 #include "broker/tenant_commands.h"
-#include "api/traits.h"
 
 namespace cmq::broker {
-
-using QueueId = Id<struct QueueTag>;      // never reused
-using Sequence = Id<struct SequenceTag>;  // place in a queue, given at send; the first is 0
-using MessageId = Id<struct MessageTag>;  // 10 bits of group, 53 bits counter; never 0
-using Handle = Id<struct HandleTag>;      // receipt handle, 1 .. 2^63-1
-
-/// Each customer's namespace has three hidden ones beside it, which no access key can name: for
-/// topics; for the queues in which messages wait for subscriptions (broker/catalog/topics.h); and
-/// for the queues in which messages wait for the end of a transaction, named like the queue they
-/// serve.
-enum class Kind : std::uint8_t { queue, topic, subscription, transaction };
-inline constexpr int kind_shift = 62;
-constexpr Namespace space_of(Namespace space, Kind kind) {
-    constexpr auto customers = (std::uint64_t{1} << kind_shift) - 1;
-    return {(space.value & customers) | static_cast<std::uint64_t>(kind) << kind_shift};
-}
-constexpr Kind kind_of(Namespace space) { return static_cast<Kind>(space.value >> kind_shift); }
-
-/// What decides who gets a published message. Values are those of the CMQ API.
-enum class FilterType : std::uint8_t { tags = 1, routing_key = 2 };
-
-/// Where the messages of a subscription go: nowhere (a consumer receives them); into a queue of the
-/// same space; to an HTTP server; to a serverless function; into a queue of another cluster.
-enum class Protocol : std::uint8_t { pull = 1, queue = 2, http = 3, function = 4, stream = 5 };
-
-/// How messages are pushed to an HTTP server: when a failed push is tried again, and what the
-/// request body holds. `envelope` is for queues: they get that of a Publish, if it has one.
-/// `scf` is for functions: their event has the tags as one string. Since version 11.
-enum class Retry : std::uint8_t { exponential_decay = 1, backoff = 2 };
-enum class Content : std::uint8_t { json = 1, simplified = 2, envelope = 3, scf = 4 };
-
-/// What is published with a body and delivered with it. It lies beside the body in the log, not in
-/// the state.
-struct Properties {
-    std::string_view routing_key{};  // empty: none
-    std::vector<std::string_view> tags{};
-    std::string_view group{};  // a FIFO queue delivers the messages of one group in order
-    std::vector<std::pair<std::string_view, std::string_view>> attributes{};  // names and values
-    std::uint8_t priority = 0;  // for queues with priorities. Since version 12
-
-    bool empty() const {
-        return routing_key.empty() && tags.empty() && group.empty() && attributes.empty() &&
-               priority == 0;
-    }
-
-    /// Returns the value of an attribute; empty: there is none.
-    std::string_view find(std::string_view name) const {
-        for (const auto& [own, value] : attributes)
-            if (own == name) return value;
-        return {};
-    }
-};
-
-/// Attributes whose names begin so are notes: what SQS and SNS know of a message beyond texts with
-/// names. They have limits of their own. "AWS.Type.price" is the type of the attribute "price"; one
-/// without such a note is a String.
-inline constexpr std::string_view note_prefix = "AWS.", type_note = "AWS.Type.";
-/// The id that SNS gave to a message.
-inline constexpr std::string_view notification_note = "AWS.NotificationId";
 
 struct Endpoint {
     Protocol protocol = Protocol::pull;
@@ -90,51 +33,6 @@ struct Endpoint {
     std::string_view secret;   // signs pushes; may be empty
 };
 
-/// The attributes that a request names; the others keep their value or default.
-struct AttributeChanges {
-    std::optional<std::int64_t> max_messages{};        // heap limit: undeleted messages
-    std::optional<std::int64_t> polling_wait{};        // s
-    std::optional<std::int64_t> visibility_timeout{};  // s
-    std::optional<std::int64_t> max_message_bytes{};
-    std::optional<std::int64_t> retention{};  // s
-    std::optional<std::int64_t> rewind{};     // s; 0: deleted messages are gone
-    // Since version 3.
-    std::optional<std::int64_t> retry_delay{};       // s after the first failure; then it doubles
-    std::optional<std::int64_t> max_retry_delay{};   // s, where the doubling ends
-    std::optional<std::int64_t> max_receives{};      // receives; then it is a dead letter
-    std::optional<std::int64_t> max_age{};           // s it may be ready; then it is one, too
-    std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
-    std::optional<bool> fifo{};                      // in order within each group; never changes
-    std::optional<bool> trace{};
-    // Since version 7. For transactions that their producers neither commit nor roll back:
-    std::optional<std::int64_t> query_interval{};  // s, between questions to the producer
-    std::optional<std::int64_t> max_queries{};     // then the message is dropped, or a dead letter
-    // Since version 9.
-    std::optional<std::int64_t> delay{};     // s, of messages that name none
-    std::optional<bool> dedup_by_content{};  // takes sends with DedupBy::content
-    std::optional<bool> dedup_by_group{};    // a dedupId counts only within its group
-    /// Names and new values; nothing: remove it.
-    std::vector<std::pair<std::string_view, std::optional<std::string_view>>> labels{};
-    /// The ranges are those of SQS: the visibility timeout may be 0, and any number of queues may
-    /// share a dead-letter queue, which since version 12 may have one itself.
-    bool sqs_ranges = false;
-    // Since version 12. Neither ever changes.
-    std::optional<bool> priorities{};  // delivers the highest priority first
-    std::optional<bool> fair{};        // delivers the group with the fewest in flight first
-    /// The ranges are ours, not those of the CMQ API (limits.h), and dead-letter queues may be
-    /// shared and chained. Since version 12.
-    bool any_range = false;
-    std::optional<bool> sqs_redrive{};  // see Attributes. Since version 13
-    /// See Attributes; a new `max_message_bytes` alone turns it off. Since version 13.
-    std::optional<bool> sqs_sizes{};
-};
-/// The oldest version that can express `changes`.
-FormatVersion version_of(const AttributeChanges& changes);
-/// Labels in which the move tasks of SQS note their progress (amazon/moves.cpp).
-inline constexpr std::string_view move_task_label = "move:",
-                                  cancelled_move_label = "cancelled move";
-/// Whether `changes` has such labels and nothing else. They are part of a redrive.
-bool is_move_note(const AttributeChanges& changes);
 /// A dead-letter queue is a link, which needs rights at both ends.
 inline Needs needs_of(const AttributeChanges& changes) {
     const auto dead_letters = changes.dead_letters.value_or("");
@@ -142,27 +40,6 @@ inline Needs needs_of(const AttributeChanges& changes) {
     return Needs(Verb::manage).and_also(Verb::receive).linking_to(dead_letters);
 }
 
-/// The same for a subscription.
-struct SubscriptionChanges {
-    std::optional<std::int64_t> parallel{};                   // pushes at once; 1: in order
-    std::optional<std::int64_t> max_messages{}, max_bytes{};  // waiting; beyond it the oldest go
-    // Since version 12.
-    std::optional<std::int64_t> max_receives{};      // attempts; then it is a dead letter
-    std::optional<std::string_view> dead_letters{};  // name of the queue for them; empty: none
-    std::optional<bool> final_4xx{};  // a push that gets such a status is not retried
-    std::optional<std::string_view> headers{}, basic_auth{}, content_type{};  // api/webhook.h
-    // Since version 13, for SNS.
-    std::optional<std::string_view> confirmation{};    // broker/catalog/confirmation.h
-    std::optional<std::string_view> links{};           // amazon::Links
-    std::optional<std::string_view> redrive_policy{};  // as the client wrote it
-    /// Takes the messages that cannot be delivered to the subscribed queue. It need not exist.
-    std::optional<std::string_view> redrive_queue{};
-    /// It follows Amazon's rules: no message waits for a queue that does not exist.
-    std::optional<bool> sns_rules{};
-    std::optional<std::string_view> kept{};  // amazon/kept.h
-    friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
-};
-FormatVersion version_of(const SubscriptionChanges& changes);
 /// What it takes to make a subscription. One that is pulled and has a `lifetime` ends by itself.
 inline Needs needs_of(const Endpoint& to, const SubscriptionChanges& changes,
                       std::int64_t lifetime = 0) {
@@ -747,7 +624,6 @@ struct ListSchedulePage {
     std::uint64_t offset = 0;
     std::uint64_t limit = 0;  // at most schedule_page_max are given
 };
-inline constexpr std::uint64_t schedule_page_max = 50;
 struct GetTopic {
     std::string_view topic;
 };

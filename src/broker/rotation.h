@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "base/ids.h"
 #include "api/node_id.h"
 #include "api/traits.h"
+#include "base/ids.h"
 
 namespace cmq::broker {
 

@@ -13,16 +13,16 @@
 #include <string_view>
 #include <vector>
 
-#include "base/ids.h"
 #include "api/cluster.h"
 #include "api/node_id.h"
+#include "api/scale_rows.h"
+#include "api/traits.h"
+#include "base/ids.h"
 #include "broker/rotation.h"
 #include "broker/tenant_commands.h"
-#include "api/traits.h"
 
 namespace cmq::broker {
 
-inline constexpr ShardId shard_max{1'023};            // numbers are never reused
 inline constexpr int shard_shift = 53;                // in ids of messages and queues
 inline constexpr ShardEpoch shard_epoch_max{32'767};  // so that a version has 63 bits
 
@@ -170,16 +170,6 @@ inline Traits node_traits() {
     return Traits(shard_format, Repetition::no_effect, Issuer::client, Cost::free, Effect::other,
                   {}, no_payload, Role::cluster_operator);
 }
-
-/// `cmq cluster set`, in the first shard. What is not given stays.
-struct SetScale {
-    std::optional<std::int64_t> replicas{}, heal_after{}, rezone_after{};
-    std::optional<std::int64_t> split_at_disk{}, split_at_load{}, split_load_for{}, copy_rate{};
-    Traits traits() const {
-        return Traits(shard_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Role::cluster_operator);
-    }
-};
 
 /// The only command that changes posts and shards, in the first shard. Refused with
 /// change_under_way unless the layout and the nodes are unchanged since version `seen`.

@@ -13,32 +13,12 @@
 #include <vector>
 
 #include "api/limits.h"
+#include "api/tenant_requests.h"
 #include "api/tenants.h"
 #include "api/traits.h"
 
 namespace cmq::broker {
 
-struct CreateNamespace {
-    std::string name{};
-    Quotas quotas{};
-    ShardId home{};  // 0: the shard with the fewest namespaces. Since version 15
-
-    Traits traits() const {
-        const auto format = home == ShardId{} ? tenant_format : shard_format;
-        return Traits(format, Repetition::harmful, Issuer::client, Cost::control, Effect::other, {},
-                      no_payload, Role::cluster_operator);
-    }
-};
-struct SetNamespace {
-    std::string space{};
-    std::optional<std::string> name{};
-    Quotas quotas{};  // see `unlimited`
-
-    Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Role::cluster_operator);
-    }
-};
 /// Refused unless the namespace is empty.
 struct DeleteNamespace {
     std::string space{};
@@ -61,19 +41,6 @@ struct CreateKey {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::other, {}, no_payload,
                       lifetime == 0 ? Needs(Role::admin).lasting() : any_key.lasting());
-    }
-};
-/// What is not given stays.
-struct SetKey {
-    std::string id{};
-    std::optional<std::string> description{};
-    std::optional<Rights> rights{};
-    std::optional<bool> enabled{};
-    std::optional<Stamp> expires{};  // 0: never
-
-    Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
 /// Creates a key with the rights of `id`, which expires after `grace`.
@@ -135,51 +102,6 @@ struct ListKeys {
     std::uint64_t limit = tenant_page_max;
 };
 
-// The audit log.
-
-inline constexpr Range audit_retention{3'600, 10 * year, 7'776'000};  // s
-inline constexpr Range audit_records{100, 100'000, 10'000};           // kept for each namespace
-inline constexpr Range audit_page{1, 1'000, 100};
-inline constexpr std::size_t audit_text_bytes_max = 1'024;  // longer texts of a record are cut
-
-/// Holds the records about nodes, namespaces and the audit log itself. Only operators see them.
-inline constexpr Namespace whole_cluster{0};
-
-/// A control command that took effect. It never contains a secret or a message body.
-struct AuditRecord {
-    std::uint64_t number = 0;  // rises over all namespaces; with one shard by 1, from 1
-    Stamp at{};
-    Namespace space{};             // that the command changed
-    std::string namespace_name{};  // at that time
-    std::string key{}, client{};   // id and address of the caller; empty: a node did it
-    std::string action{};          // as the API calls it
-    std::string target{}, detail{};
-    friend bool operator==(const AuditRecord&, const AuditRecord&) = default;
-};
-
-struct AuditLimits {
-    std::int64_t retention = audit_retention.usual;
-    std::int64_t records_max = audit_records.usual;
-    friend bool operator==(const AuditLimits&, const AuditLimits&) = default;
-};
-
-struct AuditPage {
-    std::vector<AuditRecord> records{};   // the newest first
-    std::optional<std::uint64_t> next{};  // for ListAudit::before; nothing: that was all
-    AuditLimits limits{};
-};
-
-/// What is not given stays. Records beyond the new limits are deleted at once. The answer is an
-/// AuditPage without records.
-struct SetAuditRetention {
-    std::optional<std::int64_t> retention{}, records_max{};
-
-    Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Role::cluster_operator);
-    }
-};
-
 /// Records a call about the cluster that is not a command, such as making a join token. The node
 /// that the client asked proposes it in the client's name; no API has it.
 struct RecordCall {
@@ -189,15 +111,6 @@ struct RecordCall {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::free, Effect::other,
                       {}, no_payload, Role::cluster_operator);
     }
-};
-
-/// A page may be short, or empty, although a later one is not.
-struct ListAudit {
-    std::optional<std::string> space{};  // only its records; nothing: all that the caller may see
-    std::string key{}, action{}, target{};  // empty: any
-    Stamp from{};                           // wall time
-    std::optional<std::uint64_t> before{};  // only records with lower numbers
-    std::uint64_t limit = audit_page.usual;
 };
 
 }  // namespace cmq::broker

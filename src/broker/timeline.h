@@ -19,9 +19,9 @@
 #include <optional>
 #include <vector>
 
+#include "api/format_version.h"
 #include "base/bytes.h"
 #include "base/ids.h"
-#include "api/format_version.h"
 
 namespace cmq::broker {
 

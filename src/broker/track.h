@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "api/message.h"
 #include "base/ids.h"
-#include "broker/command.h"
 
 namespace cmq::broker {
 

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 #include "cli/form.h"
 #include "cli/text.h"
 #include "config/values.h"

@@ -2,12 +2,11 @@
 
 #include <utility>
 
+#include "api/limits.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "base/userinfo.h"
-#include "api/limits.h"
-#include "broker/catalog/routes.h"
 #include "cli/errors.h"
 #include "cli/text.h"
 #include "cli/webhook.h"

@@ -13,9 +13,10 @@
 #include "cli/arguments.h"
 #include "cli/errors.h"
 #include "cli/help.h"
-#include "launch/restart_advice.h"
 #include "cli/screen.h"
 #include "cli/text.h"
+#include "client/endpoint.h"
+#include "net/addresses.h"
 
 namespace cmq::cmd {
 namespace {
@@ -193,7 +194,7 @@ std::string advice_on_start(const Context& context) {
         return "; the broker is not running, or its cmq.yaml does not set " +
                first.substr(0, first.find(':')) + "_port";
     if (first != options.endpoints) return "; how to start its nodes: cmq doctor";
-    const auto again = how_to_restart(first, options.ca_file);
+    const auto again = context.how_to_restart(first, options.ca_file);
     return again ? "; to start it again: " + *again
                  : "; to start a new broker: cmq serve --dev --background";
 }
@@ -287,9 +288,16 @@ Arguments describe(Command& command) {
     return arguments;
 }
 
+bool is_on_this_machine(const std::string& url) {
+    const auto where = client::parse_endpoint(url);
+    return where && (where->host == "localhost" || where->host == "::1" ||
+                     (where->host.starts_with("127.") && net::is_private_host(where->host)));
+}
+
 int run_command_line(const Commands& commands, const Words& words, std::ostream& out,
-                     std::ostream& err, int in) {
+                     std::ostream& err, int in, HowToRestart how_to_restart) {
     Context context(out, err, in, commands);
+    context.how_to_restart = how_to_restart;
     const auto before = words_before_command(words);
     if (const auto match = find_command(commands, words, before); match.command) {
         Words rest(words.begin(), words.begin() + static_cast<std::ptrdiff_t>(before));

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <chrono>
+#include <filesystem>
 #include <iosfwd>
 #include <memory>
 #include <optional>
@@ -43,6 +44,10 @@ using Commands = std::vector<std::unique_ptr<Command>>;
 /// The arguments of `command`, with those that every command has.
 Arguments describe(Command& command);
 
+/// See launch/restart_advice.h. It reads the files of a broker, so the program passes it in.
+using HowToRestart = std::optional<std::string> (*)(const std::string& url,
+                                                    const std::filesystem::path& ca_file);
+
 /// The surroundings of a running command: streams, settings, and the connection to the broker.
 class Context {
 public:
@@ -51,9 +56,10 @@ public:
 
     std::ostream& out;
     std::ostream& err;
-    int in;                    // file descriptor of the input
-    const Commands& commands;  // all there are
-    int status = 0;            // exit status of a command that ended without an error
+    int in;                                 // file descriptor of the input
+    const Commands& commands;               // all there are
+    int status = 0;                         // exit status of a command that ended without an error
+    HowToRestart how_to_restart = nullptr;  // set by run_command_line
 
     Result<config::Settings> settings(
         config::ContextFrom from = config::ContextFrom::anywhere) const;
@@ -101,7 +107,9 @@ private:
 
 /// Runs one command line (without the program's name) and returns the exit status.
 int run_command_line(const Commands& commands, const std::vector<std::string>& words,
-                     std::ostream& out, std::ostream& err, int in);
+                     std::ostream& out, std::ostream& err, int in, HowToRestart how_to_restart);
+
+bool is_on_this_machine(const std::string& url);  // it has a loopback address
 
 std::string_view version();
 

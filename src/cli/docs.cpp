@@ -5,7 +5,6 @@
 
 #include "cli/errors.h"
 #include "cli/help.h"
-#include "node/config/server.h"
 
 namespace cmq::cmd {
 namespace {
@@ -133,7 +132,7 @@ Page overview_page(const Commands& commands) {
     return {"cmq.1", text};
 }
 
-Page configuration_page() {
+Page configuration_page(const std::vector<config::ServerKey>& keys) {
     auto text = head("cmq.yaml", "5", "configuration of a cmq broker");
     text +=
         ".SH DESCRIPTION\nThis YAML file is written by\n.B cmq init\nand read by\n.BR \"cmq serve "
@@ -148,7 +147,7 @@ Page configuration_page() {
         "aliases, tags and indentation with tabs are errors.\nA file may have at most 4 MiB, "
         "500,000 values and 64 levels of nesting.\n"
         ".SH KEYS\n";
-    for (const auto& key : config::server_keys()) {
+    for (const auto& key : keys) {
         auto help = std::string(key.help);
         if (!key.initial.empty()) help += " (default: " + std::string(key.initial) + ')';
         text += ".TP\n.BI " + roff(std::string(key.name) + ":") + " \" " + roff(key.value) +
@@ -178,8 +177,9 @@ std::vector<Described> describe_all(const Commands& commands) {
     return all;
 }
 
-std::vector<Page> manual_pages(const Commands& commands) {
-    std::vector<Page> pages{overview_page(commands), configuration_page()};
+std::vector<Page> manual_pages(const Commands& commands,
+                               const std::vector<config::ServerKey>& keys) {
+    std::vector<Page> pages{overview_page(commands), configuration_page(keys)};
     for (const auto& described : describe_all(commands)) pages.push_back(command_page(described));
     return pages;
 }

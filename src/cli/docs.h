@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cli/cli.h"
+#include "config/values.h"
 
 namespace cmq::cmd {
 
@@ -14,7 +15,8 @@ struct Page {
 };
 
 /// cmq.1, one page a command, and cmq.yaml.5.
-std::vector<Page> manual_pages(const Commands& commands);
+std::vector<Page> manual_pages(const Commands& commands,
+                               const std::vector<config::ServerKey>& keys);
 /// cmq.bash, _cmq (zsh) and cmq.fish.
 std::vector<Page> completions(const Commands& commands);
 

@@ -5,8 +5,8 @@
 #include <nlohmann/json.hpp>
 #include <numeric>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cli/text.h"
 #include "config/values.h"
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "api/scale_rows.h"
 #include "base/result.h"
-#include "broker/shards.h"
 #include "client/messages.h"
 
 namespace cmq::client {

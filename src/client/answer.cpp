@@ -9,11 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "api/attributes.h"
+#include "api/scale_rows.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/text.h"
-#include "api/attributes.h"
-#include "api/scale_rows.h"
 #include "wire/json_input.h"
 
 namespace cmq::client {

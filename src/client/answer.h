@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "api/tenant_requests.h"
 #include "base/result.h"
-#include "broker/tenant_commands.h"
 #include "client/messages.h"
 
 namespace cmq::client {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "wire/signature.h"
 #include "base/result.h"
 #include "client/messages.h"
+#include "wire/signature.h"
 
 namespace cmq::client {
 

@@ -20,8 +20,8 @@
 #include <variant>
 #include <vector>
 
+#include "api/attribute_values.h"
 #include "base/result.h"
-#include "broker/command.h"
 #include "client/admin.h"
 #include "client/calls.h"
 #include "client/messages.h"

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "base/userinfo.h"
 #include "wire/form.h"
-#include "protocol/tcp.h"
+#include "wire/packets.h"
 
 namespace cmq::client {
 namespace {

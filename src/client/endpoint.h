@@ -7,11 +7,11 @@
 #include <string_view>
 #include <vector>
 
-#include "wire/signature.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "client/options.h"
 #include "net/client_types.h"
+#include "wire/signature.h"
 
 namespace cmq::client {
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "api/attribute_values.h"
+#include "api/cluster.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "api/cluster.h"
-#include "broker/reply.h"
 
 namespace cmq::client {
 

@@ -8,7 +8,7 @@
 #include "client/exchange.h"
 #include "client/requests.h"
 #include "net/loops.h"
-#include "protocol/tcp.h"
+#include "wire/packets.h"
 
 namespace cmq::client {
 namespace {

@@ -5,7 +5,7 @@
 #include "client/connection.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
-#include "protocol/tcp.h"
+#include "wire/packets.h"
 
 namespace cmq::client {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 #include "client/answer.h"
 #include "client/connection.h"
 #include "client/requests.h"

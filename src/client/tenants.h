@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "api/tenant_requests.h"
 #include "base/result.h"
-#include "broker/tenant_commands.h"
 
 namespace cmq::client {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "api/attribute_values.h"
 #include "base/result.h"
-#include "broker/command.h"
 #include "client/calls.h"
 #include "client/messages.h"
 

@@ -26,4 +26,12 @@ Result<bool> parse_truth(std::string_view text);
 std::string format_duration(std::chrono::milliseconds duration);  // 1h30m, 500ms, 0s
 std::string format_size(std::uint64_t bytes);                     // 64KiB, 1000B
 
+/// Describes a key of a broker's configuration (node/config/server.h).
+struct ServerKey {
+    std::string_view name;     // with its section: "tls.certificate"
+    std::string_view value;    // what is expected: "size", "duration", "path", ...
+    std::string_view initial;  // the default
+    std::string_view help;
+};
+
 }  // namespace cmq::config

@@ -5,8 +5,8 @@
 #include <system_error>
 #include <utility>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cli/errors.h"
 #include "client/answer.h"
 

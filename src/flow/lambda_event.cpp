@@ -4,8 +4,8 @@
 #include <memory>
 #include <optional>
 
-#include "amazon/content.h"
 #include "base/text.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::cmd {
 namespace {
@@ -36,14 +36,15 @@ Json lambda_attribute_of(const Json& attribute) {
     return renamed;
 }
 
-Json lambda_record_of(const amazon::Talk& talk, const std::string& queue,
+Json lambda_record_of(const std::string& region, const std::string& queue,
                       const client::Message& message) {
     broker::Properties properties;
     properties.group = message.group;
     for (const auto& [name, value] : message.attributes)
         properties.attributes.emplace_back(name, value);
+    const amazon::Wanted all{{"All"}, {"All"}};
     const auto shown =
-        amazon::whole_message_of(talk, queue, delivery_of(message), message.body, properties);
+        amazon::message_of(region, queue, delivery_of(message), message.body, properties, all);
     Json record{{"messageId", shown.at("MessageId")},
                 {"receiptHandle", shown.at("ReceiptHandle")},
                 {"body", shown.at("Body")},
@@ -51,8 +52,8 @@ Json lambda_record_of(const amazon::Talk& talk, const std::string& queue,
                 {"messageAttributes", Json::object()},
                 {"md5OfBody", shown.at("MD5OfBody")},
                 {"eventSource", "aws:sqs"},
-                {"eventSourceARN", talk.arn_of("sqs", queue)},
-                {"awsRegion", talk.region}};
+                {"eventSourceARN", amazon::arn_of("sqs", region, queue)},
+                {"awsRegion", region}};
     if (!shown.contains("MessageAttributes")) return record;
     record["md5OfMessageAttributes"] = shown.at("MD5OfMessageAttributes");
     for (const auto& [name, value] : shown.at("MessageAttributes").get_ref<const Json::object_t&>())
@@ -73,12 +74,10 @@ std::optional<std::size_t> start_of_response(std::string_view output) {
 
 LambdaEvent lambda_event_of(const std::string& queue, const std::string& region,
                             std::span<const client::Message> messages) {
-    amazon::Talk talk;
-    talk.region = region;
     LambdaEvent event;
     auto records = Json::array();
     for (const auto& message : messages) {
-        records.push_back(lambda_record_of(talk, queue, message));
+        records.push_back(lambda_record_of(region, queue, message));
         event.ids.push_back(records.back().at("messageId").get<std::string>());
     }
     event.text = amazon::to_text({{"Records", std::move(records)}}) + '\n';

@@ -6,12 +6,12 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "api/attributes.h"
+#include "api/limits.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "base/text_input.h"
-#include "api/limits.h"
-#include "broker/catalog/routes.h"
 #include "cli/errors.h"
 #include "cli/message_printer.h"
 #include "cli/print.h"

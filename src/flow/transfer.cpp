@@ -5,10 +5,11 @@
 #include <tuple>
 #include <utility>
 
+#include "api/limits.h"
+#include "api/message.h"
+#include "api/trace_context.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/limits.h"
-#include "api/trace_context.h"
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "flow/observing.h"

@@ -1,20 +1,16 @@
 #include "launch/announcing.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <ostream>
 
 #include "base/text.h"
-#include "launch/restart_advice.h"
 #include "cli/text.h"
 #include "cluster/join/identity.h"
 #include "config/contexts.h"
 #include "config/files.h"
+#include "launch/restart_advice.h"
 #include "net/addresses.h"
 #include "node/identity/setup.h"
 
@@ -119,21 +115,6 @@ Status write_port_file(store::Files& files, const fs::path& file, const Served& 
     if (ports.peer) json["peer"] = *ports.peer;
     json["node_id"] = std::to_string(served.node.value);
     return write_for_waiting(files, file, json.dump() + '\n', goes_on);
-}
-
-Status write_for_waiting(store::Files& files, const fs::path& file, const std::string& text,
-                         const GoesOn& goes_on) {
-    std::error_code none;
-    const bool is_special = fs::exists(file, none) && !fs::is_regular_file(file, none);
-    if (!is_special) return node::write_whole(files, file, text);
-    int pipe = -1;  // opens without waiting only once it has a reader
-    while ((pipe = ::open(file.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC)) < 0 && errno == ENXIO)
-        if (!goes_on()) return {};
-    const bool is_written =
-        pipe >= 0 && ::write(pipe, text.data(), text.size()) == std::ssize(text);
-    if (pipe >= 0) ::close(pipe);
-    if (!is_written) return fail(Code::io, file.string() + ": cannot be written");
-    return {};
 }
 
 std::string remember(store::Files& files, const Served& served, bool is_used, std::ostream& err) {

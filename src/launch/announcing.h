@@ -2,13 +2,13 @@
 #pragma once
 
 #include <filesystem>
-#include <functional>
 #include <iosfwd>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "launch/access.h"
+#include "launch/ready_file.h"
 #include "node/node.h"
 #include "store/files.h"
 
@@ -29,17 +29,9 @@ struct Served {
 /// Whether `file` may be replaced. errors  invalid: another program wrote it.
 Status check_port_file(const std::filesystem::path& file);
 
-/// Called again and again while a pipe has no reader: waits a moment. False: give up writing.
-using GoesOn = std::function<bool()>;
-
 /// Writes ports and key as JSON, as write_for_waiting does.
 Status write_port_file(store::Files& files, const std::filesystem::path& file, const Served& served,
                        const GoesOn& goes_on);
-
-/// Writes a file that programs wait for: it appears with all its text. An existing pipe or terminal
-/// is written to directly.
-Status write_for_waiting(store::Files& files, const std::filesystem::path& file,
-                         const std::string& text, const GoesOn& goes_on);
 
 /// Writes a context, by which other commands find this broker. If that fails, prints the variables
 /// to set. Returns options that the commands need; empty: none.

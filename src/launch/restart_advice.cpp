@@ -3,13 +3,13 @@
 #include <vector>
 
 #include "base/text.h"
+#include "cli/cli.h"
 #include "cli/text.h"
 #include "client/endpoint.h"
 #include "cluster/join/identity.h"
 #include "config/contexts.h"
 #include "config/files.h"
 #include "node/config/server.h"
-#include "net/addresses.h"
 #include "node/identity/setup.h"
 #include "store/files.h"
 
@@ -50,12 +50,6 @@ std::optional<std::string> start_command(store::Files& files, const fs::path& di
 std::string data_option(const fs::path& data) {
     const auto usual = config::dev_directory(config::surroundings_of_process());
     return usual && *usual == data ? "" : " --data " + shell_quoted(data.string());
-}
-
-bool is_on_this_machine(const std::string& url) {
-    const auto where = client::parse_endpoint(url);
-    return where && (where->host == "localhost" || where->host == "::1" ||
-                     (where->host.starts_with("127.") && net::is_private_host(where->host)));
 }
 
 /// This is only advice: a file that cannot be read gives none.

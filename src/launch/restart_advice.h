@@ -9,7 +9,6 @@ namespace cmq::cmd {
 
 /// Returns " --data DIR" for `cmq serve --dev` and `cmq stop`; empty if they find it without.
 std::string data_option(const std::filesystem::path& data);
-bool is_on_this_machine(const std::string& url);  // it has a loopback address
 /// Returns the command that starts the broker at `url` again, with its messages. Its data directory
 /// is that of a context, or of `ca_file`. Nothing: there is none, or its broker runs.
 std::optional<std::string> how_to_restart(const std::string& url,

@@ -4,8 +4,8 @@
 #include <memory>
 #include <vector>
 
-#include "base/clock.h"
 #include "api/limits.h"
+#include "base/clock.h"
 #include "client/answer.h"
 #include "client/client.h"
 #include "client/session.h"

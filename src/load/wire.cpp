@@ -7,7 +7,6 @@
 #include <array>
 #include <cstring>
 
-#include "wire/signature.h"
 #include "base/byte_search.h"
 #include "base/hash.h"
 #include "base/result.h"
@@ -15,7 +14,8 @@
 #include "client/answer.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
-#include "protocol/tcp.h"
+#include "wire/packets.h"
+#include "wire/signature.h"
 
 namespace cmq::load {
 

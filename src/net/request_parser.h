@@ -1,5 +1,5 @@
-// net/request_parser.h: turns the bytes of a client into requests: HTTP (net/serve/http_parser.h), or
-// packets of CMQ's TCP protocol. Pure.
+// net/request_parser.h: turns the bytes of a client into requests: HTTP (net/serve/http_parser.h),
+// or packets of CMQ's TCP protocol. Pure.
 #pragma once
 
 #include <algorithm>

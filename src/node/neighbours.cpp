@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/log.h"
 #include "api/node_id.h"
+#include "base/log.h"
 #include "net/addresses.h"
 #include "node/place.h"
 #include "raft/wire.h"

@@ -22,8 +22,8 @@
 #include "node/offline.h"
 #include "node/place.h"
 #include "node/shards/renewal.h"
-#include "wire/error_codes.h"
 #include "protocol/tcp.h"
+#include "wire/error_codes.h"
 
 namespace cmq::node {
 namespace {

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
+#include "api/format_version.h"
 #include "auth/root_keys.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "api/format_version.h"
 #include "broker/rotation.h"
 #include "cluster/join/identity.h"
 #include "node/identity/node_certificate.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "protocol/http_actions.h"
-#include "protocol/json.h"
+#include "wire/json.h"
 
 namespace cmq::protocol {
 

@@ -2,10 +2,10 @@
 // the CMQ API. Each action handles its numbers itself.
 #pragma once
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 #include "protocol/decoding.h"
-#include "protocol/json.h"
+#include "wire/json.h"
 
 namespace cmq::protocol {
 

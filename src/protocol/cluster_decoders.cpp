@@ -3,11 +3,11 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "api/attributes.h"
 #include "api/limits.h"
-#include "broker/shards/owners.h"
 #include "api/scale_rows.h"
+#include "base/text.h"
+#include "broker/shards/owners.h"
 #include "protocol/decoding.h"
 
 namespace cmq::protocol {

@@ -1,7 +1,7 @@
 // What is known of the cluster, as JSON.
 
-#include "base/text.h"
 #include "api/scale_rows.h"
+#include "base/text.h"
 #include "protocol/action_table.h"
 
 namespace cmq::protocol {

@@ -2,19 +2,11 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 #include "wire/form_content.h"
 
 namespace cmq::protocol {
-
-tl::unexpected<WireError> refuse(Row row, std::string_view parameter) {
-    return tl::unexpected(wire_error(row, parameter));
-}
-
-tl::unexpected<WireError> refuse(broker::Reason reason, std::string_view parameter) {
-    return tl::unexpected(wire_error(broker::Refusal{reason, std::string(parameter)}));
-}
 
 Call call_of(broker::Namespace space, broker::Action action) {
     return Call{broker::Command{space, std::move(action)}, {}};

@@ -7,14 +7,11 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 #include "protocol/action_table.h"
 
 namespace cmq::protocol {
-
-tl::unexpected<WireError> refuse(Row row, std::string_view parameter);
-tl::unexpected<WireError> refuse(broker::Reason reason, std::string_view parameter);
 
 Call call_of(broker::Namespace space, broker::Action action);
 Call call_of(broker::Namespace space, broker::Question question);

@@ -2,13 +2,13 @@
 
 #include <array>
 
-#include "wire/signature.h"
-#include "base/text.h"
 #include "api/attributes.h"
-#include "broker/codec.h"
 #include "api/webhook.h"
+#include "base/text.h"
+#include "broker/codec.h"
 #include "protocol/action_table.h"
 #include "protocol/attributes.h"
+#include "wire/signature.h"
 
 namespace cmq::protocol {
 namespace {

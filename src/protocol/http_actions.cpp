@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "api/attributes.h"
 #include "api/trace_context.h"
+#include "base/text.h"
 #include "protocol/action_table.h"
 #include "protocol/decoding.h"
-#include "wire/form_content.h"
 #include "protocol/v3.h"
+#include "wire/form_content.h"
 
 namespace cmq::protocol {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "api/attributes.h"
 #include "base/text.h"
-#include "broker/catalog/routes.h"
 #include "protocol/decoding.h"
 #include "schedule/next_run.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 #include "protocol/decoding.h"
 #include "wire/protobuf.h"
 
@@ -13,18 +13,6 @@ namespace {
 
 using Message = ProtobufMessage;
 using Writer = ProtobufWriter;
-
-/// Field numbers of a packet.
-namespace field {
-constexpr std::uint32_t number = 1, command = 2, result = 3, error = 4, received = 26,
-                        all_received = 27, not_deleted = 28, ids = 29, introduction = 199,
-                        ended = 222, check_back = 223, action = 250;
-constexpr std::uint64_t first_body = introduction;
-}  // namespace field
-
-// An offer: cmq=":7804"; cluster=0123abcd
-constexpr std::string_view before_port = "cmq=\":", before_cluster = "\"; cluster=";
-constexpr std::string_view name_before_cluster = "cmq for ";
 
 Decoded<std::string_view> text_of(const Message& message, std::uint64_t field,
                                   std::string_view name) {
@@ -158,27 +146,22 @@ Decoded<Call> remove(const Message& message, broker::Namespace space) {
     return call_of(place.space, broker::Action{std::move(command)});
 }
 
-struct Row {
-    std::int32_t command;
-    std::uint64_t field;  // of the packet, which holds the body of the command
-    std::string_view action;
-    Decoded<Call> (*decode)(const Message& message, broker::Namespace space);
-};
-constexpr std::array rows{
-    Row{command::send, 200, "SendMessage", send<Bodies::one>},
-    Row{command::batch_send, 201, "BatchSendMessage", send<Bodies::several>},
-    Row{command::receive, 202, "ReceiveMessage", receive_one},
-    Row{command::batch_receive, 204, "BatchReceiveMessage", receive_several},
-    Row{command::remove, 206, "DeleteMessage", remove},
-    Row{command::batch_remove, 207, "BatchDeleteMessage", remove},
-    Row{command::publish, 208, "PublishMessage", publish<Bodies::one>},
-    Row{command::batch_publish, 209, "BatchPublishMessage", publish<Bodies::several>},
-    Row{command::end_transactions, 221, "ConfirmTransaction", end_transactions},
-};
-
-const Row* row_of(std::int32_t command) {
-    const auto row = std::ranges::find(rows, command, &Row::command);
-    return row == rows.end() ? nullptr : &*row;
+using Decode = Decoded<Call> (*)(const Message& message, broker::Namespace space);
+Decode decoder_of(std::int32_t code) {
+    constexpr std::array<std::pair<std::int32_t, Decode>, 9> decoders{{
+        {command::send, send<Bodies::one>},
+        {command::batch_send, send<Bodies::several>},
+        {command::receive, receive_one},
+        {command::batch_receive, receive_several},
+        {command::remove, remove},
+        {command::batch_remove, remove},
+        {command::publish, publish<Bodies::one>},
+        {command::batch_publish, publish<Bodies::several>},
+        {command::end_transactions, end_transactions},
+    }};
+    for (const auto& [own, decoder] : decoders)
+        if (own == code) return decoder;
+    return nullptr;
 }
 
 Writer reply_to(const Packet& asked, int result) {
@@ -287,48 +270,7 @@ std::string encode(const Packet& asked, const broker::Deleted& deleted) {
     return reply.take();
 }
 
-/// Begins the rest of a packet, after its number. The caller adds a body of `bytes`.
-Writer begin_rest(std::int32_t command, std::size_t bytes) {
-    Writer out;
-    out.reserve(bytes + 32);
-    const auto* row = row_of(command);
-    const auto place = row ? row->field : std::uint64_t{field::action};
-    out.number(field::command, static_cast<std::uint64_t>(command))
-        .begin(static_cast<std::uint32_t>(place), bytes);
-    return out;
-}
-
-std::string rest_of(std::int32_t command, std::string_view body) {
-    return begin_rest(command, body.size()).fields(body).take();
-}
-
 }  // namespace
-
-std::optional<Packet> read(std::string_view bytes) {
-    const Message message(bytes);
-    const auto number = message.number(field::number);
-    const auto code = message.number(field::command);
-    if (!message.is_whole() || !number || !code) return std::nullopt;
-    Packet packet{static_cast<std::int64_t>(*number), static_cast<std::int32_t>(*code), {}};
-    const auto* row = row_of(packet.command);
-    const auto place = row                                       ? row->field
-                       : packet.command == command::authenticate ? field::introduction
-                                                                 : field::action;
-    packet.body = message.bytes(place);
-    return packet;
-}
-
-std::string write(const Packet& packet) {
-    Writer out;
-    out.reserve(packet.body.value_or("").size() + 32);
-    out.number(field::number, static_cast<std::uint64_t>(packet.number))
-        .number(field::command, static_cast<std::uint64_t>(packet.command));
-    if (packet.body) {
-        const auto is_first = packet.command == command::authenticate;
-        out.bytes(is_first ? field::introduction : field::action, *packet.body);
-    }
-    return out.take();
-}
 
 Decoded<Introduction> read_introduction(const Packet& packet) {
     const Message message(packet.body.value_or(""));
@@ -339,28 +281,12 @@ Decoded<Introduction> read_introduction(const Packet& packet) {
     return who;
 }
 
-std::string write(const Introduction& introduction, std::int64_t number) {
-    Writer out;
-    out.bytes(1, introduction.secret_id)
-        .bytes(2, introduction.signature)
-        .bytes(3, introduction.client)
-        .bytes(4, "HmacSHA256");
-    const auto message = out.take();
-    return write(Packet{number, command::authenticate, message});
-}
-
-std::string_view action_name(const Packet& packet) {
-    const auto* row = row_of(packet.command);
-    return row ? row->action : std::string_view();
-}
-
 Decoded<Call> decode(const Packet& packet, broker::Namespace space) {
-    const auto* row = row_of(packet.command);
-    if (!row) return refuse(protocol::Row::unknown_action, std::to_string(packet.command));
+    const auto decoder = decoder_of(packet.command);
+    if (!decoder) return refuse(Row::unknown_action, std::to_string(packet.command));
     const Message message(packet.body.value_or(""));
-    if (!packet.body || !message.is_whole())
-        return refuse(protocol::Row::cannot_parse, row->action);
-    return row->decode(message, space);
+    if (!packet.body || !message.is_whole()) return refuse(Row::cannot_parse, action_name(packet));
+    return decoder(message, space);
 }
 
 std::string encode(const Packet& asked, const broker::Answer& answer) {
@@ -386,113 +312,10 @@ std::string check_back(std::string_view queue, broker::MessageId id) {
     return out.take();
 }
 
-std::string farewell() { return write(Packet{0, command::heartbeat, "farewell"}); }
-
-std::string write(const Offer& offer) {
-    return std::string(before_port) + std::to_string(offer.port) + std::string(before_cluster) +
-           offer.cluster;
-}
-
-std::optional<Offer> read_offer(std::string_view field) {
-    const auto port_end = field.find(before_cluster);
-    if (!field.starts_with(before_port) || port_end == field.npos) return std::nullopt;
-    const auto port = parse_digits(field.substr(0, port_end).substr(before_port.size()));
-    const auto cluster = field.substr(port_end + before_cluster.size());
-    if (!port || *port == 0 || *port > UINT16_MAX || cluster.empty()) return std::nullopt;
-    return Offer{static_cast<std::uint16_t>(*port), std::string(cluster)};
-}
-
-std::string client_name(std::string_view cluster) {
-    return cluster.empty() ? "cmq" : std::string(name_before_cluster).append(cluster);
-}
-
-bool is_for_other_cluster(const Introduction& introduction, std::string_view own) {
-    const auto name = introduction.client;
-    return name.starts_with(name_before_cluster) && name != client_name(own);
-}
-
 std::string encode_done(const Packet& asked) { return reply_to(asked, 0).take(); }
 
 std::string encode_answer(const Packet& asked, std::string_view answer) {
     return reply_to(asked, 0).bytes(field::action, answer).take();
-}
-
-std::string begin(std::uint64_t number) { return Writer().number(field::number, number).take(); }
-
-std::string ask_heartbeat() {
-    return Writer().number(field::command, std::uint64_t{command::heartbeat}).take();
-}
-
-std::string ask_action(std::string_view form) { return rest_of(command::action, form); }
-
-std::string ask_send(std::string_view queue, std::span<const std::string> bodies) {
-    auto bytes = protobuf_size(1, queue.size());
-    for (const auto& body : bodies) bytes += protobuf_size(2, body.size());
-    auto out = begin_rest(bodies.size() == 1 ? command::send : command::batch_send, bytes);
-    out.bytes(1, queue);
-    for (const auto& body : bodies) out.bytes(2, body);
-    return out.take();
-}
-
-std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles) {
-    Writer out;
-    out.bytes(1, queue);
-    for (const auto handle : handles) out.number(2, handle);
-    return rest_of(handles.size() == 1 ? command::remove : command::batch_remove, out.take());
-}
-
-std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono::seconds wait) {
-    const auto longest = static_cast<std::uint64_t>(wait.count());
-    Writer out;
-    out.bytes(1, queue);
-    if (count == 1) return rest_of(command::receive, out.number(2, longest).take());
-    return rest_of(command::batch_receive, out.number(2, count).number(3, longest).take());
-}
-
-std::optional<Reply> read_reply(std::string_view bytes) {
-    Reply reply;
-    bool has_number = false, is_question = false;
-    const bool is_whole = visit_fields(bytes, [&](const ProtobufField& each) {
-        if (each.has_bytes) {
-            if (each.number == field::error) reply.error = each.bytes;
-            if (each.number == field::action) reply.json = each.bytes;
-            if (each.number == field::check_back) is_question = true;
-            return;
-        }
-        if (each.number == field::number) {
-            reply.number = static_cast<std::int64_t>(each.value);
-            has_number = true;
-        }
-        if (each.number == field::command) reply.command = static_cast<std::int32_t>(each.value);
-        if (each.number == field::result) reply.result = static_cast<std::int32_t>(each.value);
-    });
-    if (!is_whole || !has_number || is_question) return std::nullopt;
-    return reply;
-}
-
-std::vector<ReceivedMessage> received_in(std::string_view reply) {
-    std::vector<ReceivedMessage> received;
-    const auto add = [&received](std::string_view bytes) {
-        const Message delivery(bytes);
-        received.push_back({delivery.bytes(4).value_or(""), delivery.number(3).value_or(0),
-                            delivery.number(8).value_or(0)});
-    };
-    visit_fields(reply, [&](const ProtobufField& each) {
-        if (each.number == field::received && each.has_bytes) add(each.bytes);
-        if (each.number != field::all_received) return;
-        received.reserve(static_cast<std::size_t>(broker::batch.most));
-        visit_fields(each.bytes, [&](const ProtobufField& item) {
-            if (item.number == 1 && item.has_bytes) add(item.bytes);
-        });
-    });
-    return received;
-}
-
-std::vector<std::uint64_t> not_deleted_in(std::string_view reply) {
-    std::vector<std::uint64_t> handles;
-    for (const auto each : Message(reply).all_bytes(field::not_deleted))
-        handles.push_back(Message(each).number(1).value_or(0));
-    return handles;
 }
 
 }  // namespace cmq::protocol::tcp

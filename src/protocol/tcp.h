@@ -1,50 +1,16 @@
-// protocol/tcp.h: CMQ's TCP protocol: decodes and encodes packets, for broker and clients. Pure.
-//
-// A packet is one Protocol Buffers message: a number, which the reply repeats, a command, and the
-// body of that command. The numbers of fields and commands are fixed, because the public client has
-// them. One command is ours: it carries any action of the HTTP API as a form, and the answer as
-// JSON.
+// protocol/tcp.h: the broker's side of CMQ's TCP protocol (wire/packets.h): packets to commands,
+// replies to packets. Pure.
 #pragma once
 
-#include <chrono>
-#include <cstdint>
-#include <optional>
-#include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "protocol/http_actions.h"
+#include "wire/packets.h"
 
 namespace cmq::protocol::tcp {
 
-namespace command {
-inline constexpr std::int32_t authenticate = 1020, send = 1021, batch_send = 1022, receive = 1023,
-                              batch_receive = 1024, remove = 1025, batch_remove = 1026,
-                              publish = 1027, batch_publish = 1028, heartbeat = 1040,
-                              end_transactions = 1041;
-inline constexpr std::int32_t check_back = 1042;  // from the broker; answered by end_transactions
-inline constexpr std::int32_t action = 2000;      // ours
-}  // namespace command
-
-struct Packet {
-    std::int64_t number = 0;
-    std::int32_t command = 0;
-    std::optional<std::string_view> body{};  // of the command; nothing: it is missing
-};
-/// Returns nothing if it is not a packet. Without its number, no reply is possible.
-std::optional<Packet> read(std::string_view bytes);
-std::string write(const Packet& packet);
-
-/// Authenticates a connection. `signature` is the Base64 of HMAC(secret key, client + secret_id).
-struct Introduction {
-    std::string_view secret_id, signature, client;
-};
 Decoded<Introduction> read_introduction(const Packet& packet);
-std::string write(const Introduction& introduction, std::int64_t number);
-
-/// The same action in the HTTP API; empty: the command has none.
-std::string_view action_name(const Packet& packet);
 /// errors  those of the HTTP API.
 Decoded<Call> decode(const Packet& packet, broker::Namespace space);
 
@@ -56,49 +22,5 @@ std::string encode_answer(const Packet& asked, std::string_view json);  // to co
 
 /// Asks a producer what became of a message that it sent in a transaction.
 std::string check_back(std::string_view queue, broker::MessageId id);
-
-/// Ours: the last packet of a broker that stops. It has not executed the requests that are still
-/// without an answer. To the public client it is a heartbeat.
-std::string farewell();
-
-// Ours, too: a broker tells HTTP clients where it speaks this protocol, in an Alt-Svc field
-// (RFC 7838). A client that follows the offer introduces itself with the name of the cluster, so
-// that another broker at that port refuses it.
-struct Offer {
-    std::uint16_t port = 0;
-    std::string cluster;
-};
-std::string write(const Offer& offer);
-std::optional<Offer> read_offer(std::string_view field);
-/// Introduction::client of our commands; with an empty `cluster` any broker will do.
-std::string client_name(std::string_view cluster);
-bool is_for_other_cluster(const Introduction& introduction, std::string_view own);
-
-// Requests of clients. A packet is `begin` followed by the result of an ask_ function.
-std::string begin(std::uint64_t number);
-std::string ask_heartbeat();
-std::string ask_action(std::string_view form);  // command::action
-/// Several bodies or handles make a batch command.
-std::string ask_send(std::string_view queue, std::span<const std::string> bodies);
-std::string ask_remove(std::string_view queue, std::span<const std::uint64_t> handles);
-std::string ask_receive(std::string_view queue, std::uint32_t count, std::chrono::seconds wait);
-
-/// A reply, as clients read it.
-struct Reply {
-    std::int64_t number = 0;
-    std::int32_t command = 0, result = 0;
-    std::string_view error{}, json{};
-};
-/// Returns nothing if the packet is malformed, or a question of the broker (check_back).
-std::optional<Reply> read_reply(std::string_view bytes);
-
-struct ReceivedMessage {
-    std::string_view body;
-    std::uint64_t handle = 0, receives = 0;
-};
-std::vector<ReceivedMessage> received_in(std::string_view reply);
-std::vector<std::uint64_t> not_deleted_in(std::string_view reply);
-
-inline constexpr int not_authenticated = 306;  // clients that get it reconnect
 
 }  // namespace cmq::protocol::tcp

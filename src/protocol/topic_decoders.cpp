@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "api/attributes.h"
 #include "base/text.h"
 #include "base/userinfo.h"
-#include "api/attributes.h"
 #include "protocol/attributes.h"
 #include "protocol/decoding.h"
 

@@ -6,17 +6,17 @@
 #include <tuple>
 
 #include "amazon/envelope.h"
-#include "wire/signature.h"
+#include "api/limits.h"
+#include "api/trace_context.h"
 #include "base/text.h"
 #include "broker/codec.h"
-#include "api/limits.h"
 #include "broker/sealed.h"
-#include "api/trace_context.h"
-#include "wire/form.h"
-#include "wire/form_content.h"
-#include "protocol/json.h"
 #include "push/sns.h"
 #include "push/webhook.h"
+#include "wire/form.h"
+#include "wire/form_content.h"
+#include "wire/json.h"
+#include "wire/signature.h"
 
 namespace cmq::push {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/limits.h"
 #include "base/log.h"
 #include "broker/catalog/confirmation.h"
-#include "api/limits.h"
 #include "broker/catalog/retry.h"
 #include "push/retrying.h"
 #include "push/sns.h"

@@ -1,9 +1,9 @@
 #include "push/webhook.h"
 
-#include "wire/signature.h"
+#include "api/webhook.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "api/webhook.h"
+#include "wire/signature.h"
 
 namespace cmq::push {
 

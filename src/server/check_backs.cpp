@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/bytes.h"
 #include "api/limits.h"
+#include "base/bytes.h"
 #include "cluster/rpc/notices.h"
 #include "protocol/tcp.h"
 

@@ -2,10 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
-#include "wire/form.h"
 #include "server/amazon_api.h"
 #include "server/console.h"
 #include "server/join_api.h"
+#include "wire/form.h"
 
 namespace cmq::server {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/attributes.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "api/attributes.h"
 #include "net/call/http_client.h"
 #include "server/next_receive.h"
 

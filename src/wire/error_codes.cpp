@@ -295,4 +295,12 @@ std::optional<WireError> known_error(std::int64_t number) {
     return std::nullopt;
 }
 
+tl::unexpected<WireError> refuse(Row row, std::string_view parameter) {
+    return tl::unexpected(wire_error(row, parameter));
+}
+
+tl::unexpected<WireError> refuse(broker::Reason reason, std::string_view parameter) {
+    return tl::unexpected(wire_error(broker::Refusal{reason, std::string(parameter)}));
+}
+
 }  // namespace cmq::protocol

@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-
-#include "auth/verify.h"
-#include "broker/reply.h"
+#include <tl/expected.hpp>
+#include "api/refusal.h"
+#include "wire/signature.h"
 
 namespace cmq::protocol {
 
@@ -52,5 +52,8 @@ WireError wire_error(auth::Denial denial);
 WireError wire_error(const broker::Refusal& refusal);
 /// Returns the first error whose code or module is `number`, or nothing.
 std::optional<WireError> known_error(std::int64_t number);
+
+tl::unexpected<WireError> refuse(Row row, std::string_view parameter);
+tl::unexpected<WireError> refuse(broker::Reason reason, std::string_view parameter);
 
 }  // namespace cmq::protocol

@@ -5,8 +5,8 @@
 #include <cstring>
 
 #include "base/byte_search.h"
+#include "base/result.h"
 #include "base/text.h"
-#include "protocol/decoding.h"
 
 namespace cmq::protocol {
 namespace {

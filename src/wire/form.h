@@ -8,8 +8,8 @@
 #include <tl/expected.hpp>
 #include <vector>
 
-#include "wire/signature.h"
 #include "wire/error_codes.h"
+#include "wire/signature.h"
 
 namespace cmq::protocol {
 

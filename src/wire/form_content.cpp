@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string>
 
-#include "base/text.h"
 #include "api/limits.h"
-#include "protocol/decoding.h"
+#include "base/result.h"
+#include "base/text.h"
 
 namespace cmq::protocol {
 namespace {

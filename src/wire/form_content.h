@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
-#include "wire/signature.h"
 #include "wire/form.h"
+#include "wire/signature.h"
 
 namespace cmq::protocol {
 

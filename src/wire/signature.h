@@ -113,4 +113,12 @@ struct Tc3Claim {
 /// `key` is that of "TC3" + secret key.
 bool matches(const Tc3Claim& claim, const HmacKey& key);
 
+enum class Denial {
+    failed,  // wrong signature or token
+    stale,   // timestamp outside the window
+    unknown_id,
+    malformed_id,  // unknown, and not of the form AKID...
+    disabled,      // or expired
+};
+
 }  // namespace cmq::auth

@@ -14,10 +14,10 @@
 #include <optional>
 #include <utility>
 
-#include "wire/signature.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "tests/bench/load_client.h"
+#include "wire/signature.h"
 
 namespace {
 

@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/clock.h"
-#include "node/config/server.h"
 #include "net/loops.h"
+#include "node/config/server.h"
 #include "server/join_api.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"

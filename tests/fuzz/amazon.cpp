@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "amazon/action.h"
-#include "broker/codec.h"
 #include "broker/catalog/policy.h"
+#include "broker/codec.h"
 
 namespace {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "wire/form_content.h"
 #include "protocol/http_actions.h"
+#include "wire/form_content.h"
 
 namespace {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/hash.h"
 #include "api/limits.h"
+#include "base/hash.h"
 #include "tests/simulation/cluster_node.h"
 #include "tests/simulation/story.h"
 

@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <chrono>
 
+#include "api/limits.h"
 #include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
-#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

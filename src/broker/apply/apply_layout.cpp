@@ -5,11 +5,11 @@
 #include <set>
 #include <utility>
 
+#include "api/limits.h"
+#include "api/scale_rows.h"
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_shards.h"
-#include "api/limits.h"
 #include "broker/shards/directory_change.h"
-#include "api/scale_rows.h"
 
 namespace cmq::broker {
 namespace {

@@ -1,9 +1,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "api/limits.h"
 #include "base/text.h"
 #include "broker/apply/core.h"
-#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -1,10 +1,10 @@
 // Commands on the directory of nodes, and on the cluster as a whole.
 #include <algorithm>
 
+#include "api/limits.h"
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
-#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "broker/apply/quotas.h"
-#include "broker/codec.h"
 #include "api/limits.h"
 #include "api/quotas.h"
+#include "broker/apply/quotas.h"
+#include "broker/codec.h"
 #include "broker/shards/owners.h"
 #include "broker/shards/shard_view.h"
 

@@ -3,13 +3,13 @@
 #include <chrono>
 #include <utility>
 
+#include "api/attributes.h"
+#include "api/limits.h"
+#include "api/quotas.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
-#include "api/attributes.h"
-#include "api/limits.h"
-#include "api/quotas.h"
 
 namespace cmq::broker {
 namespace {

@@ -7,6 +7,9 @@
 #include <span>
 #include <type_traits>
 
+#include "api/limits.h"
+#include "api/quotas.h"
+#include "api/trace_context.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
@@ -14,11 +17,8 @@
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
 #include "broker/catalog/confirmation.h"
-#include "api/limits.h"
 #include "broker/catalog/policy.h"
-#include "api/quotas.h"
 #include "broker/catalog/routes.h"
-#include "api/trace_context.h"
 
 namespace cmq::broker {
 namespace {

@@ -4,10 +4,10 @@
 #include <array>
 #include <chrono>
 
-#include "broker/apply/apply_shards.h"
-#include "broker/apply/quotas.h"
 #include "api/attributes.h"
 #include "api/limits.h"
+#include "broker/apply/apply_shards.h"
+#include "broker/apply/quotas.h"
 #include "broker/tenants/key_files.h"
 
 namespace cmq::broker {

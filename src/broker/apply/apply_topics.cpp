@@ -3,14 +3,14 @@
 #include <chrono>
 #include <utility>
 
+#include "api/limits.h"
+#include "api/webhook.h"
 #include "base/text.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
-#include "api/limits.h"
 #include "broker/sealed.h"
-#include "api/webhook.h"
 
 namespace cmq::broker {
 namespace {

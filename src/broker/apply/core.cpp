@@ -5,11 +5,11 @@
 #include <cstdlib>
 #include <utility>
 
+#include "api/limits.h"
+#include "api/quotas.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/subscription_limits.h"
-#include "api/limits.h"
-#include "api/quotas.h"
 
 namespace cmq::broker {
 namespace {

@@ -3,6 +3,7 @@
 #include <bit>
 #include <chrono>
 
+#include "api/limits.h"
 #include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_sends.h"
@@ -10,7 +11,6 @@
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
-#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -1,4 +1,5 @@
-// broker/catalog/confirmation.h: whether the endpoint of an HTTP subscription of SNS wants its messages.
+// broker/catalog/confirmation.h: whether the endpoint of an HTTP subscription of SNS wants its
+// messages.
 //
 //     pending ──ConfirmSubscription──► confirmed, authenticated or owner_only
 //                                          ▲        │ UnsubscribeURL

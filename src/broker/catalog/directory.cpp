@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 
 namespace cmq::broker {
 namespace {

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 
 namespace cmq::broker {
 namespace {

@@ -1,4 +1,5 @@
-// broker/catalog/policy.h: filter policies, by which a subscription chooses among published messages.
+// broker/catalog/policy.h: filter policies, by which a subscription chooses among published
+// messages.
 //
 //     {"store": ["north", {"prefix": "south-"}], "price": [{"numeric": [">=", 100]}]}
 //
@@ -14,8 +15,8 @@
 #include <span>
 #include <string_view>
 
+#include "api/message.h"
 #include "base/result.h"
-#include "broker/command.h"
 #include "broker/catalog/routes.h"
 
 namespace cmq::broker {

@@ -6,8 +6,7 @@
 
 #include <chrono>
 #include <optional>
-
-#include "broker/command.h"
+#include "api/message.h"
 
 namespace cmq::broker {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 
 namespace cmq::broker {
 namespace {
@@ -39,12 +39,6 @@ Words in_order(const Words& binding) {
 }
 
 }  // namespace
-
-bool is_tag(std::string_view text) {
-    const auto begins_character = [](char byte) { return (byte & 0xc0) != 0x80; };
-    return !text.empty() && std::ranges::count_if(text, begins_character) <= tag_characters_max &&
-           is_utf8(text) && !has_control_characters(text);
-}
 
 void Routes::add(QueueId subscription, const Filter& filter) {
     if (type_ == FilterType::tags) {

@@ -11,8 +11,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include "broker/command.h"
+#include "api/message.h"
 
 namespace cmq::broker {
 
@@ -20,14 +19,12 @@ namespace cmq::broker {
 struct Filter {
     std::vector<std::string> tags;
     std::vector<std::string> bindings;
-    std::string policy{};  // chooses among what those let through (broker/catalog/policy.h); empty: none
+    std::string
+        policy{};  // chooses among what those let through (broker/catalog/policy.h); empty: none
     bool policy_of_body = false;
     bool policy_has_paths = false;  // it was set under amazon_format: PolicySyntax::paths
     friend bool operator==(const Filter&, const Filter&) = default;
 };
-
-/// 1 to 16 characters, none of them a control character: tags travel in HTTP headers.
-bool is_tag(std::string_view text);
 
 class Routes {
 public:

@@ -1,8 +1,8 @@
 #include "broker/catalog/streams.h"
 
+#include "api/limits.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "api/limits.h"
 
 namespace cmq::broker {
 namespace {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <chrono>
 
+#include "api/attributes.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/result.h"
-#include "api/attributes.h"
 
 namespace cmq::broker {
 namespace {

@@ -12,8 +12,8 @@
 
 #include "broker/catalog/backlog.h"
 #include "broker/catalog/policy.h"
-#include "broker/reply.h"
 #include "broker/catalog/routes.h"
+#include "broker/reply.h"
 #include "broker/rows/flush.h"
 
 namespace cmq::broker {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <bit>
 
-#include "base/result.h"
 #include "api/format_version.h"
+#include "base/result.h"
 
 namespace cmq::broker {
 namespace {

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <set>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 #include "broker/queue/floors.h"
 
 namespace cmq::broker {

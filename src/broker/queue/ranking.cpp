@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 #include "broker/queue/groups.h"
 
 namespace cmq::broker {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <bit>
 
-#include "base/result.h"
 #include "api/limits.h"
+#include "base/result.h"
 #include "broker/queue/messages.h"
 
 namespace cmq::broker {

@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 namespace cmq::broker {
 namespace {

@@ -4,9 +4,9 @@
 #include <set>
 #include <utility>
 
+#include "api/limits.h"
 #include "base/bytes.h"
 #include "base/text.h"
-#include "api/limits.h"
 
 namespace cmq::cluster {
 namespace {

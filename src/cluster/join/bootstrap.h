@@ -21,9 +21,9 @@
 #include <variant>
 #include <vector>
 
+#include "api/cluster.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "api/cluster.h"
 
 namespace cmq::cluster {
 

@@ -9,9 +9,9 @@
 #include <memory>
 #include <string>
 
+#include "api/node_id.h"
 #include "base/clock.h"
 #include "base/result.h"
-#include "api/node_id.h"
 #include "raft/types.h"
 #include "store/files.h"
 

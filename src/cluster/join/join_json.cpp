@@ -3,8 +3,8 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cluster/join/join.h"
 
 namespace cmq::cluster {

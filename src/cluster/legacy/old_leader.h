@@ -6,8 +6,8 @@
 
 #include <functional>
 
-#include "base/result.h"
 #include "api/format_version.h"
+#include "base/result.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {

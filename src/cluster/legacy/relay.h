@@ -15,8 +15,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
 #include "api/format_version.h"
+#include "base/result.h"
 #include "net/client_types.h"
 
 namespace cmq::cluster {

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <variant>
 
+#include "api/cluster.h"
 #include "auth/verify.h"
 #include "base/clock.h"
-#include "api/cluster.h"
 #include "broker/command.h"
 #include "broker/track.h"
 #include "engine/core/cluster_request.h"

@@ -5,10 +5,10 @@
 #include <tuple>
 #include <type_traits>
 
-#include "base/bytes.h"
 #include "api/attributes.h"
-#include "broker/codec.h"
 #include "api/format_version.h"
+#include "base/bytes.h"
+#include "broker/codec.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::cluster {

@@ -33,8 +33,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
 #include "api/attributes.h"
+#include "base/result.h"
 #include "broker/reply.h"
 #include "cluster/route/call.h"
 

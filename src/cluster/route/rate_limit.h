@@ -18,9 +18,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/tenants.h"
 #include "base/clock.h"
 #include "broker/reply.h"
-#include "api/tenants.h"
 #include "cluster/route/call.h"
 
 namespace cmq::cluster {

@@ -16,10 +16,10 @@
 #include <cstdint>
 #include <variant>
 
+#include "api/traits.h"
 #include "base/clock.h"
 #include "base/result.h"
 #include "broker/reply.h"
-#include "api/traits.h"
 #include "raft/types.h"
 
 namespace cmq::cluster {

@@ -5,8 +5,8 @@
 #include <string>
 #include <variant>
 
-#include "base/ids.h"
 #include "api/cluster.h"
+#include "base/ids.h"
 #include "broker/shards.h"
 
 namespace cmq::engine {

@@ -19,10 +19,10 @@
 #include <string_view>
 #include <vector>
 
+#include "api/format_version.h"
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "api/format_version.h"
 #include "raft/types.h"
 
 namespace cmq::engine {

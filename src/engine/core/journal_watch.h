@@ -16,8 +16,8 @@
 #include <optional>
 #include <string>
 
-#include "base/bytes.h"
 #include "api/format_version.h"
+#include "base/bytes.h"
 #include "engine/core/fork.h"
 #include "log/format.h"
 #include "raft/types.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
-#include "base/bytes.h"
 #include "api/limits.h"
+#include "base/bytes.h"
 
 namespace cmq::engine {
 

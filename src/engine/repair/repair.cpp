@@ -4,13 +4,13 @@
 #include <map>
 #include <set>
 
+#include "api/node_id.h"
+#include "api/quotas.h"
 #include "base/clock.h"
 #include "broker/catalog/schedules.h"
 #include "broker/codec.h"
-#include "api/node_id.h"
 #include "broker/queue/chunk.h"
 #include "broker/queue/queue.h"
-#include "api/quotas.h"
 #include "broker/repair/audit.h"
 #include "engine/core/entry.h"
 #include "engine/group.h"

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <filesystem>
 
-#include "base/result.h"
 #include "api/format_version.h"
+#include "base/result.h"
 #include "log/repair/verify.h"
 #include "store/files.h"
 

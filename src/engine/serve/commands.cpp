@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "api/quotas.h"
 #include "base/result.h"
 #include "broker/codec.h"
-#include "api/quotas.h"
 #include "engine/core/entry.h"
 #include "engine/serve/shorten.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/limits.h"
 #include "base/log.h"
 #include "broker/codec.h"
-#include "api/limits.h"
 #include "engine/serve/shorten.h"
 
 namespace cmq::engine {

@@ -7,11 +7,11 @@
 #include <string>
 #include <utility>
 
+#include "api/quotas.h"
 #include "base/log.h"
 #include "broker/codec.h"
 #include "broker/queue/block.h"
 #include "broker/queue/stripes.h"
-#include "api/quotas.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {

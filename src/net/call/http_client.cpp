@@ -16,9 +16,9 @@
 #include "base/bytes.h"
 #include "base/system_ca.h"
 #include "base/text.h"
+#include "net/call/status_reader.h"
 #include "net/loops_parts.h"
 #include "net/request_parser.h"
-#include "net/call/status_reader.h"
 
 namespace cmq::net {
 

@@ -1,5 +1,5 @@
-// net/call/http_client.h: asynchronous HTTP/1.1 requests over one kept connection, or packets of CMQ's
-// TCP protocol; hides Asio and TLS.
+// net/call/http_client.h: asynchronous HTTP/1.1 requests over one kept connection, or packets of
+// CMQ's TCP protocol; hides Asio and TLS.
 //
 //     send ──► waiting ──(connected, window free)──► written ──► answered
 //                 ▲ │                                   │

@@ -1,4 +1,5 @@
-// net/frames/frame_connection.h: one connection that carries frames, either end of it. Inside of net.
+// net/frames/frame_connection.h: one connection that carries frames, either end of it. Inside of
+// net.
 //
 //     shaking hands ──► admitted? ──► up ──► closed
 //           │             ▲ │                  ▲

@@ -13,8 +13,8 @@
 #include "net/addresses.h"
 #include "net/budget.h"
 #include "net/frames/frame_connection.h"
-#include "net/serve/listener.h"
 #include "net/loops_parts.h"
+#include "net/serve/listener.h"
 
 namespace cmq::net {
 

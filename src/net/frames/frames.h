@@ -7,9 +7,9 @@
 //        │            ▼                                               ▼
 //        └──────── failed, lost ◄──────────── up ◄──── welcome ────── up
 //
-// A frame is a length and that many bytes (net/frames/frame_reader.h); both sides send them. An empty one
-// is a keep-alive, sent when there is nothing else to send. A peer that is silent for `idle_time`,
-// or does not read for as long, is disconnected.
+// A frame is a length and that many bytes (net/frames/frame_reader.h); both sides send them. An
+// empty one is a keep-alive, sent when there is nothing else to send. A peer that is silent for
+// `idle_time`, or does not read for as long, is disconnected.
 //
 // The purpose of a connection is its protocol, agreed in the handshake (ALPN): a name with a
 // version, such as "cmq-calls/1". A node has one connection per protocol; a new one replaces it.

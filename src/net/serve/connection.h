@@ -1,5 +1,5 @@
-// net/serve/connection.h: one client connection: reads and parses requests, passes them to the handler,
-// and writes the responses (net/serve/unanswered.h). Inside of net.
+// net/serve/connection.h: one client connection: reads and parses requests, passes them to the
+// handler, and writes the responses (net/serve/unanswered.h). Inside of net.
 //
 //     reading ──(last request or fault answered)──► closed
 //        ▲            └──(more bytes followed it)──► lingering ──► closed
@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "net/serve/listener.h"
 #include "net/request_parser.h"
+#include "net/serve/listener.h"
 #include "net/serve/unanswered.h"
 
 namespace cmq::net {

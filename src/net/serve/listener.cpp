@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "net/addresses.h"
-#include "net/serve/connection.h"
 #include "net/loops_parts.h"
+#include "net/serve/connection.h"
 
 namespace cmq::net {
 namespace {

@@ -1,4 +1,5 @@
-// net/serve/send_progress.h: asks the kernel how much of what was written to a TCP socket has arrived.
+// net/serve/send_progress.h: asks the kernel how much of what was written to a TCP socket has
+// arrived.
 #pragma once
 
 #include <cstdint>

@@ -4,9 +4,9 @@
 #include <boost/asio/post.hpp>
 
 #include "net/addresses.h"
+#include "net/loops_parts.h"
 #include "net/serve/connection.h"
 #include "net/serve/listener.h"
-#include "net/loops_parts.h"
 
 namespace cmq::net {
 namespace {

@@ -1,5 +1,5 @@
-// net/serve/server.h: requests of clients in, answers out: HTTP/1.1, or packets of CMQ's TCP protocol,
-// both with or without TLS; hides Asio and OpenSSL.
+// net/serve/server.h: requests of clients in, answers out: HTTP/1.1, or packets of CMQ's TCP
+// protocol, both with or without TLS; hides Asio and OpenSSL.
 //
 // Limits and framing rules are checked here, before anybody looks at a signature: see Limits.
 // A request that waits for its answer costs an object, not a thread.

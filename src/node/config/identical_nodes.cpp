@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 #include "cluster/join/bootstrap.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"

@@ -7,11 +7,11 @@
 #include "base/text.h"
 #include "base/userinfo.h"
 #include "config/files.h"
-#include "node/config/identical_nodes.h"
 #include "config/values.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
+#include "node/config/identical_nodes.h"
 
 namespace cmq::config {
 namespace {

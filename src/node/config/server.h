@@ -9,6 +9,7 @@
 
 #include "auth/verify.h"
 #include "base/result.h"
+#include "config/values.h"
 #include "node/options.h"
 
 namespace cmq::config {
@@ -42,12 +43,6 @@ Result<std::string> parse_key_id(const std::string& text);
 Result<raft::Copies> parse_copies(std::string_view text);
 
 /// The keys of cmq.yaml, for the manual page and for the file that `cmq init` writes.
-struct ServerKey {
-    std::string_view name;     // with its section: "tls.certificate"
-    std::string_view value;    // what is expected: "size", "duration", "path", ...
-    std::string_view initial;  // the default
-    std::string_view help;
-};
 const std::vector<ServerKey>& server_keys();
 
 /// keys.yaml, the credentials that a broker knows:

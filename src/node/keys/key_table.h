@@ -9,9 +9,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "api/tenants.h"
 #include "auth/root_keys.h"
 #include "auth/verify.h"
-#include "api/tenants.h"
 
 namespace cmq::node {
 

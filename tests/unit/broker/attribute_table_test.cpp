@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
-#include "base/text.h"
 #include "api/attributes.h"
+#include "base/text.h"
 
 using namespace cmq;
 using namespace cmq::broker;

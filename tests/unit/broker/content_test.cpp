@@ -1,8 +1,8 @@
 // What counts as the content of a message, and delays that no message would outlive.
 #include <doctest/doctest.h>
 
-#include "base/text.h"
 #include "api/trace_context.h"
+#include "base/text.h"
 #include "news.h"
 
 namespace cmq::broker::test {

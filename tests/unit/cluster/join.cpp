@@ -5,8 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/clock.h"
 #include "api/limits.h"
+#include "base/clock.h"
 
 namespace cmq::cluster {
 namespace {

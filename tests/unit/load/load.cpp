@@ -6,8 +6,8 @@
 
 #include "load/costs.h"
 #include "load/wire.h"
-#include "wire/form.h"
 #include "tests/support/fake_queue.h"
+#include "wire/form.h"
 
 namespace {
 

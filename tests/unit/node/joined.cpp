@@ -7,8 +7,8 @@
 
 #include "base/clock.h"
 #include "cluster/join/identity.h"
-#include "node/config/server.h"
 #include "net/tls/tls.h"
+#include "node/config/server.h"
 #include "node/identity/setup.h"
 #include "tests/support/temporary.h"
 

@@ -1,4 +1,4 @@
-#include "protocol/json.h"
+#include "wire/json.h"
 
 #include <doctest/doctest.h>
 #include <rapidjson/document.h>

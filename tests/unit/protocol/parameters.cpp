@@ -2,8 +2,8 @@
 #include <doctest/doctest.h>
 
 #include "base/text.h"
-#include "wire/form.h"
 #include "tests/unit/protocol/api.h"
+#include "wire/form.h"
 
 namespace cmq::protocol {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "base/text.h"
 #include "api/limits.h"
+#include "base/text.h"
 
 namespace {
 

@@ -2,9 +2,9 @@
 
 #include <doctest/doctest.h>
 
-#include "wire/signature.h"
 #include "api/limits.h"
 #include "api/webhook.h"
+#include "wire/signature.h"
 
 using namespace cmq;
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/codec.h"
 #include "api/limits.h"
+#include "broker/codec.h"
 #include "push/push.h"
 #include "tests/unit/broker/broker_in_memory.h"
 

@@ -1,4 +1,4 @@
-// protocol/json.h: writes JSON piece by piece, without building a tree.
+// wire/json.h: writes JSON piece by piece, without building a tree.
 #pragma once
 
 #include <rapidjson/stringbuffer.h>

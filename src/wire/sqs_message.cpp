@@ -1,0 +1,184 @@
+#include "wire/sqs_message.h"
+
+#include "api/attributes.h"
+#include "base/byte_search.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "wire/error_codes.h"
+
+namespace cmq::amazon {
+
+namespace {
+
+constexpr std::size_t type_bytes_max = 256;
+
+/// A stored envelope ends with its UnsubscribeURL, which lacks the name of the subscription.
+constexpr std::string_view unaddressed_end = R"(:"})";
+
+/// Returns a stored envelope as a client of SQS receives it from `queue`.
+std::string addressed_to_queue(std::string_view envelope, const broker::Properties& properties,
+                               std::string_view queue, const broker::Delivery& delivery) {
+    std::string text(envelope);
+    if (!text.ends_with(unaddressed_end)) return text;  // An earlier release stored it.
+    const auto source = delivery.origin ? std::string_view(delivery.origin->queue) : queue;
+    const auto subscription = broker::subscription_in(source);
+    text.insert(text.size() - 2,
+                subscription ? std::string(subscription->name) : subscription_name_for(source));
+    if (!properties.find(dedup_note).empty())
+        text.insert(envelope_head(properties.find(broker::notification_note)).size(),
+                    R"("SequenceNumber":")" + sequence_number_of(delivery.id) + R"(",)");
+    return text;
+}
+
+Json system_attributes_of(std::string_view region, std::string_view queue,
+                          const broker::Delivery& delivery, const broker::Properties& properties) {
+    const auto milliseconds = [](Stamp time) { return std::to_string(milliseconds_of(time)); };
+    const auto& origin = delivery.origin;
+    const bool is_fifo = broker::is_fifo_name(queue);
+    Json all{{"SenderId", account},
+             {"SentTimestamp", milliseconds(origin && !is_fifo ? origin->born : delivery.enqueued)},
+             {"ApproximateFirstReceiveTimestamp", milliseconds(delivery.first_received)},
+             {"ApproximateReceiveCount",
+              std::to_string(delivery.receives + (origin ? origin->receives : 0))}};
+    const auto add = [&all](const char* name, std::string_view value) {
+        if (!value.empty()) all[name] = value;
+    };
+    add("MessageGroupId", properties.group);
+    add("AWSTraceHeader", properties.find(trace_note));
+    if (origin) add("DeadLetterQueueSourceArn", arn_of("sqs", region, origin->queue));
+    if (is_fifo) add("MessageDeduplicationId", properties.find(dedup_note));
+    if (is_fifo) add("SequenceNumber", sequence_number_of(delivery.id));
+    return all;
+}
+
+}  // namespace
+
+std::string arn_of(std::string_view service, std::string_view region, std::string_view name) {
+    std::string arn("arn:aws");
+    for (const auto part : {service, region, account, name}) arn.append(":").append(part);
+    return arn;
+}
+
+bool is_xml_text(std::string_view text) {
+    const auto is_control = [](auto byte) {
+        return (byte < ' ') & (byte != '\t') & (byte != '\n') & (byte != '\r');
+    };
+    return is_utf8(text) && bytes_before(text, is_control) == text.size() &&
+           text.find("\xef\xbf\xbe") == text.npos && text.find("\xef\xbf\xbf") == text.npos;
+}
+
+std::string quoted_text(std::string_view text) { return '"' + protocol::echo(text) + '"'; }
+
+bool is_type(std::string_view type) {
+    const auto base = type.substr(0, type.find('.'));
+    return (base == "String" || base == "Number" || base == "Binary") &&
+           type.size() <= type_bytes_max && !type.ends_with('.') && is_xml_text(type);
+}
+
+std::string envelope_head(std::string_view id) {
+    return std::string(R"({"Type":"Notification","MessageId":")").append(id).append("\",");
+}
+
+std::string Attribute::text() const { return is_binary() ? base64_encode(value) : value; }
+
+MessageAttributes attributes_in(const broker::Properties& properties) {
+    MessageAttributes all;
+    for (const auto& [name, value] : properties.attributes) {
+        if (name.starts_with(broker::note_prefix)) continue;
+        const auto type = properties.find(std::string(broker::type_note).append(name));
+        auto& attribute =
+            all.emplace_back(Attribute{name, is_type(type) ? type : "String", std::string(value)});
+        if (attribute.is_binary()) attribute.value = base64_decode(value).value_or(attribute.value);
+        if (!is_xml_text(value)) attribute.type = "Binary";
+    }
+    std::ranges::sort(all, {}, &Attribute::name);
+    return all;
+}
+
+std::string md5_of(const MessageAttributes& attributes) {
+    std::string bytes;
+    const auto put = [&bytes](std::string_view text) {
+        for (const int shift : {24, 16, 8, 0}) bytes += static_cast<char>(text.size() >> shift);
+        bytes += text;
+    };
+    for (const auto& attribute : attributes) {
+        put(attribute.name);
+        put(attribute.type);
+        bytes += attribute.is_binary() ? '\2' : '\1';
+        put(attribute.value);
+    }
+    return hex_md5(bytes);
+}
+
+std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy) {
+    const auto in_hex = [](std::uint32_t number, int width) {
+        std::string text;
+        while (width-- > 0) text += "0123456789abcdef"[(number >> (4 * width)) % 16];
+        return text;
+    };
+    const auto digits = sequence_number_of(id);  // the first is none of the id's
+    return in_hex(salt, 8) + '-' + in_hex(copy, 3) + digits.substr(1, 1) + "-4" +
+           digits.substr(2, 3) + "-8" + digits.substr(5, 3) + '-' + digits.substr(8);
+}
+
+std::optional<std::string> own_id_in(std::string_view message_id) {
+    const auto parts = split(message_id, '-');
+    if (parts.size() != 5 || parts[0].size() != 8 || parts[1].size() != 4 || parts[2].empty() ||
+        parts[3].empty() || message_id.find_first_not_of("0123456789abcdef-") != message_id.npos)
+        return {};
+    constexpr std::size_t prefix_bytes = 12;  // the salt, a hyphen and the copy
+    const auto id = parse_digits(std::string(parts[1].substr(3))
+                                     .append(parts[2].substr(1))
+                                     .append(parts[3].substr(1))
+                                     .append(parts[4]));
+    if (!id || message_id_of({*id}, 0).substr(prefix_bytes) != message_id.substr(prefix_bytes))
+        return {};
+    return std::to_string(*id);
+}
+
+std::string sequence_number_of(broker::MessageId id) {
+    const auto digits = std::to_string(id.value);  // of 63 bits: 19 at most
+    return '1' + std::string(19 - std::min<std::size_t>(digits.size(), 19), '0') + digits;
+}
+
+std::string receipt_of(std::string_view queue, std::uint64_t handle) {
+    return std::to_string(handle) + '-' + std::to_string(xxh3(queue, handle));
+}
+
+std::string subscription_name_for(std::string_view queue) {
+    return "sqs-" + std::string(queue.substr(0, std::min<std::size_t>(queue.find('.'), 40))) + '-' +
+           hex_sha256(queue).substr(0, 12);
+}
+
+Json message_of(std::string_view region, std::string_view queue, const broker::Delivery& delivery,
+                std::string_view body, const broker::Properties& properties, const Wanted& wanted) {
+    const auto notification = properties.find(notification_note);
+    const bool is_envelope = !notification.empty() && body.starts_with(envelope_head(notification));
+    const bool is_text = is_xml_text(body);
+    auto text = !is_text      ? base64_encode(body)
+                : is_envelope ? addressed_to_queue(body, properties, queue, delivery)
+                              : std::string(body);
+    Json message{{"MessageId", message_id_of(delivery.id, delivery.salt, delivery.copy)},
+                 {"ReceiptHandle", receipt_of(queue, delivery.handle.value)},
+                 {"MD5OfBody", hex_md5(text)}};
+    message["Body"] = std::move(text);
+    const auto system = wanted.system.empty()
+                            ? Json::object()
+                            : system_attributes_of(region, queue, delivery, properties);
+    for (const auto& [name, value] : system.items())
+        if (wanted.has_system(name)) message["Attributes"][name] = value;
+    auto attributes = is_envelope ? MessageAttributes() : attributes_in(properties);
+    std::erase_if(attributes, [&](const Attribute& one) { return !wanted.has_own(one.name); });
+    if (!is_text) {
+        std::erase_if(attributes, [](const Attribute& one) { return one.name == "cmq.encoding"; });
+        attributes.push_back({"cmq.encoding", "String", "base64"});
+        std::ranges::sort(attributes, {}, &Attribute::name);
+    }
+    for (const auto& one : attributes)
+        message["MessageAttributes"][std::string(one.name)] = {
+            {"DataType", one.type}, {one.is_binary() ? "BinaryValue" : "StringValue", one.text()}};
+    if (!attributes.empty()) message["MD5OfMessageAttributes"] = md5_of(attributes);
+    return message;
+}
+
+}  // namespace cmq::amazon

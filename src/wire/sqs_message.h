@@ -1,0 +1,85 @@
+// wire/sqs_message.h: a stored message as SQS shows it, for the broker's answers and for the events
+// that `cmq receive` gives to functions. Pure.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "api/message.h"
+#include "wire/json_text.h"
+
+namespace cmq::amazon {
+
+/// The key decides the namespace, so this is the only account; others in a request are ignored.
+inline constexpr std::string_view account = "000000000000";
+
+std::string arn_of(std::string_view service, std::string_view region, std::string_view name);
+
+/// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
+/// protocols.
+bool is_xml_text(std::string_view text);
+
+/// What a client sent, in quotes, and short enough for an error message.
+std::string quoted_text(std::string_view text);
+
+inline constexpr std::string_view trace_note = "AWS.TraceHeader",
+                                  dedup_note = "AWS.DeduplicationId";
+using broker::notification_note;
+/// Returns how the envelope of the notification with this id begins.
+std::string envelope_head(std::string_view id);
+
+struct Attribute {
+    std::string_view name, type;
+    std::string value;  // raw, if it is binary
+
+    bool is_binary() const { return type.starts_with("Binary"); }
+    std::string text() const;  // binary in Base64
+};
+using MessageAttributes = std::vector<Attribute>;  // sorted by name
+
+/// One of three, perhaps followed by a label of the client's: "Number.float".
+bool is_type(std::string_view type);
+/// Returns the attributes of a stored message. A value that is not valid in XML is made binary.
+MessageAttributes attributes_in(const broker::Properties& properties);
+/// The checksum that clients compare. Source: SQS Developer Guide, "Message metadata".
+std::string md5_of(const MessageAttributes& attributes);
+
+/// Our id in the form of a UUID, which some libraries parse. It has the same decimal digits,
+/// after `salt` and `copy` (broker::Delivery), which make it unique.
+std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_t copy = 0);
+std::string sequence_number_of(broker::MessageId id);  // 20 digits, so it also rises as a text
+/// Returns our id for a MessageId that SQS clients were given; nothing: it is none.
+std::optional<std::string> own_id_in(std::string_view message_id);
+
+/// Our handle and a checksum, by which one that was never valid is told from one that no longer is.
+std::string receipt_of(std::string_view queue, std::uint64_t handle);
+
+/// Returns the name that Subscribe gives to the subscription of `queue`, so that subscribing again
+/// finds it.
+std::string subscription_name_for(std::string_view queue);
+
+/// What a receive wants to know of its messages.
+struct Wanted {
+    std::vector<std::string_view> system, own;  // names of attributes
+
+    bool has_system(std::string_view name) const {
+        return std::ranges::any_of(system,
+                                   [name](auto one) { return one == "All" || one == name; });
+    }
+    bool has_own(std::string_view name) const {
+        return std::ranges::any_of(own, [name](std::string_view one) {
+            if (one == "All" || one == "*" || one == name) return true;
+            return one.ends_with(".*") && name.starts_with(one.substr(0, one.size() - 2));
+        });
+    }
+};
+
+/// Returns a message as ReceiveMessage shows it. A body that XML cannot carry, which came through
+/// another API, is in Base64.
+Json message_of(std::string_view region, std::string_view queue, const broker::Delivery& delivery,
+                std::string_view body, const broker::Properties& properties, const Wanted& wanted);
+
+}  // namespace cmq::amazon
