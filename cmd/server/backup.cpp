@@ -13,6 +13,7 @@
 
 #include <algorithm>
 
+#include "api/cluster.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "cli/errors.h"
@@ -22,7 +23,6 @@
 #include "cmd/commands.h"
 #include "cmd/server/backup.h"
 #include "cmd/server/joining.h"
-#include "engine/members/membership.h"
 #include "net/addresses.h"
 #include "node/config/server.h"
 #include "node/identity/backup_secrets.h"
@@ -322,7 +322,7 @@ struct Backup final : Command {
         node::Options options;
         options.data = place;
         options.listen = listen.empty() ? address_for(cluster) : listen;
-        options.advertise = engine::copier_endpoint;
+        options.advertise = broker::copier_endpoint;
         options.dev = true;  // its files grow with what is in them
         options.only_copies = true;
         const auto drawn = CMQ_TRY(node::choose_ports(with.files, place, options.listen, 0));

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "api/cluster.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/text_input.h"
@@ -20,7 +21,6 @@
 #include "config/contexts.h"
 #include "config/files.h"
 #include "engine/core/disk_space.h"
-#include "engine/members/membership.h"
 #include "launch/announcing.h"
 #include "launch/restart_advice.h"
 #include "net/addresses.h"
@@ -697,7 +697,7 @@ private:
         auto cluster = client.admin().cluster();
         if (cluster) {
             std::erase_if(cluster->nodes, [](const client::ClusterNode& node) {
-                return node.endpoint == engine::copier_endpoint;
+                return broker::is_backup_node(node);
             });
             check_cluster(*cluster, findings);
             if (cluster->nodes.size() > 1) ask_others(*cluster, ca_file, deadline, pages, findings);

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "api/format_version.h"
@@ -109,6 +110,12 @@ struct NodeHealth {
     bool is_disk_low = false;                    // sends are refused
     std::optional<Stamp> certificate_expires{};  // the first of its certificates to do so
 };
+
+/// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.
+inline constexpr std::string_view copier_endpoint = "backup";
+
+/// `node` is a row of the node registry, or a view of one.
+bool is_backup_node(const auto& node) { return node.endpoint == copier_endpoint; }
 
 struct NodeView {
     NodeId id;

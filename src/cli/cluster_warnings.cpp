@@ -4,8 +4,8 @@
 #include <map>
 #include <optional>
 
+#include "api/cluster.h"
 #include "base/text.h"
-#include "engine/members/membership.h"
 
 namespace cmq::cmd {
 namespace {
@@ -14,7 +14,7 @@ ClusterWarning replica_warning(const client::ClusterDetails& cluster,
                                const client::ClusterNode& node) {
     const auto sound = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& other) {
         return other.shard == node.shard && other.digest == "matches" && other.state == "up" &&
-               other.endpoint != engine::copier_endpoint;
+               !broker::is_backup_node(other);
     });
     const bool has_sound = sound != cluster.nodes.end();
     std::string remedy;
@@ -55,7 +55,7 @@ std::optional<ClusterWarning> shard_warning(const client::ClusterDetails& cluste
                               "cmq cluster status   # start the nodes that are down"};
     const auto replicas = std::ranges::count_if(cluster.nodes, [&](const auto& node) {
         return node.shard == shard.id && node.duty == "replica" && node.state != "down" &&
-               node.endpoint != engine::copier_endpoint;
+               !broker::is_backup_node(node);
     });
     if (replicas >= cluster.settings.replicas || spares_up(cluster) > 0) return std::nullopt;
     return ClusterWarning{
@@ -74,7 +74,7 @@ std::vector<std::string> critical_zones(const client::ClusterDetails& cluster) {
     std::size_t nodes = 0;
     bool has_zones = false;
     for (const auto& node : cluster.nodes) {
-        if (node.endpoint == engine::copier_endpoint) continue;
+        if (broker::is_backup_node(node)) continue;
         ++nodes;
         has_zones = has_zones || !node.zone.empty();
         if (node.role == "learner" || node.role == "spare") continue;
@@ -98,7 +98,7 @@ std::size_t spares_up(const client::ClusterDetails& cluster) {
 std::vector<ClusterWarning> warnings_about(const client::ClusterDetails& cluster) {
     std::vector<ClusterWarning> warnings;
     for (const auto& node : cluster.nodes)
-        if (node.digest == "differs" && node.endpoint != engine::copier_endpoint)
+        if (node.digest == "differs" && !broker::is_backup_node(node))
             warnings.push_back(replica_warning(cluster, node));
     for (const auto& zone : critical_zones(cluster)) warnings.push_back(zone_warning(zone));
     for (const auto& shard : cluster.shards)

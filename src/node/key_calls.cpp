@@ -4,10 +4,10 @@
 #include <mutex>
 #include <utility>
 
+#include "api/cluster.h"
 #include "base/bytes.h"
 #include "base/text.h"
 #include "cluster/rpc/notices.h"
-#include "engine/members/membership.h"
 #include "node/identity/setup.h"
 
 namespace cmq::node {
@@ -136,7 +136,7 @@ void KeyCalls::survey(LogIndex index, const std::vector<std::string>& ids,
     const auto self = keys_.self();
     auto others = neighbours_ ? neighbours_->nodes() : std::vector<broker::NodeEntry>();
     std::erase_if(others, [self](const broker::NodeEntry& entry) {
-        return entry.node == self || entry.endpoint == engine::copier_endpoint;
+        return entry.node == self || broker::is_backup_node(entry);
     });
     const auto all = std::make_shared<Survey>(others.size() + 1, ids.size(), std::move(done));
     std::string question(cluster::keys_mark);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/cluster.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "broker/shards/owners.h"
@@ -412,7 +413,7 @@ cluster::SharedDirectory stored_directory(store::Files& files, const fs::path& d
 Result<bool> stays_in_cluster(store::Files& files, const fs::path& data, raft::NodeId self,
                               const broker::DirectoryHead& head) {
     const auto own = std::ranges::find(head.nodes, self, &broker::NodeEntry::node);
-    if (own == head.nodes.end() || own->endpoint == engine::copier_endpoint) return false;
+    if (own == head.nodes.end() || broker::is_backup_node(*own)) return false;
     if (CMQ_TRY(was_removed(files, data))) return false;
     const auto own_shard = engine::post_of(head.layout, self).shard;
     return std::ranges::any_of(head.nodes, [&](const broker::NodeEntry& row) {

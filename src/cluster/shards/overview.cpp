@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "api/cluster.h"
 #include "engine/members/posts.h"
 
 namespace cmq::cluster {
@@ -109,8 +110,7 @@ void add_figures(broker::ShardSummary& summary, const broker::DirectoryHead& hea
     summary.term = report.term;
     summary.commit = report.commit;
     for (const auto& member : report.members)
-        if (member.view.in_sync && !member.is_incoming &&
-            member.view.endpoint != engine::copier_endpoint)
+        if (member.view.in_sync && !member.is_incoming && !broker::is_backup_node(member.view))
             ++summary.copies_in_sync;
     summary.queues = report.queues;
     summary.messages = report.messages;

@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "api/cluster.h"
 #include "broker/shards/owners.h"
-#include "engine/members/membership.h"
 
 namespace cmq::cluster {
 namespace {
@@ -27,7 +27,7 @@ void ShardMap::learn(SharedDirectory directory) {
     for (const auto& entry : directory_->head.nodes) {
         const auto post = post_of(entry.node);
         if (post.duty == broker::Duty::spare || post.duty == broker::Duty::released) continue;
-        if (entry.endpoint != engine::copier_endpoint) nodes_[post.shard].push_back(entry.node);
+        if (!broker::is_backup_node(entry)) nodes_[post.shard].push_back(entry.node);
     }
     // A node that comes or goes may know no leader, and would hold a request while it waits.
     const auto stays = [this](NodeId node) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <tuple>
 
+#include "api/cluster.h"
 #include "broker/shards/owners.h"
 #include "engine/members/posts.h"
 
@@ -57,7 +58,7 @@ NodeRows counted_replicas(const broker::DirectoryHead& head, ShardId shard) {
     auto rows = nodes_with_duty(head, shard, Duty::replica);
     std::erase_if(rows, [&](const broker::NodeEntry* row) {
         const auto* successor = engine::successor_of(head.nodes, row->node);
-        return row->endpoint == engine::copier_endpoint ||
+        return broker::is_backup_node(*row) ||
                (successor && engine::post_of(head.layout, successor->node).shard == shard);
     });
     return rows;
@@ -108,8 +109,7 @@ bool is_silent_for(const broker::ShardReport& report, NodeId node, std::chrono::
 
 bool are_members_in_sync(const broker::ShardReport& report) {
     return std::ranges::all_of(report.members, [](const broker::ReplicaReport& member) {
-        return member.view.in_sync || member.is_incoming ||
-               member.view.endpoint == engine::copier_endpoint;
+        return member.view.in_sync || member.is_incoming || broker::is_backup_node(member.view);
     });
 }
 
@@ -118,7 +118,7 @@ bool are_members_in_sync(const broker::ShardReport& report) {
 bool needs_no_old_data(const broker::ShardReport& report, std::chrono::seconds silence_max) {
     std::size_t in_sync = 0, lost = 0;
     for (const auto& member : report.members) {
-        if (member.is_incoming || member.view.endpoint == engine::copier_endpoint) continue;
+        if (member.is_incoming || broker::is_backup_node(member.view)) continue;
         if (!member.view.in_sync && !is_silent_for(report, member.view.id, silence_max))
             return false;
         ++(member.view.in_sync ? in_sync : lost);
@@ -331,7 +331,7 @@ LayoutStep LayoutRules::record_departures(const Report& report) const {
     for (const auto* row : nodes_with_duty(head_, report.shard, Duty::replica)) {
         const bool is_replaced = engine::successor_of(head_.nodes, row->node) != nullptr &&
                                  reported_member(report, row->node) == nullptr;
-        const bool is_dead_copier = row->endpoint == engine::copier_endpoint &&
+        const bool is_dead_copier = broker::is_backup_node(*row) &&
                                     is_silent_for(report, row->node, engine::copier_patience);
         if (is_replaced || is_dead_copier) step.dropped.push_back(row->node);
     }
@@ -529,8 +529,7 @@ std::vector<const broker::NodeEntry*> ready_spares(const broker::DirectoryCopy& 
                                                    const Reports& reports, Steady now) {
     auto spares = nodes_with_duty(directory.head, ShardId{}, Duty::spare);
     std::erase_if(spares, [&](const broker::NodeEntry* row) {
-        return recent_report(reports, row->node, now) == nullptr ||
-               row->endpoint == engine::copier_endpoint ||
+        return recent_report(reports, row->node, now) == nullptr || broker::is_backup_node(*row) ||
                engine::successor_of(directory.head.nodes, row->node) != nullptr;
     });
     return spares;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "api/cluster.h"
 #include "base/log.h"
 #include "broker/shards/shard_view.h"
 #include "engine/members/posts.h"
@@ -233,7 +234,7 @@ GroupView Administration::group_view() const {
         view.directory.push_back(node.node);
         const auto member = std::ranges::find(view.members, view.directory.back(), &Member::id);
         if (member == view.members.end()) continue;
-        member->is_copier = node.endpoint == copier_endpoint;
+        member->is_copier = broker::is_backup_node(node);
         member->zone = node.zone;
     }
     if (group_.state.shard().layout().settings.replicas == 0) return view;

@@ -40,7 +40,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -56,10 +55,8 @@ inline constexpr std::chrono::seconds vote_patience{10};
 /// How long a node may be in the directory without being or becoming a member.
 inline constexpr std::chrono::minutes unfinished_max{1};
 
-/// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end. If its
-/// command is killed, the leader removes it after it has been silent for `copier_patience`. A
-/// backup without a leader gives up sooner (cmd/server/backup.cpp).
-inline constexpr std::string_view copier_endpoint = "backup";
+/// If the command of a backup is killed, the leader removes its node after it has been silent for
+/// this long. A backup without a leader gives up sooner (cmd/server/backup.cpp).
 inline constexpr std::chrono::seconds copier_patience{20};
 
 /// A node of the group, as its leader sees it.
