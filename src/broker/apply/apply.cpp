@@ -7,6 +7,7 @@
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/catalog/link_rules.h"
 
 namespace cmq::broker {
 namespace {
@@ -51,8 +52,9 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
 /// Whether `source` keeps the name of its dead-letter queue when that queue is deleted.
 bool outlives_dead_letter_queue(Core& core, const Queue& source) {
     const auto* subscription = core.topics.subscription(source.id());
-    return source.attributes.sqs_redrive ||
-           (core.format >= tenant_format && subscription && subscription->attributes.sns_rules);
+    return !needs_dead_letter_queue(source.attributes, core.format >= tenant_format &&
+                                                           subscription &&
+                                                           subscription->attributes.sns_rules);
 }
 
 /// Whether dead letters that go to `target` can end up in the queue `name`, which need not exist.
@@ -72,34 +74,26 @@ std::optional<Refusal> check_dead_letters(Core& core, const Queue* queue, Namesp
                                           const AttributeChanges& changes) {
     const auto& to = attributes.dead_letters;
     if (to.empty()) return std::nullopt;
-    const auto refused = [](std::string why) {
-        return Refusal{Reason::dead_letters, std::move(why)};
-    };
-    if (to == name) return refused("a queue cannot take its own dead letters");
+    if (to == name)
+        return Refusal{Reason::dead_letters, "a queue cannot take its own dead letters"};
     if (queue && attributes.sqs_redrive && queue->attributes.dead_letters == to)
         return std::nullopt;  // The policy outlives the queue that it names.
     const auto* target = core.find(space, to);
     if (!target && may_exist(core, space, to)) return std::nullopt;  // The router has checked it.
-    if (!target) return refused("there is no queue \"" + to + "\" to take them");
+    if (!target) return dead_letter_queue_missing(to);
+    DeadLetterLink link{to};
     if (core.format >= jobs_format) {
         if (queue && queue->attributes.dead_letters == to) return std::nullopt;
-        if ((queue || core.format >= amazon_format) && leads_to(core, *target, name))
-            return refused("the dead letters of queue \"" + to +
-                           "\" lead back to this queue, and there are no cycles");
-        if (changes.any_range || changes.sqs_ranges) return std::nullopt;
+        link.closes_cycle =
+            (queue || core.format >= amazon_format) && leads_to(core, *target, name);
+        link.is_unrestricted = changes.any_range || changes.sqs_ranges;
     }
-    if (!target->attributes.dead_letters.empty())
-        return refused("queue \"" + to +
-                       "\" has a dead-letter queue itself, and there are no chains: "
-                       "choose one without");
-    if (queue && !core.dead_letter_sources.of(*queue).empty())
-        return refused("this queue takes dead letters itself");
+    link.target_has_dead_letter_queue = !target->attributes.dead_letters.empty();
+    link.source_takes_dead_letters = queue && !core.dead_letter_sources.of(*queue).empty();
     const auto& others = core.dead_letter_sources.of(*target);
-    if (!changes.sqs_ranges && others.size() >= cmq_dead_letter_sources_max &&
-        !(queue && others.contains(queue->id())))
-        return refused("queue \"" + to + "\" takes those of " +
-                       std::to_string(cmq_dead_letter_sources_max) + " queues already");
-    return std::nullopt;
+    if (!changes.sqs_ranges && !(queue && others.contains(queue->id())))
+        link.other_sources = others.size();
+    return check_dead_letter_link(link);
 }
 
 /// Returns whether `changes` give a queue a delay that none of its messages would outlive. A queue
@@ -222,12 +216,7 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
     for (const auto id : core.dead_letter_sources.of(**reached))
         if (const auto& source = core.queues.at(id.value);
             !outlives_dead_letter_queue(core, source))
-            return refuse(Reason::dead_letters,
-                          (permits(rights_of(core, context), Verb::inspect, source.name)
-                               ? '"' + source.name + '"'
-                               : "one that this key may not inspect") +
-                              " sends its dead letters to this queue: set another there "
-                              "first, or none");
+            return tl::unexpected(dead_letter_queue_in_use(source.name, rights_of(core, context)));
     core.track(**reached, {}, Happening::purged, "the queue was deleted");
     clear(core, **reached, context.now);
     drop_waiting_for(core, **reached, context.now);

@@ -10,6 +10,7 @@
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/apply/quotas.h"
+#include "broker/catalog/link_rules.h"
 
 namespace cmq::broker {
 namespace {
@@ -46,13 +47,9 @@ Outcome on(Core& core, const Context& context, const AddSchedule& command) {
     if (command.body.empty()) return refuse(Reason::body_empty, "msgBody");
     if (command.body.size() > schedule_body_bytes_max)
         return refuse(Reason::body_too_large, "msgBody");
-    if (queue && core.format >= content_format) {
-        const auto& attributes = (*queue)->attributes;
-        if (std::ssize(command.body) > attributes.max_message_bytes)
-            return refuse(Reason::body_too_large, "msgBody");
-        if (attributes.delay >= attributes.retention)
-            return refuse(Reason::delay_out_of_range, "retention");
-    }
+    if (queue && core.format >= content_format)
+        if (auto refusal = check_schedule_link(command.body, (*queue)->attributes))
+            return tl::unexpected(std::move(*refusal));
     auto& view = core.schedules.add(core.next_queue++).view;
     view.space = context.space;
     view.name = command.name;

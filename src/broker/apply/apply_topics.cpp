@@ -10,6 +10,7 @@
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
+#include "broker/catalog/link_rules.h"
 #include "broker/sealed.h"
 
 namespace cmq::broker {
@@ -153,7 +154,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
                        "set it on that queue"};
     if (attributes.sns_rules && to == present) return std::nullopt;  // It may have been deleted.
     if (may_exist(core, space_of(space, Kind::queue), to)) return std::nullopt;
-    return Refusal{Reason::dead_letters, "there is no queue \"" + to + "\" to take them"};
+    return dead_letter_queue_missing(to);
 }
 
 /// Calls `adapt`, and lets the state know if the rule for dead letters changes.

@@ -12,7 +12,7 @@
 
 #include "api/attributes.h"
 #include "api/limits.h"
-#include "broker/permission.h"
+#include "broker/catalog/link_rules.h"
 
 namespace cmq::cluster {
 namespace {
@@ -158,13 +158,13 @@ Call source_look_up_call(broker::Namespace space, std::string_view source) {
     return call;
 }
 
-/// Whether `answer` shows a source that needs its dead-letter queue; those of SQS and SNS do not.
+/// Whether `answer` shows a source that needs its dead-letter queue.
 bool keeps_dead_letter_queue(broker::Answer& answer) {
     if (const auto* queue = reply_in<broker::QueueView>(answer))
-        return !queue->attributes.sqs_redrive;
+        return broker::needs_dead_letter_queue(queue->attributes, false);
     const auto* subscription = reply_in<broker::SubscriptionView>(answer);
-    return subscription && !subscription->attributes.sns_rules &&
-           !subscription->queue.attributes.sqs_redrive;
+    return subscription && broker::needs_dead_letter_queue(subscription->queue.attributes,
+                                                           subscription->attributes.sns_rules);
 }
 
 /// Asks for further pages until the question's limit is reached, and answers with all as one.
@@ -324,6 +324,8 @@ private:
     bool widen(const broker::Answer& answer);
     void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
     void refuse(Reason reason, std::string field) const;
+    /// Ends a check: without a refusal, the client's call goes on to its shard.
+    void conclude(std::optional<broker::Refusal> refusal) const;
 
     void list();
     void list_page(const WantedPage& page);
@@ -339,7 +341,7 @@ private:
     void check_target(const NamedLink& link);
     void check_dead_letter_queue(const NamedLink& link);
     void follow_chain(const NamedLink& link, std::string next);
-    void check_cmq_rules(const NamedLink& link);
+    void check_link(const NamedLink& link, broker::DeadLetterLink facts);
     void check_deletion(const broker::DeleteQueue& deletion);
     /// Returns whether a look-up got no verdict; then it has ended the call.
     bool has_failed(const broker::Answer& answer) const;
@@ -456,7 +458,12 @@ bool FanOut::widen(const broker::Answer& answer) {
 }
 
 void FanOut::refuse(Reason reason, std::string field) const {
-    ports_.done(broker::Answer{tl::unexpected(broker::Refusal{reason, std::move(field)}), {}});
+    conclude(broker::Refusal{reason, std::move(field)});
+}
+
+void FanOut::conclude(std::optional<broker::Refusal> refusal) const {
+    if (!refusal) return ports_.done(std::nullopt);
+    ports_.done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
 }
 
 void FanOut::list() {
@@ -675,7 +682,7 @@ bool FanOut::has_failed(const broker::Answer& answer) const {
     return true;
 }
 
-// The checks below are those that apply makes of a target in its own shard.
+// The checks below gather the facts for broker/catalog/link_rules.h, as apply does in one shard.
 
 void FanOut::check_target(const NamedLink& link) {
     ask_each({look_up_call(link.space, link.target)}, [this, link](PartAnswers& answers) {
@@ -684,15 +691,11 @@ void FanOut::check_target(const NamedLink& link) {
         const auto& action = std::get<broker::Command>(call_->what).action;
         if (const auto* schedule = std::get_if<broker::AddSchedule>(&action)) {
             if (!target) return ports_.done(answers.front());
-            if (std::ssize(schedule->body) > target->attributes.max_message_bytes)
-                return refuse(Reason::body_too_large, "msgBody");
-            if (target->attributes.delay >= target->attributes.retention)
-                return refuse(Reason::delay_out_of_range, "retention");
+            return conclude(broker::check_schedule_link(schedule->body, target->attributes));
         }
         if (target) return ports_.done(std::nullopt);
         if (!link.field.empty()) return refuse(Reason::queue_missing, std::string(link.field));
-        refuse(Reason::dead_letters,
-               "there is no queue \"" + std::string(link.target) + "\" to take them");
+        conclude(broker::dead_letter_queue_missing(link.target));
     });
 }
 
@@ -711,9 +714,7 @@ void FanOut::check_dead_letter_queue(const NamedLink& link) {
             return ports_.done(std::nullopt);
         if (has_failed(answers.back())) return;
         auto* target = reply_in<broker::QueueView>(answers.back());
-        if (!target)
-            return refuse(Reason::dead_letters,
-                          "there is no queue \"" + std::string(link.target) + "\" to take them");
+        if (!target) return conclude(broker::dead_letter_queue_missing(link.target));
         if (source) source_ = std::move(*source);
         target_ = std::move(*target);
         follow_chain(link, target_.attributes.dead_letters);
@@ -722,12 +723,9 @@ void FanOut::check_dead_letter_queue(const NamedLink& link) {
 
 /// Two changes at once may have closed a cycle that does not pass through the source.
 void FanOut::follow_chain(const NamedLink& link, std::string next) {
-    if (next == link.source)
-        return refuse(Reason::dead_letters,
-                      "the dead letters of queue \"" + target_.name +
-                          "\" lead back to this queue, and there are no cycles");
+    if (next == link.source) return check_link(link, {.closes_cycle = true});
     const auto [name, is_new] = chain_.insert(std::move(next));
-    if (name->empty() || !is_new) return check_cmq_rules(link);
+    if (name->empty() || !is_new) return check_link(link, {});
     ask_each({look_up_call(link.space, *name)}, [this, link](PartAnswers& answers) {
         if (has_failed(answers.front())) return;
         const auto* view = reply_in<broker::QueueView>(answers.front());
@@ -735,23 +733,19 @@ void FanOut::follow_chain(const NamedLink& link, std::string next) {
     });
 }
 
-void FanOut::check_cmq_rules(const NamedLink& link) {
-    if (link.changes->any_range || link.changes->sqs_ranges) return ports_.done(std::nullopt);
-    if (!target_.attributes.dead_letters.empty())
-        return refuse(Reason::dead_letters,
-                      "queue \"" + target_.name +
-                          "\" has a dead-letter queue itself, and there are no chains: "
-                          "choose one without");
+/// Asks the other shards for sources only if the verdict depends on them.
+void FanOut::check_link(const NamedLink& link, broker::DeadLetterLink facts) {
+    facts.target = target_.name;
+    facts.is_unrestricted = link.changes->any_range || link.changes->sqs_ranges;
+    facts.target_has_dead_letter_queue = !target_.attributes.dead_letters.empty();
+    if (auto refusal = broker::check_dead_letter_link(facts); refusal || facts.is_unrestricted)
+        return conclude(std::move(refusal));
     std::vector<broker::QueueView*> views{&target_};
     if (!source_.name.empty()) views.push_back(&source_);
-    add_sources(link.space, views, [this] {
-        if (!source_.sources.empty())
-            return refuse(Reason::dead_letters, "this queue takes dead letters itself");
-        if (target_.sources.size() < broker::cmq_dead_letter_sources_max)
-            return ports_.done(std::nullopt);
-        refuse(Reason::dead_letters, "queue \"" + target_.name + "\" takes those of " +
-                                         std::to_string(broker::cmq_dead_letter_sources_max) +
-                                         " queues already");
+    add_sources(link.space, views, [this, facts]() mutable {
+        facts.source_takes_dead_letters = !source_.sources.empty();
+        facts.other_sources = target_.sources.size();
+        conclude(broker::check_dead_letter_link(facts));
     });
 }
 
@@ -769,11 +763,8 @@ void FanOut::check_deletion(const broker::DeleteQueue& deletion) {
             if (found == answers.end()) return ports_.done(std::nullopt);
             const auto& name =
                 target_.sources[static_cast<std::size_t>(found - answers.begin())].second;
-            const bool is_shown = !call_->client || broker::permits(call_->client->rights,
-                                                                    broker::Verb::inspect, name);
-            refuse(Reason::dead_letters,
-                   (is_shown ? '"' + name + '"' : "one that this key may not inspect") +
-                       " sends its dead letters to this queue: set another there first, or none");
+            conclude(broker::dead_letter_queue_in_use(
+                name, call_->client ? call_->client->rights : broker::all_verbs()));
         });
     });
 }
