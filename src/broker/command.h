@@ -24,6 +24,7 @@
 #include "broker/rotation.h"
 #include "broker/shards.h"
 #include "broker/tenant_commands.h"
+#include "base/large_variant.h"
 
 namespace cmq::broker {
 
@@ -537,7 +538,7 @@ struct RepairQueryLimits {
     }
 };
 
-using Action =
+using AnyAction =
     OneOf<FoundCluster, CreateQueue, SetQueueAttributes, DeleteQueue, ClearQueue, RewindQueue, Send,
           Receive, DeleteMessages, ChangeVisibility, Unreceive, Tick, AddNode, SetNode, DropNode,
           RaiseFormat, SetTime, CreateTopic, Publish, Subscribe, SetSubscription, Unsubscribe,
@@ -547,6 +548,9 @@ using Action =
           DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal, SetScale,
           ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
           EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox>;
+struct Action : LargeVariant<AnyAction> {
+    using LargeVariant::LargeVariant;
+};
 
 /// The traits point into `action`.
 Traits traits_of(const Action& action);
@@ -654,10 +658,13 @@ struct MatchSubscriptions {
     Properties properties{};
     std::string_view body{};  // for filter policies; may be empty
 };
-using Question =
+using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions>;
+struct Question : LargeVariant<AnyQuestion> {
+    using LargeVariant::LargeVariant;
+};
 
 struct Query {
     Namespace space;

@@ -15,6 +15,7 @@
 #include "base/bytes.h"
 #include "broker/command.h"
 #include "broker/track.h"
+#include "base/large_variant.h"
 
 namespace cmq::broker {
 
@@ -210,12 +211,15 @@ struct NodeList {
     std::vector<NodeEntry> nodes;  // by id
 };
 
-using Reply =
+using AnyReply =
     std::variant<Done, QueueCreated, AttributesSet, Sent, Received, Deleted, VisibilityChanged,
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan>;
+struct Reply : LargeVariant<AnyReply> {
+    using LargeVariant::LargeVariant;
+};
 using Outcome = tl::expected<Reply, Refusal>;
 
 /// A body as it lies in a log entry; keeps that entry's bytes alive.

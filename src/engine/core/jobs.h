@@ -19,6 +19,7 @@
 #include "engine/core/request.h"
 #include "log/archive.h"
 #include "raft/core.h"
+#include "base/large_variant.h"
 
 namespace cmq::engine {
 
@@ -293,11 +294,14 @@ struct Answered {
 /// The new state is in place: the group that was replaced can go on.
 struct StateTaken {};
 struct Stop {};
-using Event = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
+using AnyEvent = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
                            HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
                            raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed, MissingFound,
                            Copied, CopyRead, SnapshotCame, Asked, Answered, StateTaken, Stop,
                            Recheck, LookAtSecrets, LookAtShard, FoundShard>;
+struct Event : LargeVariant<AnyEvent> {
+    using LargeVariant::LargeVariant;
+};
 
 struct GroupEvent {
     raft::Group group;

@@ -1,0 +1,52 @@
+// base/large_variant.h: a std::variant of dozens of alternatives that is cheap to compile with.
+//
+// A source that constructs, copies or destroys a std::variant instantiates templates for each of its
+// alternatives, and their number grows with the square of the alternatives. Here one source does
+// that for all others:
+//
+//     using Replies = std::variant<Done, Sent, ...>;           // in the header
+//     struct Reply : LargeVariant<Replies> { using LargeVariant::LargeVariant; };
+//
+//     #include "base/large_variant_members.h"                  // in one source
+//     template class cmq::LargeVariant<Replies>;
+//
+// std::get, std::get_if and std::visit work as usual. The struct keeps the names of symbols short.
+#pragma once
+
+#include <cstddef>
+#include <type_traits>
+#include <variant>
+
+namespace cmq {
+
+/// The position of `Kind` among the alternatives of `Variant`, or std::variant_npos.
+template <class Kind, class Variant>
+inline constexpr std::size_t index_in = std::variant_npos;
+template <class Kind, class... Kinds>
+inline constexpr std::size_t index_in<Kind, std::variant<Kinds...>> = [] {
+    std::size_t index = 0;
+    return ((++index, std::is_same_v<Kind, Kinds>) || ...) ? index - 1 : std::variant_npos;
+}();
+
+template <class Variant>
+class LargeVariant : public Variant {
+public:
+    using Alternatives = Variant;
+
+    template <class Kind>
+        requires(index_in<Kind, Variant> != std::variant_npos)
+    LargeVariant(Kind kind) noexcept : LargeVariant(index_in<Kind, Variant>, &kind) {}
+
+    LargeVariant();
+    LargeVariant(const LargeVariant&);
+    LargeVariant(LargeVariant&&) noexcept;
+    LargeVariant& operator=(const LargeVariant&);
+    LargeVariant& operator=(LargeVariant&&) noexcept;
+    ~LargeVariant();
+
+private:
+    /// Moves from `kind`, which points to the alternative at `index`.
+    LargeVariant(std::size_t index, void* kind) noexcept;
+};
+
+}  // namespace cmq
