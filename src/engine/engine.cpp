@@ -27,14 +27,12 @@ struct Engine::Parts {
 
     Status open();
     void start_threads();
-    void bring(GroupEvent event);
-    void bring_soon(GroupEvent event);
-    void take_turn(std::span<GroupEvent> events);
-    void tell_all(const Event& event);
-    void work(std::span<GroupEvent> events);
+    void bring(Event event);
+    void bring_soon(Event event);
+    void take_turn(std::span<Event> events);
+    void work(std::span<Event> events);
     void group_loop();
-    void ask(raft::Group group, raft::NodeId to, const BulkRequest& request,
-             std::uint64_t question);
+    void ask(raft::NodeId to, const BulkRequest& request, std::uint64_t question);
     void publish();
     void writer_loop();
     bool write(std::span<WriteJob> jobs);
@@ -53,10 +51,10 @@ struct Engine::Parts {
     std::unique_ptr<Host> host;
     Steady next_look{};  // when the background worker calls `look_around` next
 
-    Turns<GroupEvent> turns;
+    Turns<Event> turns;
     Inbox<WriteJob> writes;
-    Inbox<BackgroundWork> background_work;
-    Inbox<StateWork> state_work;
+    Inbox<BackgroundJob> background_work;
+    Inbox<StateJob> state_work;
 
     std::atomic<std::uint64_t> tickets = 0;
     std::atomic<bool> has_backlog = false;
@@ -102,28 +100,27 @@ Status Engine::Parts::open() {
     Host::Options of_host;
     of_host.directory = options.directory;
     of_host.self = options.self;
-    of_host.groups = options.groups;
     if (options.founder) of_host.first.voters = {options.self};
     of_host.log = options.log;
     of_host.group = options.group;
     figures.reserve_bytes = options.group.disk_reserve_bytes;
     Host::Ports ports;
-    ports.event = [this](GroupEvent event) {
-        if (const auto* room = std::get_if<Room>(&event.event)) {
+    ports.event = [this](Event event) {
+        if (const auto* room = std::get_if<Room>(&event)) {
             const std::lock_guard lock(figures_mutex);
             figures.free_bytes = room->free_bytes;
         }
         // The writer goes on with the next commit while another thread works on this one's outcome.
-        const bool writer_is_busy =
-            std::holds_alternative<Written>(event.event) && !writes.is_empty();
+        const bool writer_is_busy = std::holds_alternative<Written>(event) && !writes.is_empty();
         writer_is_busy ? turns.queue(std::move(event)) : bring(std::move(event));
     };
     ports.write = [this](WriteJob job) { writes.push(std::move(job)); };
-    ports.background = [this](BackgroundWork work) { background_work.push(std::move(work)); };
-    ports.state = [this](StateWork work) { state_work.push(std::move(work)); };
-    ports.send = options.send ? options.send : [](auto, const auto&, const auto&) {};
-    ports.ask = [this](raft::Group group, raft::NodeId to, const BulkRequest& request,
-                       std::uint64_t question) { ask(group, to, request, question); };
+    ports.background = [this](BackgroundJob job) { background_work.push(std::move(job)); };
+    ports.state = [this](StateJob job) { state_work.push(std::move(job)); };
+    ports.send = options.send ? options.send : [](const auto&, const auto&) {};
+    ports.ask = [this](raft::NodeId to, const BulkRequest& request, std::uint64_t question) {
+        ask(to, request, question);
+    };
     ports.fatal = options.fatal;
     ports.directory = options.on_directory;
     ports.push = options.on_push;
@@ -145,30 +142,26 @@ void Engine::Parts::start_threads() {
     group_thread = std::jthread([this] { group_loop(); });
 }
 
-/// Any thread. The caller may have to work on the groups, and answer requests, within this call: it
+/// Any thread. The caller may have to work on the group, and answer requests, within this call: it
 /// must hold no lock that a `done` needs.
-void Engine::Parts::bring(GroupEvent event) {
+void Engine::Parts::bring(Event event) {
     if (has_backlog) return turns.queue(std::move(event));  // an event loop has more to do
     take_turn(turns.bring(std::move(event)));
 }
 
 /// As `bring`, but an event loop first reads on: a turn costs more than a request does.
-void Engine::Parts::bring_soon(GroupEvent event) {
+void Engine::Parts::bring_soon(Event event) {
     if (has_backlog) return turns.queue(std::move(event));
     if (turns.put_off(std::move(event))) options.defer([this] { take_turn(turns.resume()); });
 }
 
-void Engine::Parts::take_turn(std::span<GroupEvent> events) {
+void Engine::Parts::take_turn(std::span<Event> events) {
     if (events.empty()) return;
     work(events);
-    turns.end(host->stopped() ? clock.steady() : host->wake_at());  // their own thread sees to it
+    turns.end(host->stopped() ? clock.steady() : host->wake_at());  // its own thread sees to it
 }
 
-void Engine::Parts::tell_all(const Event& event) {
-    for (const auto group : options.groups) bring({group, event});
-}
-
-void Engine::Parts::work(std::span<GroupEvent> events) {
+void Engine::Parts::work(std::span<Event> events) {
     for (auto& event : events) host->handle(std::move(event));
     host->advance();
     has_backlog = host->has_backlog();
@@ -176,7 +169,7 @@ void Engine::Parts::work(std::span<GroupEvent> events) {
 }
 
 void Engine::Parts::group_loop() {
-    name_thread("groups");
+    name_thread("group");
     for (;;) {
         work(turns.await());
         if (host->stopped()) break;
@@ -186,20 +179,19 @@ void Engine::Parts::group_loop() {
     for (auto& event : turns.more()) host->handle(std::move(event));
 }
 
-void Engine::Parts::ask(raft::Group group, raft::NodeId to, const BulkRequest& request,
-                        std::uint64_t question) {
-    const auto heard = [this, group, question](const Result<std::string>& bytes) {
+void Engine::Parts::ask(raft::NodeId to, const BulkRequest& request, std::uint64_t question) {
+    const auto heard = [this, question](const Result<std::string>& bytes) {
         auto answer =
             bytes ? decode_bulk_answer(*bytes) : Result<BulkAnswer>(tl::unexpected(bytes.error()));
-        bring({group, Answered{question, std::move(answer)}});
+        bring(Answered{question, std::move(answer)});
     };
-    if (options.ask) return options.ask(group, to, encode(request), heard);
+    if (options.ask) return options.ask(to, encode(request), heard);
     heard(fail(Code::unreachable, "this node talks to no others"));
 }
 
-/// Publishes what other threads may read of the first group.
+/// Publishes what other threads may read of the group.
 void Engine::Parts::publish() {
-    const auto now = host->figures(first_group);
+    const auto now = host->figures();
     bool changed = leader.exchange(now.leader.value) != now.leader.value;
     if (changed && options.on_leader) options.on_leader(now.leader);
     const std::lock_guard lock(figures_mutex);
@@ -209,7 +201,7 @@ void Engine::Parts::publish() {
     keeps_track = now.state.keeps_track;
     figures.group = now;
     if (changed) leader_changed.notify_all();
-    if (secret.empty() && now.applied > 0) secret = host->state(first_group).secret();
+    if (secret.empty() && now.applied > 0) secret = host->state().secret();
 }
 
 void Engine::Parts::writer_loop() {
@@ -264,7 +256,7 @@ void Engine::Parts::await_tidying() {
 void Engine::Parts::background_loop() {
     name_thread("background");
     auto& worker = host->background();
-    std::vector<std::optional<BackgroundWork>> batch;
+    std::vector<std::optional<BackgroundJob>> batch;
     for (;;) {
         background_work.take(batch, std::min(worker.next_work(), clock.steady() + room_interval));
         for (auto& work : batch) {
@@ -289,68 +281,66 @@ void Engine::Parts::look_around() {
 
 void Engine::Parts::state_loop() {
     name_thread("state-writer");
-    std::vector<std::optional<StateWork>> batch;
+    std::vector<std::optional<StateJob>> batch;
     for (bool ends = false; !ends;) {
         state_work.take(batch, {});
         for (auto& work : batch) {
             ends = !work;
             if (ends) break;
-            see_to(host->run(*std::move(work)));
+            see_to(host->state_writer().run(*std::move(work)));
         }
-        host->write_tracks();
+        host->state_writer().write_track();
     }
 }
 
-Ticket Engine::submit(Request request, Continuation done, raft::NodeId tried, const Permit* permit,
-                      raft::Group group) {
+Ticket Engine::submit(Request request, Continuation done, raft::NodeId tried,
+                      const Permit* permit) {
     const Ticket ticket{++parts_->tickets};
-    parts_->bring_soon({group, Submit{ticket, std::move(request), std::move(done), tried, permit}});
+    parts_->bring_soon(Submit{ticket, std::move(request), std::move(done), tried, permit});
     return ticket;
 }
 
-void Engine::cancel(Ticket ticket) { parts_->bring({first_group, Cancel{ticket}}); }
+void Engine::cancel(Ticket ticket) { parts_->bring(Cancel{ticket}); }
 
-void Engine::recheck() { parts_->tell_all(Recheck{}); }
+void Engine::recheck() { parts_->bring(Recheck{}); }
 
-void Engine::give_back(GiveBack receives) { parts_->bring({first_group, std::move(receives)}); }
+void Engine::give_back(GiveBack receives) { parts_->bring(std::move(receives)); }
 
-void Engine::receive(raft::Message message, Stamp wall, const JournalNote& note,
-                     raft::Group group) {
-    parts_->bring({group, FromPeer{std::move(message), wall, note}});
+void Engine::receive(raft::Message message, Stamp wall, const JournalNote& note) {
+    parts_->bring(FromPeer{std::move(message), wall, note});
 }
 
 void Engine::look_back(broker::QueryTrack query, Continuation done) {
-    parts_->bring({first_group, LookBack{std::move(query), std::move(done)}});
+    parts_->bring(LookBack{std::move(query), std::move(done)});
 }
 void Engine::look_at_queues(std::size_t most, std::function<void(broker::State::Overview)> done) {
-    parts_->bring({first_group, LookAtQueues{most, std::move(done)}});
+    parts_->bring(LookAtQueues{most, std::move(done)});
 }
 void Engine::look_at_secrets(std::optional<std::string> root_key,
                              std::function<void(std::optional<broker::SecretsView>)> done) {
-    parts_->bring({first_group, LookAtSecrets{std::move(root_key), std::move(done)}});
+    parts_->bring(LookAtSecrets{std::move(root_key), std::move(done)});
 }
 void Engine::look_at_shard(std::function<void(std::optional<ShardNews>)> done,
                            ShardLabel repaired) {
-    parts_->bring({first_group, LookAtShard{std::move(done), repaired}});
+    parts_->bring(LookAtShard{std::move(done), repaired});
 }
-void Engine::fork(ForkOrder order) { parts_->bring({first_group, FoundShard{std::move(order)}}); }
+void Engine::fork(ForkOrder order) { parts_->bring(FoundShard{std::move(order)}); }
 bool Engine::keeps_track() const { return parts_->keeps_track; }
 
-void Engine::met(broker::FormatVersion format) { parts_->bring({first_group, MetFormat{format}}); }
+void Engine::met(broker::FormatVersion format) { parts_->bring(MetFormat{format}); }
 
-void Engine::asked(raft::NodeId from, std::string_view request, BulkAnswered answered,
-                   raft::Group group) {
+void Engine::asked(raft::NodeId from, std::string_view request, BulkAnswered answered) {
     auto wanted = decode_bulk_request(request);
     if (!wanted) return answered(tl::unexpected(wanted.error()));
     auto reply = [answered = std::move(answered)](const Result<BulkAnswer>& answer) {
         answered(answer ? Result<std::string>(encode(*answer)) : tl::unexpected(answer.error()));
     };
-    parts_->bring({group, Asked{from, *std::move(wanted), std::move(reply)}});
+    parts_->bring(Asked{from, *std::move(wanted), std::move(reply)});
 }
 
-void Engine::reached(raft::NodeId node) { parts_->tell_all(Reached{node}); }
+void Engine::reached(raft::NodeId node) { parts_->bring(Reached{node}); }
 void Engine::set_self(broker::NodeEntry self, broker::DirectoryView known) {
-    parts_->tell_all(SetSelf{std::move(self), std::move(known)});
+    parts_->bring(SetSelf{std::move(self), std::move(known)});
 }
 
 broker::FormatVersion Engine::format() const {
@@ -371,7 +361,7 @@ std::string Engine::secret() const {
 }
 
 void Engine::leave(std::chrono::milliseconds patience) {
-    parts_->tell_all(Leave{});
+    parts_->bring(Leave{});
     const auto led_elsewhere = [this] {
         const bool needed = parts_->figures.group.needed;
         return leader() != raft::NodeId{} && leader() != parts_->options.self && !needed;
@@ -385,7 +375,7 @@ bool Engine::leads() const { return parts_->leads; }
 
 void Engine::stop() {
     if (parts_->stopping.exchange(true)) return;
-    parts_->tell_all(Stop{});
+    parts_->bring(Stop{});
     parts_->room_changed.release();
     parts_->tidied.release();
     parts_->group_thread.join();

@@ -1,6 +1,6 @@
-// engine/engine.h: the Raft groups of a node (engine/host.h) on their threads.
+// engine/engine.h: the Raft group of a node (engine/host.h) on its threads.
 //
-// groups: consensus, state, answers; whichever thread brings work does it (base/turns.h). writer:
+// group: consensus, state, answers; whichever thread brings work does it (base/turns.h). writer:
 // one fsync a commit. background: cold bodies, settling, the WAL pool. state writer: the
 // checkpoint. What they say to each other: engine/core/jobs.h.
 #pragma once
@@ -26,15 +26,14 @@ struct Options {
     bool founder = true;  // votes alone at first; a node that joins a cluster waits to be told
     log::Options log;     // its directory is chosen here
     GroupOptions group;
-    std::vector<raft::Group> groups{first_group};  // others: engine/host.h
     /// Called when the disk failed or lies (D14), and with `exists` when the cluster uses a newer
     /// version than this program knows; must not return.
     std::function<void(const Error&)> fatal;
     /// Sends to another node; may lose the message. Called in the group's turn, must not block.
-    std::function<void(raft::Group, const raft::Message&, const JournalNote&)> send;
+    std::function<void(const raft::Message&, const JournalNote&)> send;
     /// Asks another node (engine/core/bulk.h): `answered` is called once, from any thread, after
     /// bulk_patience at the latest. Called in the group's turn, must not block.
-    std::function<void(raft::Group, raft::NodeId, std::string request, BulkAnswered answered)> ask;
+    std::function<void(raft::NodeId, std::string request, BulkAnswered answered)> ask;
     /// Takes the directory of nodes, at the start and after each change. Called in the group's
     /// turn, must not block.
     std::function<void(broker::DirectoryView)> on_directory;
@@ -62,13 +61,13 @@ public:
                                                 const Clock& clock);
     ~Engine();  // stops
 
-    /// Any thread. `done` is called once, by the thread that works on the groups (base/turns.h).
+    /// Any thread. `done` is called once, by the thread that works on the group (base/turns.h).
     /// While no leader is known here the request is held (engine/serve/held_requests.h). It is
     /// refused as not_leader if it was held for too long, or once another node is known to lead;
     /// the refusal names that node. `tried`: the node that was asked last, in vain; it is named
     /// again only after a pause. `permit` is asked just before the request is served.
     Ticket submit(Request request, Continuation done, raft::NodeId tried = {},
-                  const Permit* permit = nullptr, raft::Group group = first_group);
+                  const Permit* permit = nullptr);
     void cancel(Ticket ticket);  // a parked receive whose client went away
     void recheck();              // ends the parked receives that have lost their permit
     void give_back(GiveBack receives);
@@ -93,15 +92,13 @@ public:
     bool keeps_track() const;
 
     /// Any thread: a message of another node, with its wall clock and the state of its log.
-    void receive(raft::Message message, Stamp wall, const JournalNote& note,
-                 raft::Group group = first_group);
+    void receive(raft::Message message, Stamp wall, const JournalNote& note);
     /// Any thread: another node sent something of this version; one that is too new is fatal.
     void met(broker::FormatVersion format);
     /// Any thread: questions reach that node from now on.
     void reached(raft::NodeId node);
     /// Any thread: another node asks. `answered` is called once, from any thread.
-    void asked(raft::NodeId from, std::string_view request, BulkAnswered answered,
-               raft::Group group = first_group);
+    void asked(raft::NodeId from, std::string_view request, BulkAnswered answered);
     /// This node stops soon: others should lead, and no answer waits for its disk any more. Returns
     /// when another node leads and can do without this one, or after `patience`.
     void leave(std::chrono::milliseconds patience);

@@ -1,19 +1,17 @@
-// engine/host.h: the groups of a node with what they share: one log, one view of free disk space,
-// the workers that read and write files.
+// engine/host.h: the group of a node with its log, its state, and the workers that read and write
+// their files.
 //
-//     GroupEvent ──► groups ──► WriteJob, BackgroundWork, StateWork ──► workers ──► GroupEvent
+//     Event ──► group ──► WriteJob, BackgroundJob, StateJob ──► workers ──► Event
 //
-// It has no threads; `Engine` adds them: one at a time works on the groups, and each worker has one
-// of its own. The simulator runs all in one. A state that comes from a leader replaces one group;
-// the others, the log and the workers go on.
+// It has no threads; `Engine` adds them: one at a time works on the group, and each worker has one
+// of its own. The simulator runs all in one. A state that comes from a leader replaces the group;
+// the log and the workers go on.
 #pragma once
 
 #include <filesystem>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
-#include <vector>
 
 #include "engine/group.h"
 #include "engine/storage/background_worker.h"
@@ -30,32 +28,31 @@ public:
     struct Options {
         std::filesystem::path directory;  // holds log/ and state/
         raft::NodeId self{1};
-        std::vector<raft::Group> groups{first_group};
         /// In force until the log says otherwise: a node that founds a cluster votes alone, one
         /// that joins waits to be told.
         raft::Configuration first;
-        log::Options log;    // its directory is chosen here
-        GroupOptions group;  // of each
+        log::Options log;  // its directory is chosen here
+        GroupOptions group;
         broker::Planted planted{};
         SnapshotOptions snapshots{};
     };
     struct Ports {
         // Each hands over work; called by any of the threads.
-        std::function<void(GroupEvent)> event;
+        std::function<void(Event)> event;
         std::function<void(WriteJob)> write;
-        std::function<void(BackgroundWork)> background;
-        std::function<void(StateWork)> state;
-        // To the rest of the node, while the groups work.
-        std::function<void(raft::Group, const raft::Message&, const JournalNote&)> send;
-        std::function<void(raft::Group, raft::NodeId, BulkRequest, std::uint64_t question)> ask;
+        std::function<void(BackgroundJob)> background;
+        std::function<void(StateJob)> state;
+        // To the rest of the node, while the group works.
+        std::function<void(const raft::Message&, const JournalNote&)> send;
+        std::function<void(raft::NodeId, BulkRequest, std::uint64_t question)> ask;
         std::function<void(const Error&)> fatal;
-        std::function<void(broker::DirectoryView)> directory = {};  // of the first group
-        std::function<void(PushNews)> push = {};                    // the same
-        std::function<void(const WriteTrack&)> track = {};          // even what is not written
+        std::function<void(broker::DirectoryView)> directory = {};
+        std::function<void(PushNews)> push = {};
+        std::function<void(const WriteTrack&)> track = {};  // even what is not written
         // From the workers.
         std::function<bool()> stops = [] { return false; };  // true: long work is given up
         std::function<void()> tidied = {};                   // disk space may have been freed
-        /// To the rest of the node: the first group's namespaces and keys.
+        /// To the rest of the node: the namespaces and keys.
         std::function<void(broker::TenantsView)> tenants = {};
         std::function<void(ShardNews)> shard = {};  // the same, about its shard
     };
@@ -65,52 +62,40 @@ public:
     static Result<std::unique_ptr<Host>> open(Options options, store::Files& files,
                                               const Clock& clock, Ports ports);
 
-    // The groups: one thread at a time.
-    void handle(GroupEvent event);
+    // The group: one thread at a time.
+    void handle(Event event);
     void advance();
     std::optional<Steady> wake_at() const;
     bool stopped() const;
-    bool votes_alone() const;  // this node, in each group
-    bool has_backlog() const;  // the next step of some group may take long
-    GroupFigures figures(raft::Group group) const;
-    /// Checks each group; the simulator calls it after every step.
+    bool votes_alone() const { return group_ && group_->votes_alone(); }
+    /// Whether the group's next step may take long.
+    bool has_backlog() const { return group_ && group_->has_backlog(); }
+    GroupFigures figures() const { return group_ ? group_->figures() : figures_; }
+    /// Checks the group; the simulator calls it after every step.
     /// errors  as in engine/core/positions.h.
     Status check_invariants() const;
-    const broker::State& state(raft::Group group) const { return *seats_.at(group).store.state; }
+    const broker::State& state() const { return *store_.state; }
     unsigned replaced() const { return replaced_; }  // groups, by a state from a leader
 
     // The workers: one thread each.
     LogWriter& log_writer() { return *log_writer_; }
     BackgroundWorker& background() { return *background_; }
-    Status run(StateWork work);
-    void write_tracks();  // call after some of these
+    StateWriter& state_writer() { return *state_writer_; }
 
     log::Log::Cost log_cost() const { return log_->cost(); }  // the writer's thread
 
 private:
-    struct Seat {
-        StateStore store;
-        std::unique_ptr<StateWriter> writer;
-        std::unique_ptr<Group> group;  // none while another state is being installed
-        Group::Successor next;         // what the next group begins with
-        broker::NodeEntry self;
-        GroupFigures figures;  // of the last group
-        bool stops = false;
-    };
-
     Host(Options options, store::Files& files, const Clock& clock, Ports ports)
         : options_(std::move(options)), files_(files), clock_(clock), ports_(std::move(ports)) {}
 
     Status open_stores();
     void make_workers();
-    void make_state_writer(raft::Group id, Seat& seat);
-    Status start(raft::Group id, Seat& seat);
-    void begin(raft::Group id, Seat& seat, raft::Start from);
-    GroupPorts ports_of(raft::Group id, Seat& seat);
-    void take_track(raft::Group id, Seat& seat, TrackJob job);
-    void replace(raft::Group id, Seat& seat);
-    static void turn_away(Seat& seat, Event event);
-    void tell_all(const Event& event);
+    Status start();
+    void begin(raft::Start from);
+    GroupPorts group_ports();
+    void take_track(TrackJob job);
+    void replace();
+    void turn_away(Event event);
 
     Options options_;
     store::Files& files_;
@@ -119,7 +104,12 @@ private:
     std::unique_ptr<log::Archive> archive_;
     std::unique_ptr<log::Log> log_;
     std::unique_ptr<NodeContext> node_;
-    std::map<raft::Group, Seat> seats_;
+    StateStore store_;
+    std::unique_ptr<StateWriter> state_writer_;
+    std::unique_ptr<Group> group_;  // none while another state is being installed
+    Group::Successor next_;         // what the next group begins with
+    GroupFigures figures_;          // of the last group
+    bool stops_ = false;
     std::unique_ptr<LogWriter> log_writer_;
     std::unique_ptr<BackgroundWorker> background_;
     unsigned replaced_ = 0;

@@ -58,7 +58,7 @@ public:
     /// For a node that stops: its present calls to other nodes time out at `deadline`.
     void end_calls_at(Steady deadline);
 
-    // Called by the engine, in a group's turn.
+    // Called by the engine, in the group's turn.
     void send(const raft::Message& message, const engine::JournalNote& note);
     void ask(raft::NodeId to, std::string request, engine::BulkAnswered answered);
     void know(broker::DirectoryView directory);
@@ -96,7 +96,7 @@ private:
     std::atomic<bool> takes_calls_ = true;
     std::atomic<bool> takes_messages_ = true;
     OnCall on_call_;            // set before engine_ is
-    raft::NodeId followed_;     // the latest known leader; used only in a group's turn
+    raft::NodeId followed_;     // the latest known leader; used only in the group's turn
     ShardId followed_shard_{};  // the same
 
     std::mutex mutex_;

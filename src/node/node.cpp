@@ -189,12 +189,11 @@ Status Node::Parts::start_engine() {
              engine_options);
     engine_options.founder = identity.node == cluster::founder;
     engine_options.fatal = [data = options.data](const Error& error) { stop_loudly(error, data); };
-    engine_options.send = [this](raft::Group, const raft::Message& message,
-                                 const engine::JournalNote& note) {  // there is one group
+    engine_options.send = [this](const raft::Message& message, const engine::JournalNote& note) {
         if (neighbours) neighbours->send(message, note);
     };
     if (neighbours)
-        engine_options.ask = [this](raft::Group, raft::NodeId to, std::string request,
+        engine_options.ask = [this](raft::NodeId to, std::string request,
                                     engine::BulkAnswered answered) {
             neighbours->ask(to, std::move(request), std::move(answered));
         };

@@ -63,7 +63,7 @@ public:
     /// Replaces certificates that expire soon. Call it regularly, but not while `reload` runs.
     Status renew();
 
-    /// Whether all event loops and the groups respond within `patience`, whatever the answer.
+    /// Whether all event loops and the group respond within `patience`, whatever the answer.
     bool responds(std::chrono::microseconds patience) const;
 
     /// Refuses new requests, answers parked receives, finishes what is under way and writes the

@@ -86,12 +86,11 @@ private:
         options.group.secret = std::string(32, 's');
         options.group.seed = at + 1;
         options.fatal = [](const Error& error) { die(error.message); };
-        options.send = [this](raft::Group, const raft::Message& message,
-                              const engine::JournalNote& note) {
+        options.send = [this](const raft::Message& message, const engine::JournalNote& note) {
             const auto to = place_of(message.to);
             if (to < nodes && open_[to]) engines_[to]->receive(message, clock_.wall(), note);
         };
-        options.ask = [this, at](raft::Group, raft::NodeId to, const std::string& request,
+        options.ask = [this, at](raft::NodeId to, const std::string& request,
                                  const engine::BulkAnswered& answered) {
             engines_[place_of(to)]->asked(id_of(at), request, answered);
         };

@@ -178,11 +178,11 @@ void Cluster::add_node(raft::NodeId id, std::string key, std::vector<broker::Nod
         (void)self->admission->learn(std::move(directory));
     };
     node->settings.track = [this](const auto& lines) { tracks_.add(lines); };
-    node->settings.send = [this, self](raft::Group, const raft::Message& message,
+    node->settings.send = [this, self](const raft::Message& message,
                                        const engine::JournalNote& note) {
         post(*self, message, note);
     };
-    node->settings.ask = [this, self](raft::Group, raft::NodeId to, engine::BulkRequest request,
+    node->settings.ask = [this, self](raft::NodeId to, engine::BulkRequest request,
                                       std::uint64_t question) {
         ask(*self, to, std::move(request), question);
     };

@@ -59,7 +59,7 @@ void Cluster::hand_over(std::size_t number) {
 void Cluster::ask(std::size_t number, engine::Request request, engine::Continuation done,
                   raft::NodeId tried, const engine::Permit* permit) {
     if (!is_up(number)) return;
-    machine(number).ask(std::move(request), std::move(done), tried, engine::first_group, permit);
+    machine(number).ask(std::move(request), std::move(done), tried, permit);
     node(number).wake = clock_.ticks;
 }
 

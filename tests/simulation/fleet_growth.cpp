@@ -82,13 +82,12 @@ std::map<std::size_t, unsigned> bodies_sent_among(std::size_t nodes) {
     REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
     for (std::size_t number = 1; number <= nodes; ++number) {
         auto& send = fleet.settings(number).send;
-        send = [&, pass_on = send](raft::Group group, const raft::Message& message,
-                                   const engine::JournalNote& note) {
+        send = [&, pass_on = send](const raft::Message& message, const engine::JournalNote& note) {
             if (const auto* append = std::get_if<raft::Append>(&message.body))
                 for (const auto& entry : append->entries)
                     if (entry.payload && entry.payload->find(body) != std::string::npos)
                         ++counts[fleet.number_of(message.to)];
-            pass_on(group, message, note);
+            pass_on(message, note);
         };
         fleet.kill(number);
         fleet.start(number);

@@ -222,14 +222,12 @@ void Fleet::heard(const std::shared_ptr<Errand>& errand, const broker::Answer& a
 // A node.
 
 void Fleet::Node::wire() {
-    settings.send = [this](raft::Group, const raft::Message& message,
-                           const engine::JournalNote& note) {
+    settings.send = [this](const raft::Message& message, const engine::JournalNote& note) {
         (void)fleet.carry(*this, message.to, [message, note, sent = fleet.wall()](Node& receiver) {
             receiver.machine->receive(message, sent, note);
         });
     };
-    settings.ask = [this](raft::Group, NodeId to, engine::BulkRequest request,
-                          std::uint64_t question) {
+    settings.ask = [this](NodeId to, engine::BulkRequest request, std::uint64_t question) {
         const auto asked = [this, question, asker = id(), wanted = std::move(request)](
                                Node& callee, const Back& back) {
             const auto reply = [this, question, back](const Result<engine::BulkAnswer>& given) {

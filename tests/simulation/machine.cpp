@@ -51,7 +51,6 @@ void Machine::open() {
     engine::Host::Options options;
     options.directory = "data";
     options.self = settings_.self;
-    options.groups = settings_.groups;
     options.first = settings_.first;
     options.log = settings_.log;
     options.group = settings_.group;
@@ -64,12 +63,12 @@ void Machine::open() {
 
 engine::Host::Ports Machine::ports() {
     engine::Host::Ports ports;
-    ports.event = [this](engine::GroupEvent event) { news_.push_back(std::move(event)); };
+    ports.event = [this](engine::Event event) { news_.push_back(std::move(event)); };
     ports.write = [this](engine::WriteJob job) { take(std::move(job)); };
-    ports.background = [this](engine::BackgroundWork work) {
+    ports.background = [this](engine::BackgroundJob work) {
         background_.push_back(std::move(work));
     };
-    ports.state = [this](engine::StateWork work) { states_.push_back(std::move(work)); };
+    ports.state = [this](engine::StateJob work) { states_.push_back(std::move(work)); };
     ports.send = settings_.send;
     ports.ask = settings_.ask;
     ports.fatal = fail_with;
@@ -92,40 +91,32 @@ void Machine::take(engine::WriteJob job) {
 void Machine::fail_with(const Error& error) { throw Ended{error}; }
 
 engine::Ticket Machine::put(const broker::Action& action, engine::Continuation done,
-                            std::optional<std::chrono::seconds> wait, raft::Group group) {
-    return ask(engine::request_of({broker::Namespace{1}, action}, wait), std::move(done), {},
-               group);
+                            std::optional<std::chrono::seconds> wait) {
+    return ask(engine::request_of({broker::Namespace{1}, action}, wait), std::move(done));
 }
 
 engine::Ticket Machine::ask(engine::Request request, engine::Continuation done, raft::NodeId tried,
-                            raft::Group group, const engine::Permit* permit) {
+                            const engine::Permit* permit) {
     const engine::Ticket ticket{++tickets_};
-    handle(group, engine::Submit{ticket, std::move(request), std::move(done), tried, permit});
+    tell(engine::Submit{ticket, std::move(request), std::move(done), tried, permit});
     return ticket;
 }
 
-void Machine::handle(raft::Group group, engine::Event event) {
-    guarded([&] { host_->handle({group, std::move(event)}); });
+void Machine::tell(engine::Event event) {
+    guarded([&] { host_->handle(std::move(event)); });
 }
 
-void Machine::receive(raft::Message message, Stamp wall, const engine::JournalNote& note,
-                      raft::Group group) {
-    handle(group, engine::FromPeer{std::move(message), wall, note});
+void Machine::receive(raft::Message message, Stamp wall, const engine::JournalNote& note) {
+    tell(engine::FromPeer{std::move(message), wall, note});
 }
 
-void Machine::asked(engine::Asked question, raft::Group group) {
-    handle(group, std::move(question));
-}
+void Machine::asked(engine::Asked question) { tell(std::move(question)); }
 
-void Machine::answered(engine::Answered answer, raft::Group group) {
-    handle(group, std::move(answer));
-}
+void Machine::answered(engine::Answered answer) { tell(std::move(answer)); }
 
-void Machine::hand_over(raft::NodeId to) { handle(engine::first_group, engine::HandOver{to}); }
+void Machine::hand_over(raft::NodeId to) { tell(engine::HandOver{to}); }
 
-void Machine::set_self(broker::NodeEntry self) {
-    for (const auto group : settings_.groups) handle(group, engine::SetSelf{self});
-}
+void Machine::set_self(broker::NodeEntry self) { tell(engine::SetSelf{self}); }
 
 void Machine::see_to(const Status& done) {
     if (!done) fail_with(done.error());
@@ -152,7 +143,7 @@ std::size_t Machine::scrub() {
 
 std::optional<std::uint64_t> Machine::state_hash() {
     std::optional<std::uint64_t> hash;
-    guarded([&] { hash = host_->state(engine::first_group).hash(); });
+    guarded([&] { hash = host_->state().hash(); });
     return hash;
 }
 
@@ -219,7 +210,7 @@ void Machine::work() { see_to(host_->background().work()); }
 
 /// A state that came whole is checked row by row; what else the state writer is told waits.
 bool Machine::takes_long() {
-    const auto* snapshot = std::get_if<engine::SnapshotJob>(&states_.front().job);
+    const auto* snapshot = std::get_if<engine::SnapshotJob>(&states_.front());
     const auto* taken = snapshot ? std::get_if<engine::TakeChunk>(snapshot) : nullptr;
     if (!taken || taken->chunk.offset + taken->chunk.bytes.size() < taken->chunk.size) return false;
     if (std::exchange(checking_, false)) return false;
@@ -232,8 +223,8 @@ void Machine::write_state() {
     if (takes_long()) return;
     auto work = std::move(states_.front());
     states_.pop_front();
-    see_to(host_->run(std::move(work)));
-    if (states_.empty()) host_->write_tracks();
+    see_to(host_->state_writer().run(std::move(work)));
+    if (states_.empty()) host_->state_writer().write_track();
 }
 
 /// Time passes between a thing done and its being heard of.

@@ -24,11 +24,9 @@ public:
         engine::GroupOptions group;
         raft::NodeId self{1};
         raft::Configuration first{{raft::NodeId{1}}, {}};  // who votes before the log says so
-        std::vector<raft::Group> groups{engine::first_group};
-        std::function<void(raft::Group, const raft::Message&, const engine::JournalNote&)> send;
+        std::function<void(const raft::Message&, const engine::JournalNote&)> send;
         /// As engine::Host::Ports::ask; left out: nobody answers.
-        std::function<void(raft::Group, raft::NodeId, engine::BulkRequest, std::uint64_t question)>
-            ask;
+        std::function<void(raft::NodeId, engine::BulkRequest, std::uint64_t question)> ask;
         std::function<void(broker::DirectoryView)> directory = {};  // as engine::GroupPorts has it
         std::function<void(const std::vector<broker::TrackLine>&)> track = {};
         std::chrono::microseconds write_time{0};  // at most, of a write of the log
@@ -47,16 +45,13 @@ public:
     const Error& failure() const { return *failure_; }
 
     engine::Ticket put(const broker::Action& action, engine::Continuation done,
-                       std::optional<std::chrono::seconds> wait = {},
-                       raft::Group group = engine::first_group);
+                       std::optional<std::chrono::seconds> wait = {});
     engine::Ticket ask(engine::Request request, engine::Continuation done, raft::NodeId tried = {},
-                       raft::Group group = engine::first_group,
                        const engine::Permit* permit = nullptr);
-    void receive(raft::Message message, Stamp wall, const engine::JournalNote& note,
-                 raft::Group group = engine::first_group);
-    void asked(engine::Asked question, raft::Group group = engine::first_group);
-    void answered(engine::Answered answer, raft::Group group = engine::first_group);
-    void tell(engine::Event event) { handle(engine::first_group, std::move(event)); }
+    void receive(raft::Message message, Stamp wall, const engine::JournalNote& note);
+    void asked(engine::Asked question);
+    void answered(engine::Answered answer);
+    void tell(engine::Event event);
     void hand_over(raft::NodeId to);
     void set_self(broker::NodeEntry self);
     /// What the background worker does once a second: the pool, the mark, the room that is left.
@@ -70,15 +65,13 @@ public:
     void stall_log(Steady until) { log_stalled_until_ = until; }
     /// When there is something to do even if nothing happens.
     std::optional<Steady> wake_at();
-    const broker::State& state(raft::Group group = engine::first_group) const {
-        return host_->state(group);
-    }
+    const broker::State& state() const { return host_->state(); }
     std::optional<std::uint64_t> state_hash();  // none: it could not be read, and has failed
     raft::NodeId self() const { return settings_.self; }
     const broker::TenantsView& tenants() const { return tenants_; }  // as the engine last told them
     bool votes_alone() const { return host_ && host_->votes_alone(); }
-    engine::GroupFigures figures(raft::Group group = engine::first_group) const {
-        return host_ ? host_->figures(group) : engine::GroupFigures{};
+    engine::GroupFigures figures() const {
+        return host_ ? host_->figures() : engine::GroupFigures{};
     }
     std::uint64_t installed() const { return host_ ? host_->replaced() : 0; }  // since it started
 
@@ -90,7 +83,6 @@ private:
     static void see_to(const Status& done);
     void open();
     engine::Host::Ports ports();
-    void handle(raft::Group group, engine::Event event);
     void take(engine::WriteJob job);
     bool disk_is_ready() const;
     Steady next_write() const;
@@ -112,10 +104,10 @@ private:
         Steady at;  // when the disk gets to it
     };
     std::deque<Write> writes_;
-    std::deque<engine::BackgroundWork> background_;
-    std::deque<engine::StateWork> states_;
-    std::deque<engine::GroupEvent> news_;  // which groups have yet to hear
-    bool checking_ = false;                // a snapshot that came whole, until state_from_
+    std::deque<engine::BackgroundJob> background_;
+    std::deque<engine::StateJob> states_;
+    std::deque<engine::Event> news_;  // which the group has yet to hear
+    bool checking_ = false;           // a snapshot that came whole, until state_from_
     std::optional<Error> failure_;
     std::uint64_t tickets_ = 0;
     Steady stalled_until_, log_stalled_until_, state_from_;

@@ -144,7 +144,7 @@ TEST_SUITE("simulation") {
         support::Disk disk(1);
         VirtualClock clock;
         auto settings = small_settings();
-        settings.send = [](raft::Group, const raft::Message&, const engine::JournalNote&) {};
+        settings.send = [](const raft::Message&, const engine::JournalNote&) {};
         const auto run = [&](broker::FormatVersion release) {
             settings.group.newest_format = release;
             Machine machine(disk, clock, settings, 1);

@@ -62,14 +62,14 @@ void Consensus::write(raft::Output& output) {
     if (!output.hard && output.append.empty()) return;
     WriteJob job;
     job.persisted.emplace();
-    if (output.hard) job.commit.hard.emplace_back(group_.options.id, *output.hard);
+    if (output.hard) job.commit.hard.emplace_back(first_group, *output.hard);
     if (auto base = group_.flushes.take_base())
-        job.commit.bases.emplace_back(group_.options.id, *std::move(base));
+        job.commit.bases.emplace_back(first_group, *std::move(base));
     for (auto& entry : output.append) {
         group_.flushes.log_grew(entry.payload->size());
         job.persisted->index = entry.index;
         job.persisted->term = entry.term;
-        job.commit.entries.emplace_back(group_.options.id, std::move(entry));
+        job.commit.entries.emplace_back(first_group, std::move(entry));
     }
     job.persisted->hard = raft_.hard;
     ++group_.figures.commits;
@@ -78,7 +78,6 @@ void Consensus::write(raft::Output& output) {
 
 void Consensus::write(WriteJob job) {
     ++writing_;
-    job.group = group_.options.id;
     group_.ports.write(std::move(job));
 }
 

@@ -22,6 +22,7 @@
 
 namespace cmq::engine {
 
+/// The number under which the formats on disk store the one group of a node (D11).
 inline constexpr raft::Group first_group{1};
 /// How long an answer may take: before it answers the last chunk, a node checks a whole snapshot.
 inline constexpr std::chrono::seconds bulk_patience{60};
@@ -43,7 +44,6 @@ enum class Planted : std::uint8_t {
 };
 
 struct GroupOptions {
-    raft::Group id = first_group;
     std::uint64_t in_flight_bytes_max = 64u << 20;  // proposed and not answered; then "throttled"
     std::uint64_t entry_bytes_max = 256u << 10;     // of an entry; a larger command has its own
     std::uint64_t commit_bytes_max = 960u << 10;    // of one write to the log, and one message
@@ -105,7 +105,7 @@ struct GroupPorts {
     std::function<void(ShardNews)> shard = {};
 };
 
-/// What the groups of a node share.
+/// What outlives a group that a state from the leader replaces.
 struct NodeContext {
     /// `journal`: the last durable one when the process began.
     NodeContext(const GroupOptions& options, log::Journal journal)

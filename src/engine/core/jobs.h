@@ -3,8 +3,6 @@
 //     APIs, peers --Event--> group --WriteJob-------> writer --Written, LogWaits--> group
 //                              |-----BackgroundJob--> background --EntryRead, Loaded--> group
 //                              +-----StateJob-------> state writer --Flushed, Copied--> group
-//
-// Each message names its group. What concerns all groups is sent to each.
 #pragma once
 
 #include <functional>
@@ -34,7 +32,6 @@ struct SnapshotCopy {
 
 // To the writer, which answers each with Written, in order.
 struct WriteJob {
-    raft::Group group;
     log::Commit commit;
     std::optional<raft::Persisted> persisted;  // to report once written; none: only bodies
 };
@@ -108,10 +105,6 @@ struct TakeState {
 };
 using BackgroundJob = std::variant<Adopt, VoidFrom, ReadEntry, ReadRange, Tidy, FoundLiving,
                                    FindMissing, ReadBodies, TakeState>;
-struct BackgroundWork {
-    raft::Group group;
-    BackgroundJob job;
-};
 
 /// Where a checkpoint of the state stands in the log.
 struct Position {
@@ -164,12 +157,8 @@ struct FindLiving {
     std::vector<raft::Index> stripes;  // in these files: the first index of each; rising
 };
 using StateJob = std::variant<FlushJob, SnapshotJob, TrackJob, FindLiving, TakeState>;
-struct StateWork {
-    raft::Group group;
-    StateJob job;
-};
 
-// To a group.
+// To the group.
 struct Submit {
     Ticket ticket;
     Request request;
@@ -188,7 +177,7 @@ struct LookBack {
     Continuation done;
 };
 /// For the metrics of this node: the queues with most messages, as it has them. `done` is called
-/// while the groups work.
+/// while the group works.
 struct LookAtQueues {
     std::size_t most = 0;
     std::function<void(broker::State::Overview)> done;
@@ -301,11 +290,6 @@ using AnyEvent = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, 
                            Recheck, LookAtSecrets, LookAtShard, FoundShard>;
 struct Event : LargeVariant<AnyEvent> {
     using LargeVariant::LargeVariant;
-};
-
-struct GroupEvent {
-    raft::Group group;
-    Event event;
 };
 
 }  // namespace cmq::engine

@@ -128,8 +128,8 @@ using UseOfStores = std::function<Status(broker::State&, const raft::Start&, log
 Status with_stores(store::Files& files, const std::filesystem::path& directory,
                    std::uint64_t incarnation, const UseOfStores& use) {
     const auto ignore = [](const Error&) {};  // what cannot be read is an error of `recover`, too
-    auto store = CMQ_TRY(StateStore::open(
-        files, {state_folder(directory, first_group), first_group, broker::Options{}, ignore}));
+    auto store =
+        CMQ_TRY(StateStore::open(files, {state_folder(directory), broker::Options{}, ignore}));
     log::Options options;
     options.directory = directory / "log";
     options.grow_first = true;

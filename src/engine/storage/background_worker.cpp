@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "engine/core/context.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {
@@ -29,12 +30,12 @@ Status unless_full(const Error& error) {
 
 /// Reads entries for a follower, except those in the segment that is being written. If the first
 /// one was dropped, the follower needs a snapshot.
-Result<raft::Loaded> read_range(log::Archive& archive, raft::Group group, const ReadRange& range) {
+Result<raft::Loaded> read_range(log::Archive& archive, const ReadRange& range) {
     const auto& wanted = range.what;
     raft::Loaded loaded{wanted.peer, wanted.previous, {}, {}, false};
     auto previous_term = range.previous_term;
     if (!previous_term) {
-        const auto before = archive.read(group, wanted.previous);
+        const auto before = archive.read(first_group, wanted.previous);
         if (!before && before.error().code == Code::disk_full)
             return tl::unexpected(before.error());
         if (before) previous_term = before->term;
@@ -42,7 +43,7 @@ Result<raft::Loaded> read_range(log::Archive& archive, raft::Group group, const 
     std::size_t bytes = 0;
     for (auto index = raft::next(wanted.previous);
          previous_term && bytes < wanted.entries_bytes_max; index = raft::next(index)) {
-        auto entry = archive.read(group, index);
+        auto entry = archive.read(first_group, index);
         // The entry is not gone: for lack of disk space it cannot be read now.
         if (!entry && loaded.entries.empty() && entry.error().code == Code::disk_full)
             return tl::unexpected(entry.error());
@@ -56,13 +57,12 @@ Result<raft::Loaded> read_range(log::Archive& archive, raft::Group group, const 
 }
 
 /// Which entries are in no sealed file.
-Result<MissingFound> find_missing(log::Archive& archive, raft::Group group,
-                                  const FindMissing& wanted) {
+Result<MissingFound> find_missing(log::Archive& archive, const FindMissing& wanted) {
     MissingFound found;
     for (const auto first : wanted.stripes)
         for (auto index = first; index.value < first.value + live_stripe && index <= wanted.last;
              ++index.value)
-            if (index.value > 0 && !CMQ_TRY(archive.holds(group, index)))
+            if (index.value > 0 && !CMQ_TRY(archive.holds(first_group, index)))
                 found.indexes.push_back(index);
     return found;
 }
@@ -70,8 +70,7 @@ Result<MissingFound> find_missing(log::Archive& archive, raft::Group group,
 /// Reads what another node wants, up to bodies_bytes_max.
 /// errors  corrupt: ours is damaged; not_found: this node lacks bodies, too, the first one among
 /// them; io.
-Result<BodiesFound> find_bodies(log::Archive& archive, raft::Group group,
-                                const ReadBodies& wanted) {
+Result<BodiesFound> find_bodies(log::Archive& archive, const ReadBodies& wanted) {
     BodiesFound found{wanted.applied, 0, {}};
     std::size_t bytes = 0;
     auto at_hand = wanted.at_hand.begin();
@@ -82,7 +81,7 @@ Result<BodiesFound> find_bodies(log::Archive& archive, raft::Group group,
         while (at_hand != wanted.at_hand.end() && at_hand->index < index) ++at_hand;
         auto entry = at_hand != wanted.at_hand.end() && at_hand->index == index
                          ? Result<raft::Entry>(*at_hand)
-                         : archive.read(group, index);
+                         : archive.read(first_group, index);
         if (!entry && entry.error().code == Code::not_found && wanted.has_all) continue;
         if (!entry && found.looked_at > 1) {  // returns what it has; the rest is asked for again
             --found.looked_at;
@@ -120,60 +119,54 @@ BackgroundWorker::BackgroundWorker(log::Archive& archive, const Clock& clock, Op
       next_scrub_(clock.steady() + scrub_age),
       last_to_scrub_(archive.newest_file()) {}
 
-BackgroundWorker::Tidying& BackgroundWorker::tidying_of(raft::Group group) {
-    const auto found = groups_.find(group);
-    if (found != groups_.end()) return found->second;
-    return groups_.emplace(group, Tidying{{}, Stragglers(group, options_.segment_bytes)})
-        .first->second;
-}
-
 /// A job that lacked disk space has done nothing, and is put off.
-Status BackgroundWorker::run(BackgroundWork work) {
-    const auto done = std::visit([&](auto& kind) { return on(work.group, kind); }, work.job);
+Status BackgroundWorker::run(BackgroundJob job) {
+    const auto done = std::visit([&](auto& kind) { return on(kind); }, job);
     if (done || done.error().code != Code::disk_full) return done;
     log::warn("read_put_off", {{"detail", done.error().message}});
-    put_off_.push_back(std::move(work));
+    put_off_.push_back(std::move(job));
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group, Adopt& job) {
+Status BackgroundWorker::on(Adopt& job) {
     archive_.adopt(std::move(job.sealed));
     pace_.sealed(clock_.steady());
     fill_from_ = clock_.steady() + change_pause;  // the segment after it took what was there
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const VoidFrom& job) {
-    archive_.void_from(group, job.from);
+Status BackgroundWorker::on(const VoidFrom& job) {
+    archive_.void_from(first_group, job.from);
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const TakeState& job) {
+Status BackgroundWorker::on(const TakeState& job) {
     if (job.lacked_room) {
-        put_off_.push_back({group, TakeState{job.base}});
+        put_off_.emplace_back(TakeState{job.base});
         return {};
     }
-    std::erase_if(put_off_, [group](const BackgroundWork& work) { return work.group == group; });
-    groups_.erase(group);
-    ports_.state({group, job});
+    put_off_.clear();
+    tidying_.reset();
+    ports_.state(job);
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const ReadEntry& job) {
-    auto entry = archive_.read(group, job.index);
+Status BackgroundWorker::on(const ReadEntry& job) {
+    auto entry = archive_.read(first_group, job.index);
     if (!entry && entry.error().code == Code::disk_full) return tl::unexpected(entry.error());
-    ports_.tell(group, EntryRead{job.index, std::move(entry)});
+    ports_.tell(EntryRead{job.index, std::move(entry)});
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const ReadRange& job) {
-    auto loaded = CMQ_TRY(read_range(archive_, group, job));
-    ports_.tell(group, std::move(loaded));
+Status BackgroundWorker::on(const ReadRange& job) {
+    auto loaded = CMQ_TRY(read_range(archive_, job));
+    ports_.tell(std::move(loaded));
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, Tidy& job) {
-    auto& tidy = tidying_of(group).tidy;
+Status BackgroundWorker::on(Tidy& job) {
+    if (!tidying_) tidying_ = Tidying{{}, Stragglers(options_.segment_bytes)};
+    auto& tidy = tidying_->tidy;
     if (tidy) job.thinned = std::move(tidy->thinned);
     tidy = std::move(job);
     return {};
@@ -182,10 +175,9 @@ Status BackgroundWorker::on(raft::Group group, Tidy& job) {
 /// Tidying goes on with what was found and the latest flush. The flush before the search would not
 /// do: entries that came after it may be in sealed files by now, and are not live as far as it
 /// knows.
-Status BackgroundWorker::on(raft::Group group, FoundLiving& job) {
-    const auto found = groups_.find(group);
-    if (found == groups_.end()) return {};  // the group has another state by now
-    auto& tidying = found->second;
+Status BackgroundWorker::on(FoundLiving& job) {
+    if (!tidying_) return {};  // the group has another state by now
+    auto& tidying = *tidying_;
     tidying.finds_living = false;
     tidying.stragglers.choose(archive_, job, circumstances());
     if (!tidying.tidy) tidying.tidy = std::exchange(tidying.done, {});
@@ -193,39 +185,31 @@ Status BackgroundWorker::on(raft::Group group, FoundLiving& job) {
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const FindMissing& job) {
-    auto found = CMQ_TRY(find_missing(archive_, group, job));
-    ports_.tell(group, std::move(found));
+Status BackgroundWorker::on(const FindMissing& job) {
+    auto found = CMQ_TRY(find_missing(archive_, job));
+    ports_.tell(std::move(found));
     return {};
 }
 
-Status BackgroundWorker::on(raft::Group group, const ReadBodies& job) {
-    auto found = find_bodies(archive_, group, job);
+Status BackgroundWorker::on(const ReadBodies& job) {
+    auto found = find_bodies(archive_, job);
     if (!found && found.error().code == Code::corrupt)
-        ports_.tell(group, Damaged{job.indexes.front(), found.error(), false});
+        ports_.tell(Damaged{job.indexes.front(), found.error(), false});
     job.reply(std::move(found));
     return {};
 }
 
 Steady BackgroundWorker::next_work() const {
-    const bool tidies =
-        std::ranges::any_of(groups_, [](const auto& one) { return one.second.tidy.has_value(); });
+    const bool tidies = tidying_ && tidying_->tidy;
     return std::min(fill_from_, tidies ? tidy_from_ : Steady::max());
 }
 
 /// One bounded piece of each, so that reads need not wait long. The pool comes first: the log goes
-/// slower without it. A group is tidied to the end before the next one begins.
+/// slower without it.
 Status BackgroundWorker::work() {
     if (fill_from_ <= clock_.steady()) CMQ_TRY(fill_pool());
-    if (clock_.steady() < tidy_from_) return {};
-    auto next = groups_.lower_bound(tidied_last_);
-    for (std::size_t looked_at = 0; looked_at < groups_.size(); ++looked_at, ++next) {
-        if (next == groups_.end()) next = groups_.begin();
-        if (!next->second.tidy) continue;
-        tidied_last_ = next->first;
-        return tidy(next->first, next->second);
-    }
-    return {};
+    if (clock_.steady() < tidy_from_ || !tidying_ || !tidying_->tidy) return {};
+    return tidy();
 }
 
 /// The file that the log needs next is written without pauses.
@@ -259,32 +243,35 @@ Stragglers::Circumstances BackgroundWorker::circumstances() const {
             now - last_commit_ >= idle_time};
 }
 
-void BackgroundWorker::look_for_dead_bytes(raft::Group group, Tidying& tidying,
-                                           const Tidy& latest) {
+void BackgroundWorker::look_for_dead_bytes(const Tidy& latest) {
+    auto& tidying = *tidying_;
     if (tidying.finds_living) return;
     auto wanted = tidying.stragglers.look(archive_, latest, circumstances());
     if (!wanted) return;
     tidying.finds_living = true;
-    ports_.state({group, *std::move(wanted)});
+    ports_.state(*std::move(wanted));
 }
 
-Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
+Status BackgroundWorker::tidy() {
     CMQ_TRY(limit_pool());  // body files can use up the reserve between two looks
+    auto& tidying = *tidying_;
     auto& tidy = *tidying.tidy;
     auto last = tidy.durable_applied;
-    if (tidy.keep_log_bytes > 0) last = std::min(last, archive_.behind(group, tidy.keep_log_bytes));
+    if (tidy.keep_log_bytes > 0)
+        last = std::min(last, archive_.behind(first_group, tidy.keep_log_bytes));
     if (tidy.needed_after) last = std::min(last, *tidy.needed_after);
     const auto live = [&](raft::Group, raft::Index from, raft::Index to) {
         return tidy.live.any(from, to);
     };
-    const auto more = archive_.tidy_up(group, {last, tidy.durable_applied}, live, &tidy.thinned);
+    const auto more =
+        archive_.tidy_up(first_group, {last, tidy.durable_applied}, live, &tidy.thinned);
     if (more && *more) {
         const auto given = circumstances();
         if (!given.is_space_short && !given.is_idle)
             tidy_from_ = given.now + pace_.rest_after(archive_.thinned_slice_bytes(), given.now);
         return {};
     }
-    if (more) look_for_dead_bytes(group, tidying, tidy);
+    if (more) look_for_dead_bytes(tidy);
     if (!more && more.error().code == Code::disk_full) {
         tidy_from_ = clock_.steady() + room_interval;
         return {};
@@ -294,7 +281,7 @@ Status BackgroundWorker::tidy(raft::Group group, Tidying& tidying) {
     if (more) return {};
     const auto damaged = archive_.damaged();
     if (!damaged || more.error().code != Code::corrupt) return tl::unexpected(more.error());
-    ports_.tell(damaged->first, Damaged{damaged->second, more.error(), true});
+    ports_.tell(Damaged{damaged->second, more.error(), true});
     return {};
 }
 
@@ -302,10 +289,10 @@ Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes,
                                                        std::uint64_t last_file) {
     auto scrubbed = CMQ_TRY(archive_.scrub(bytes, last_file));
     for (const auto& [group, index] : scrubbed.damaged)
-        ports_.tell(group, Damaged{index,
-                                   {Code::corrupt, "entry " + std::to_string(index.value) +
-                                                       ": found while reading what lies still"},
-                                   false});
+        ports_.tell(Damaged{index,
+                            {Code::corrupt, "entry " + std::to_string(index.value) +
+                                                ": found while reading what lies still"},
+                            false});
     return scrubbed;
 }
 
@@ -320,7 +307,7 @@ Status BackgroundWorker::scrub_daily() {
 }
 
 Status BackgroundWorker::look_around(std::uint64_t commits) {
-    for (auto& work : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(work)));
+    for (auto& job : std::exchange(put_off_, {})) CMQ_TRY(run(std::move(job)));
     if (!pace_.is_busy(clock_.steady())) archive_.expect_small_commits();
     if (fill_from_ == Steady::max()) fill_from_ = {};
     CMQ_TRY(scrub_daily());
@@ -331,12 +318,13 @@ Status BackgroundWorker::look_around(std::uint64_t commits) {
         if (marked) marked_commits_ = commits;
     }
     CMQ_TRY(limit_pool());
-    for (auto& [group, tidying] : groups_)  // An idle log has no flush that would lead to a look.
-        if (!tidying.tidy && tidying.done && tidying.stragglers.is_due(circumstances()))
-            look_for_dead_bytes(group, tidying, *tidying.done);
+    // An idle log has no flush that would lead to a look.
+    if (tidying_ && !tidying_->tidy && tidying_->done &&
+        tidying_->stragglers.is_due(circumstances()))
+        look_for_dead_bytes(*tidying_->done);
     const auto usage = archive_.usage();
     if (!usage) return unless_full(usage.error());
-    ports_.tell_all(usage->room);
+    ports_.tell(usage->room);
     return {};
 }
 

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -25,10 +24,9 @@ inline constexpr std::chrono::seconds room_interval{1};
 class BackgroundWorker {
 public:
     struct Ports {
-        std::function<void(raft::Group, Event)> tell;
-        std::function<void(const Event&)> tell_all;  // each group
-        std::function<void(StateWork)> state;        // to the state writer
-        std::function<void()> tidied;                // disk space may have been freed
+        std::function<void(Event)> tell;      // the group
+        std::function<void(StateJob)> state;  // to the state writer
+        std::function<void()> tidied;         // disk space may have been freed
     };
     struct Options {
         std::uint64_t segment_bytes = 0;
@@ -38,7 +36,7 @@ public:
     BackgroundWorker(log::Archive& archive, const Clock& clock, Options options, Ports ports);
 
     // errors  only those that must end the process. What lacks disk space is done later.
-    Status run(BackgroundWork work);
+    Status run(BackgroundJob job);
     /// Does one bounded piece of work that nobody waits for. Due at `next_work`; max: never.
     Status work();
     Steady next_work() const;
@@ -48,40 +46,38 @@ public:
     Result<log::Archive::Scrubbed> scrub(std::uint64_t bytes, std::uint64_t last_file = UINT64_MAX);
 
 private:
-    /// What there is to tidy for one group.
+    /// What there is to tidy for the present state.
     struct Tidying {
         std::optional<Tidy> tidy;
         Stragglers stragglers;
         bool finds_living = false;   // the state writer searches, or has failed
         std::optional<Tidy> done{};  // the latest that was completed
     };
-    Tidying& tidying_of(raft::Group group);
 
-    Status on(raft::Group group, Adopt& job);
-    Status on(raft::Group group, const VoidFrom& job);
-    Status on(raft::Group group, const ReadEntry& job);
-    Status on(raft::Group group, const ReadRange& job);
-    Status on(raft::Group group, Tidy& job);
-    Status on(raft::Group group, FoundLiving& job);
-    Status on(raft::Group group, const FindMissing& job);
-    Status on(raft::Group group, const ReadBodies& job);
-    Status on(raft::Group group, const TakeState& job);
+    Status on(Adopt& job);
+    Status on(const VoidFrom& job);
+    Status on(const ReadEntry& job);
+    Status on(const ReadRange& job);
+    Status on(Tidy& job);
+    Status on(FoundLiving& job);
+    Status on(const FindMissing& job);
+    Status on(const ReadBodies& job);
+    Status on(const TakeState& job);
 
     Status fill_pool();
     Status limit_pool();
-    Status tidy(raft::Group group, Tidying& tidying);
+    Status tidy();
     Stragglers::Circumstances circumstances() const;
-    void look_for_dead_bytes(raft::Group group, Tidying& tidying, const Tidy& latest);
+    void look_for_dead_bytes(const Tidy& latest);
     Status scrub_daily();
 
     log::Archive& archive_;
     const Clock& clock_;
     const Options options_;
     const Ports ports_;
-    std::vector<BackgroundWork> put_off_;  // for lack of disk space
-    std::map<raft::Group, Tidying> groups_;
-    raft::Group tidied_last_;
-    Steady tidy_from_;  // after a lack of disk space, or a slice that is paced
+    std::vector<BackgroundJob> put_off_;  // for lack of disk space
+    std::optional<Tidying> tidying_;      // from the first flush of a state on
+    Steady tidy_from_;                    // after a lack of disk space, or a slice that is paced
     Steady fill_from_;  // when the pool gets its next piece; max: not before the next look
     Steady filled_at_;  // when its last piece began
     Pace pace_{options_.segment_bytes};

@@ -43,20 +43,20 @@ Result<LogWriter::Done> LogWriter::write(std::span<WriteJob> jobs) {
     auto appended = log_.append(jobs.size() == 1 ? jobs.front().commit : together(jobs));
     if (!appended) {
         if (appended.error().code == Code::disk_full)
-            ports_.tell_all(LogWaits{appended.error().message});
+            ports_.tell(LogWaits{appended.error().message});
         return tl::unexpected(appended.error());
     }
-    if (appended->room) ports_.tell_all(*appended->room);
+    if (appended->room) ports_.tell(*appended->room);
     Done done{jobs.size(), appended->sealed ? appended->room : std::nullopt};
-    if (appended->sealed) {  // the archive gets it before groups rely on that
-        ports_.background({{}, Adopt{std::move(appended->sealed)}});
-        ports_.tell_all(SegmentSealed{});
+    if (appended->sealed) {  // the archive gets it before the group relies on that
+        ports_.background(Adopt{std::move(appended->sealed)});
+        ports_.tell(SegmentSealed{});
     }
-    for (const auto& [group, from] : appended->voided) ports_.background({group, VoidFrom{from}});
+    for (const auto& [group, from] : appended->voided) ports_.background(VoidFrom{from});
     for (auto& job : jobs) {
         std::vector<raft::Entry> bodies;
         for (auto& [group, body] : job.commit.bodies) bodies.push_back(std::move(body));
-        ports_.tell(job.group, Written{job.persisted, std::move(bodies), appended->journal});
+        ports_.tell(Written{job.persisted, std::move(bodies), appended->journal});
     }
     return done;
 }

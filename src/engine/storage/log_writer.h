@@ -1,4 +1,4 @@
-// engine/storage/log_writer.h: writes what groups want in the log. Runs on the writer thread.
+// engine/storage/log_writer.h: writes what the group wants in the log. Runs on the writer thread.
 //
 // Jobs that wait behind one another share a commit, and its fsync (D4): a follower gets an append
 // for each commit of its leader, and when its disk is busy they pile up.
@@ -24,9 +24,8 @@ log::Commit together(std::span<const WriteJob> jobs);
 class LogWriter {
 public:
     struct Ports {
-        std::function<void(raft::Group, Event)> tell;    // ends in Group::handle
-        std::function<void(const Event&)> tell_all;      // each group
-        std::function<void(BackgroundWork)> background;  // to the background worker
+        std::function<void(Event)> tell;                // ends in Group::handle
+        std::function<void(BackgroundJob)> background;  // to the background worker
     };
     /// `log` outlives it.
     LogWriter(log::Log& log, Ports ports) : log_(log), ports_(std::move(ports)) {}
@@ -36,7 +35,7 @@ public:
         std::optional<Room> taken{};  // the room that is left, when it took some for a new segment
     };
     /// One commit, with the first of `jobs` that fit together.
-    /// errors  disk_full: nothing was written, and groups know that the log waits; it may be
+    /// errors  disk_full: nothing was written, and the group knows that the log waits; it may be
     ///         tried again. Others: nothing may be written any more.
     Result<Done> write(std::span<WriteJob> jobs);
 

@@ -1,8 +1,5 @@
 #include "engine/storage/stores.h"
 
-#include <array>
-#include <cstdio>
-
 #include "engine/core/context.h"
 #include "engine/core/entry.h"
 #include "engine/storage/snapshot_files.h"
@@ -11,17 +8,6 @@ namespace cmq::engine {
 namespace {
 
 std::string number(raft::Index index) { return std::to_string(index.value); }
-
-std::string four_digits(raft::Group group) {
-    std::array<char, 24> text{};
-    std::snprintf(text.data(), text.size(), "%04llu", static_cast<unsigned long long>(group.value));
-    return text.data();
-}
-
-std::filesystem::path folder_of(const std::filesystem::path& data, const char* name,
-                                raft::Group group) {
-    return data / (group == first_group ? name : name + ('-' + four_digits(group)));
-}
 
 Result<raft::Base> base_of(store::Files& files, const std::filesystem::path& checkpoint) {
     const auto reader = CMQ_TRY(CheckpointReader::open(files, checkpoint, {}));
@@ -32,17 +18,7 @@ Result<raft::Base> base_of(store::Files& files, const std::filesystem::path& che
 
 }  // namespace
 
-std::filesystem::path state_folder(const std::filesystem::path& data, raft::Group group) {
-    return folder_of(data, "state", group);
-}
-
-std::filesystem::path track_folder(const std::filesystem::path& data, raft::Group group) {
-    return folder_of(data, "track", group);
-}
-
-std::filesystem::path StateStore::file() const {
-    return options.folder / (four_digits(options.group) + ".db");
-}
+std::filesystem::path StateStore::file() const { return options.folder / "0001.db"; }
 
 Result<StateStore> StateStore::open(store::Files& files, Options options) {
     StateStore store;
@@ -88,7 +64,7 @@ Status StateStore::replace_files(store::Files& files, const raft::Base& base) {
 
 Result<CheckpointHead> StateStore::load(store::Files& files) {
     CMQ_TRY(remove_snapshots(files, options.folder));
-    state = std::make_unique<broker::State>(options.group.value, *reader, options.state);
+    state = std::make_unique<broker::State>(first_group.value, *reader, options.state);
     CMQ_TRY(state->load());
     CMQ_TRY(reader->check_whole(*state));
     auto head = CMQ_TRY(reader->head());
@@ -98,7 +74,7 @@ Result<CheckpointHead> StateStore::load(store::Files& files) {
 
 Result<raft::Start> StateStore::recover(store::Files& files, log::Log& log) {
     const auto& groups = log.recovered().groups;
-    const auto group = groups.find(options.group);
+    const auto group = groups.find(first_group);
     const auto* tail = group == groups.end() ? nullptr : &group->second;
     const auto standing = CMQ_TRY(checkpoint->head()).position.index;
     if (tail && tail->base.index > standing) CMQ_TRY(replace_files(files, tail->base));
@@ -118,7 +94,7 @@ Result<raft::Start> StateStore::recover(store::Files& files, log::Log& log) {
         start.entries.push_back(entry);
         return {};
     };
-    CMQ_TRY(log.replay(options.group, raft::next(position.index), take_entry));
+    CMQ_TRY(log.replay(first_group, raft::next(position.index), take_entry));
     return start;
 }
 

@@ -15,15 +15,17 @@
 
 namespace cmq::engine {
 
-/// The folders of a group in a data directory: state/ and track/ for the first group, state-0002/
-/// and so on for others.
-std::filesystem::path state_folder(const std::filesystem::path& data, raft::Group group);
-std::filesystem::path track_folder(const std::filesystem::path& data, raft::Group group);
+/// The folders of the group in a data directory.
+inline std::filesystem::path state_folder(const std::filesystem::path& data) {
+    return data / "state";
+}
+inline std::filesystem::path track_folder(const std::filesystem::path& data) {
+    return data / "track";
+}
 
 struct StateStore {
     struct Options {
         std::filesystem::path folder;
-        raft::Group group;
         broker::Options state;
         std::function<void(const Error&)> fatal;  // for reads that fail later
     };

@@ -12,6 +12,7 @@
 #include "broker/codec.h"
 #include "broker/queue/block.h"
 #include "broker/queue/stripes.h"
+#include "engine/core/context.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {
@@ -121,7 +122,7 @@ std::uint64_t Stragglers::File::estimate() const {
 void Stragglers::each_stripe(
     const log::Archive& archive,
     const std::function<void(std::uint64_t, const log::Stripe&)>& take) const {
-    for (const auto group : {group_, log::bodies_of(group_)})
+    for (const auto group : {first_group, log::bodies_of(first_group)})
         archive.each_body_file(group, [&](std::uint64_t number, const log::Range& range) {
             for (const auto& stripe : range.stripes) {
                 if (stripe.first > range.last) break;
@@ -167,7 +168,7 @@ void Stragglers::update(const log::Archive& archive, const Tidy& tidy, Steady no
 /// Looks at the first entry that has any message.
 Stragglers::Sample Stragglers::sample_of(log::Archive& archive, const File& file) const {
     for (auto index = file.first; index.value < file.first.value + live_stripe; ++index.value) {
-        const auto entry = archive.read(group_, index);
+        const auto entry = archive.read(first_group, index);
         if (!entry || entry->kind != raft::Kind::command) continue;
         const auto bodies = read_bodies(*entry->payload, broker::newest_format());
         if (!bodies || bodies->empty()) continue;

@@ -28,11 +28,10 @@
 
 namespace cmq::engine {
 
-/// For one group. Belongs to the background worker.
+/// Belongs to the background worker.
 class Stragglers {
 public:
-    Stragglers(raft::Group group, std::uint64_t segment_bytes)
-        : group_(group), segment_bytes_(segment_bytes) {}
+    explicit Stragglers(std::uint64_t segment_bytes) : segment_bytes_(segment_bytes) {}
 
     struct Circumstances {
         Steady now{};
@@ -77,7 +76,6 @@ private:
     void each_stripe(const log::Archive& archive,
                      const std::function<void(std::uint64_t, const log::Stripe&)>& take) const;
 
-    raft::Group group_;
     std::uint64_t segment_bytes_;
     std::map<std::uint64_t, File> files_;  // by number
     raft::Index flushed_{};                // as of which they were counted

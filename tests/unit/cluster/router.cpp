@@ -92,8 +92,7 @@ engine::Options engine_options() {
     options.founder = false;
     options.group.secret = std::string(32, 's');
     options.fatal = [](const Error& error) { FAIL(error.message); };
-    options.send = [](raft::Group, const raft::Message&, const engine::JournalNote&) {
-    };  // all are in sync
+    options.send = [](const raft::Message&, const engine::JournalNote&) {};  // all are in sync
     return options;
 }
 

@@ -1,5 +1,5 @@
-// A node whose groups are driven without threads: what happens while the leader's state takes the
-// place of a group's own.
+// A node whose group is driven without threads: what happens while the leader's state takes the
+// place of its own.
 #include "engine/host.h"
 
 #include <doctest/doctest.h>
@@ -16,7 +16,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr raft::Group first{1}, second{2};
 constexpr raft::NodeId leader{1}, self{2}, third{3};
 
 /// What the threads of a node do, step by step.
@@ -37,14 +36,14 @@ struct Node {
         options.group.secret = std::string(32, 's');
         options.group.seed = 100 * id_.value + ++lives_;
         Host::Ports ports;
-        ports.event = [this](GroupEvent event) { events.push_back(std::move(event)); };
+        ports.event = [this](Event event) { events.push_back(std::move(event)); };
         ports.write = [this](WriteJob job) { writes.push_back(std::move(job)); };
-        ports.background = [this](BackgroundWork work) { background.push_back(std::move(work)); };
-        ports.state = [this](StateWork work) { states.push_back(std::move(work)); };
-        ports.send = [this](raft::Group, const raft::Message& message, const JournalNote&) {
+        ports.background = [this](BackgroundJob work) { background.push_back(std::move(work)); };
+        ports.state = [this](StateJob work) { states.push_back(std::move(work)); };
+        ports.send = [this](const raft::Message& message, const JournalNote&) {
             sent.push_back(message);
         };
-        ports.ask = [](auto, auto, auto, auto) {};
+        ports.ask = [](auto, auto, auto) {};
         ports.fatal = [](const Error& error) { FAIL(error.message); };
         auto opened = Host::open(std::move(options), disk, clock, std::move(ports));
         REQUIRE(opened);
@@ -61,7 +60,7 @@ struct Node {
     }
 
     void handle(Event event) {
-        host->handle({first, std::move(event)});
+        host->handle(std::move(event));
         host->advance();
     }
     void hear_all() {
@@ -87,7 +86,7 @@ struct Node {
     void run_state_writer() {
         auto work = std::move(states.front());
         states.pop_front();
-        REQUIRE(host->run(std::move(work)));
+        REQUIRE(host->state_writer().run(std::move(work)));
     }
     void settle() {
         host->advance();
@@ -125,10 +124,10 @@ struct Node {
 
     support::Disk disk;
     support::VirtualClock clock;
-    std::deque<GroupEvent> events;
+    std::deque<Event> events;
     std::deque<WriteJob> writes;
-    std::deque<BackgroundWork> background;
-    std::deque<StateWork> states;
+    std::deque<BackgroundJob> background;
+    std::deque<StateJob> states;
     std::vector<raft::Message> sent;
     std::unique_ptr<Host> host;
 
@@ -150,13 +149,13 @@ const SnapshotChunk& snapshot() {
             node.settle();
         }
         node.live(5s);
-        REQUIRE(node.host->run({first, SnapshotJob{CopyState{self}}}));
-        const auto copied = std::get<Copied>(node.events.back().event);
+        REQUIRE(node.host->state_writer().run(SnapshotJob{CopyState{self}}));
+        const auto copied = std::get<Copied>(node.events.back());
         REQUIRE(copied.copy);
         SnapshotChunk chunk{term, copied.copy->base, copied.copy->size, 0, {}};
         while (chunk.bytes.size() < chunk.size) {
-            REQUIRE(node.host->run({first, SnapshotJob{ReadCopy{self, chunk.bytes.size()}}}));
-            chunk.bytes += std::get<CopyRead>(node.events.back().event).bytes;
+            REQUIRE(node.host->state_writer().run(SnapshotJob{ReadCopy{self, chunk.bytes.size()}}));
+            chunk.bytes += std::get<CopyRead>(node.events.back()).bytes;
         }
         return chunk;
     }();
@@ -211,13 +210,13 @@ TEST_SUITE("unit/engine") {
     SCENARIO("a log that waited for room for the new base goes on") {
         Follower node;
         node.take_snapshot();
-        node.events.push_back({first, LogWaits{"no room"}});
+        node.events.push_back(LogWaits{"no room"});
         node.hear_all();
-        CHECK(node.host->figures(first).log_waits);
+        CHECK(node.host->figures().log_waits);
         node.write_one();
         node.settle();
         CHECK(node.host->replaced() == 1);
-        CHECK_FALSE(node.host->figures(first).log_waits);
+        CHECK_FALSE(node.host->figures().log_waits);
     }
 
     SCENARIO("a node that stands back still does so with another state") {
@@ -249,7 +248,7 @@ TEST_SUITE("unit/engine") {
         node.disk.set_capacity(UINT64_MAX);
         REQUIRE(node.host->background().look_around(1));
         node.settle();
-        CHECK(node.host->figures(first).applied == snapshot().base.index.value);
+        CHECK(node.host->figures().applied == snapshot().base.index.value);
     }
 
     SCENARIO("it may stop at any point, and the next start has the new state") {
@@ -259,13 +258,13 @@ TEST_SUITE("unit/engine") {
             node.take_snapshot();
             if (point == 0) node.handle(Stop{});
             node.write_one();
-            if (point == 1) node.events.push_back({first, Stop{}});
+            if (point == 1) node.events.push_back(Stop{});
             node.hear_all();
             if (point == 2) node.handle(Stop{});
             CHECK(node.host->stopped());
             CHECK(node.replies == 1);
             node.lose_power();
-            CHECK(node.host->figures(first).applied == snapshot().base.index.value);
+            CHECK(node.host->figures().applied == snapshot().base.index.value);
         }
     }
 
@@ -302,17 +301,17 @@ TEST_SUITE("unit/engine") {
         REQUIRE(log);
         constexpr std::uint64_t reserve = 1 << 20;
         BackgroundWorker worker(archive, clock, {options.segment_bytes, reserve},
-                                {[](auto, auto) {}, [](auto) {}, [](auto) {}, {}});
+                                {[](auto) {}, [](auto) {}, {}});
         raft::Entry last{{}, {1}, raft::Kind::command, 0, make_blob(std::string(30'000, 'x'))};
         const auto seal = [&](int segments) {
             while (segments > 0) {
                 last.index = raft::next(last.index);
                 last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
                 log::Commit commit;
-                commit.entries.emplace_back(first, last);
+                commit.entries.emplace_back(first_group, last);
                 auto sealed = (*log)->append(commit).value().sealed;
                 if (!sealed) continue;
-                REQUIRE(worker.run({{}, Adopt{std::move(sealed)}}));
+                REQUIRE(worker.run(Adopt{std::move(sealed)}));
                 --segments;
             }
         };
@@ -320,7 +319,7 @@ TEST_SUITE("unit/engine") {
             clock.ticks += time;
             REQUIRE(worker.look_around(0));
             const auto dead = [](auto, auto, auto) { return false; };
-            while (archive.tidy_up(first, {last.index, last.index}, dead).value()) continue;
+            while (archive.tidy_up(first_group, {last.index, last.index}, dead).value()) continue;
             return archive.usage()->pool_files;
         };
         seal(6);
@@ -338,7 +337,8 @@ TEST_SUITE("unit/engine") {
             };
             const auto settle = [&] {  // as body files, which are not in SQLite's cache
                 const auto live = [](auto, auto, auto) { return true; };
-                while (archive.tidy_up(first, {last.index, last.index}, live).value()) continue;
+                while (archive.tidy_up(first_group, {last.index, last.index}, live).value())
+                    continue;
             };
             seal(2);
             settle();
@@ -370,7 +370,7 @@ TEST_SUITE("unit/engine") {
         }
         WHEN("that happens between two looks, while files are tidied") {
             disk.fill(reserve);
-            REQUIRE(worker.run({first, Tidy{}}));
+            REQUIRE(worker.run(Tidy{}));
             REQUIRE(worker.work());
             CHECK(archive.usage()->pool_files == options.pool_files);
         }
@@ -381,7 +381,7 @@ TEST_SUITE("unit/engine") {
         }
     }
 
-    SCENARIO("thinning files for one group leaves what another has in them") {
+    SCENARIO("a file is thinned with the latest flush, also if another comes meanwhile") {
         support::Disk disk;
         support::VirtualClock clock;
         log::Options options;
@@ -391,70 +391,51 @@ TEST_SUITE("unit/engine") {
         log::Archive archive(disk, options);
         auto log = log::Log::open(disk, options, archive);
         REQUIRE(log);
-        std::map<raft::Group, raft::Entry> last;
-        bool sealed = false;
-        const auto fill = [&](raft::Group group, int count) {
-            for (int i = 0; i < count; ++i) {
-                auto& before = last[group];
-                raft::Entry entry{raft::next(before.index),
-                                  {1},
-                                  raft::Kind::command,
-                                  0,
-                                  make_blob(std::string(100'000, static_cast<char>('a' + i % 20)))};
-                entry.chain = raft::chain_of(entry.kind, *entry.payload, before.chain);
-                before = entry;
-                log::Commit commit;
-                commit.entries.emplace_back(group, entry);
-                auto done = (*log)->append(commit);
-                REQUIRE(done);
-                if (done->sealed) {
-                    archive.adopt(std::move(done->sealed));
-                    sealed = true;
-                }
-            }
-        };
-        fill(first, 80);
-        fill(second, 40);
-        while (!sealed) fill(first, 1);
+        raft::Entry last{{}, {1}, raft::Kind::command, 0, make_blob(std::string(100'000, 'x'))};
+        for (bool sealed = false; !sealed;) {
+            last.index = raft::next(last.index);
+            last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
+            log::Commit commit;
+            commit.entries.emplace_back(first_group, last);
+            auto done = (*log)->append(commit);
+            REQUIRE(done);
+            sealed = done->sealed != nullptr;
+            if (sealed) archive.adopt(std::move(done->sealed));
+        }
         BackgroundWorker worker(archive, clock, {options.segment_bytes},
-                                {[](auto, auto) {}, [](auto) {}, [](auto) {}, {}});
+                                {[](auto) {}, [](auto) {}, {}});
         clock.pass(10s);  // An idle log is rewritten without pauses.
-        const auto tidy = [&](raft::Group group) {
-            Tidy all{};
-            all.durable_applied = last[group].index;
-            return all;
-        };
+        Tidy all{};
+        all.durable_applied = last.index;
         int pieces = 0;
         const auto work = [&] {
             for (pieces = 0; worker.next_work() <= clock.steady() && pieces < 200; ++pieces)
                 REQUIRE(worker.work());
         };
-        auto early = tidy(first);
+        Tidy early{};
         early.durable_applied = {1};
         early.live = {3};  // of the 191 entries at most that it can know, none
-        REQUIRE(worker.run({first, std::move(early)}));
+        REQUIRE(worker.run(std::move(early)));
         work();
-        for (const auto group : {first, second}) REQUIRE(worker.run({group, tidy(group)}));
-        work();
-        REQUIRE(worker.run({first, tidy(first)}));
+        REQUIRE(worker.run(all));
         work();
         REQUIRE(archive.usage()->body_files == 1);
-        const auto readable = [&](raft::Group group) {
+        const auto readable = [&] {
             int count = 0;
-            for (std::uint64_t i = 1; i <= 40; ++i) count += archive.read(group, {i}).has_value();
+            for (std::uint64_t i = 1; i <= 40; ++i)
+                count += archive.read(first_group, {i}).has_value();
             return count;
         };
-        CHECK(readable(second) == 40);
+        CHECK(readable() == 40);
         FoundLiving found{{{1},
                            [](raft::Index i) { return i.value > 40; },
                            [](const raft::Entry& e) { return *e.payload; }}};
-        REQUIRE(worker.run({first, std::move(found)}));  // what lives of the first
-        REQUIRE(worker.work());                          // a first piece of it
-        REQUIRE(worker.run({second, tidy(second)}));     // a flush of the second group
+        REQUIRE(worker.run(std::move(found)));
+        REQUIRE(worker.work());  // a first piece of it
+        REQUIRE(worker.run(all));
         work();
         CHECK(pieces < 200);
-        CHECK(readable(first) == 0);
-        CHECK(readable(second) == 40);
-        CHECK(archive.read(first, {50}));  // although nothing was live at the first flush
+        CHECK(readable() == 0);
+        CHECK(archive.read(first_group, {50}));  // although nothing was live at the first flush
     }
 }

@@ -49,22 +49,21 @@ std::string violation_with_slow_log(raft::Planted in_raft, Planted in_engine) {
     options.group.raft.planted = in_raft;
     options.group.planted = in_engine;
 
-    std::vector<GroupEvent> events;
+    std::vector<Event> events;
     std::vector<WriteJob> writes;
-    std::vector<StateWork> states;
+    std::vector<StateJob> states;
     Host::Ports ports;
-    ports.event = [&](GroupEvent event) { events.push_back(std::move(event)); };
+    ports.event = [&](Event event) { events.push_back(std::move(event)); };
     ports.write = [&](WriteJob job) { writes.push_back(std::move(job)); };
-    ports.state = [&](StateWork work) { states.push_back(std::move(work)); };
-    ports.background = [](const BackgroundWork&) {};
-    ports.send = [](raft::Group, const raft::Message&, const JournalNote&) {};
+    ports.state = [&](StateJob work) { states.push_back(std::move(work)); };
+    ports.background = [](const BackgroundJob&) {};
+    ports.send = [](const raft::Message&, const JournalNote&) {};
     ports.fatal = [](const Error& error) { FAIL(error.message); };
     const auto opened = Host::open(std::move(options), disk, clock, std::move(ports));
     REQUIRE(opened);
     auto& host = **opened;
     const auto receive = [&](raft::Append append) {
-        host.handle(
-            {first_group, FromPeer{{leader, self, term, std::move(append)}, clock.wall(), {}}});
+        host.handle(FromPeer{{leader, self, term, std::move(append)}, clock.wall(), {}});
     };
     const auto deliver_events = [&] {
         for (auto& event : std::exchange(events, {})) host.handle(std::move(event));
@@ -79,9 +78,9 @@ std::string violation_with_slow_log(raft::Planted in_raft, Planted in_engine) {
     entry.chain = raft::chain_of(entry.kind, *entry.payload, 0);
     receive({{}, {}, {entry}, entry.index});
     host.advance();
-    for (auto& work : std::exchange(states, {})) REQUIRE(host.run(std::move(work)));
+    for (auto& work : std::exchange(states, {})) REQUIRE(host.state_writer().run(std::move(work)));
     deliver_events();
-    CHECK(host.figures(first_group).applied == 1);
+    CHECK(host.figures().applied == 1);
     return violation(host.check_invariants());
 }
 
