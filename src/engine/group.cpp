@@ -455,8 +455,8 @@ void Group::install(SnapshotCame event) {
 /// From here on this group only waits for its writes: what it could do belongs to the old state.
 void Group::begin_install(const raft::Output& output) {
     WriteJob job;
-    job.commit.bases.emplace_back(first_group, *output.install);
-    if (output.hard) job.commit.hard.emplace_back(first_group, *output.hard);
+    job.commit.bases.push_back(*output.install);
+    if (output.hard) job.commit.hard.push_back(*output.hard);
     lose_lead();
     shard_watch_.end();
     consensus_.confirm_nothing();  // requests that wait for this are held, and refused below

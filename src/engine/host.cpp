@@ -24,11 +24,11 @@ Status Host::open_stores() {
     archive_ = std::make_unique<log::Archive>(files_, options_.log);
     log_ = CMQ_TRY(log::Log::open(files_, options_.log, *archive_));
     auto journal = log_->recovered().journal;
-    if (log_->recovered().groups.empty()) {
+    if (!log_->recovered().tail) {
         // From the first start on there is a log, so that one which is lost is missed
         // (cluster/join/identity.h).
         log::Commit first;
-        first.hard.emplace_back(first_group, raft::HardState{});
+        first.hard.push_back(raft::HardState{});
         journal = CMQ_TRY(log_->append(first)).journal;
     }
     node_ = std::make_unique<NodeContext>(options_.group, journal);

@@ -75,7 +75,6 @@ struct Settling {
     FileIndex::const_iterator group;
     std::size_t next = 0;      // in the group's entries
     Archive::Thinned thinned;  // without functions: entries are copied unchanged
-    raft::Group thinned_for;   // only entries of this group are thinned
 };
 
 /// How far this round of scrubbing has come.
@@ -110,7 +109,6 @@ struct Archive::Parts {
     void close_least_used(std::uint64_t but);
 
     struct Wanted {
-        raft::Group group;
         Settled settled;
         const Live& live;
         Thinned* thinned;  // null: no file is to be thinned
@@ -132,16 +130,16 @@ struct Archive::Parts {
     Status forget_gone(const std::set<std::uint64_t>& listed);
 
     Status scrub_file(std::uint64_t number, ArchiveFile& file, std::uint64_t& bytes_left,
-                      std::vector<Archive::Place>& damaged);
+                      std::vector<raft::Index>& damaged);
 
     store::Files& files;
     const Options options;
     const Directory directory;
     Pool pool;
     std::map<std::uint64_t, ArchiveFile> all;
-    std::map<raft::Group, raft::Index> settled_up_to;  // fetched bodies: under bodies_of(group)
+    Settled settled_up_to{};
     std::optional<Settling> settling;
-    std::optional<Archive::Place> unsettled;  // the entry that could not be read
+    std::optional<raft::Index> unsettled;  // the entry that could not be read
     ScrubCursor scrubbed;
     std::optional<std::set<std::uint64_t>> listed;  // files that the active segment still names
     std::unique_ptr<store::File> mark;
@@ -217,28 +215,27 @@ void Archive::Parts::insert(std::uint64_t number, ArchiveFile file) {
 }
 
 /// If the entry itself is damaged, a body fetched from another node replaces it.
-Result<raft::Entry> Archive::read(raft::Group group, raft::Index index) {
-    auto own = parts_->read(group, index);
+Result<raft::Entry> Archive::read(raft::Index index) {
+    auto own = parts_->read(first_group, index);
     if (own && *own) return **std::move(own);
-    auto fetched = parts_->read(bodies_of(group), index);
+    auto fetched = parts_->read(bodies_of(first_group), index);
     if (fetched && *fetched) return **std::move(fetched);
     for (const auto* failed : {&own, &fetched})
         if (!*failed) return tl::unexpected(failed->error());
     return fail(Code::not_found, parts_->directory.root.string() + ": entry " +
-                                     std::to_string(index.value) + " of group " +
-                                     std::to_string(group.value) +
-                                     " is in no sealed segment or body file");
+                                     std::to_string(index.value) +
+                                     " of group 1 is in no sealed segment or body file");
 }
 
-Result<bool> Archive::holds(raft::Group group, raft::Index index) {
-    for (const auto name : {group, bodies_of(group)})
+Result<bool> Archive::holds(raft::Index index) {
+    for (const auto name : {first_group, bodies_of(first_group)})
         if (CMQ_TRY(parts_->locate(name, index))) return true;
     return false;
 }
 
-void Archive::void_from(raft::Group group, raft::Index from) {
+void Archive::void_from(raft::Index from) {
     for (auto& [number, file] : parts_->all)
-        if (const auto range = file.ranges.find(group); range != file.ranges.end())
+        if (const auto range = file.ranges.find(first_group); range != file.ranges.end())
             range->second.last = std::min(range->second.last, raft::previous(from));
 }
 
@@ -310,22 +307,21 @@ void Archive::Parts::close_least_used(std::uint64_t but) {
         indexed[at].second->index.reset();
 }
 
-Result<bool> Archive::tidy_up(raft::Group group, Settled settled, const Live& live,
-                              Thinned* thinned) {
-    return parts_->tidy_up({group, settled, live, thinned});
+Result<bool> Archive::tidy_up(Settled settled, const Live& live, Thinned* thinned) {
+    return parts_->tidy_up({settled, live, thinned});
 }
 
 std::uint64_t Archive::thinned_slice_bytes() const {
     return parts_->settling && parts_->settling->thinned.lives ? slice_bytes : 0;
 }
 
-void Archive::each_body_file(raft::Group group,
-                             const std::function<void(std::uint64_t, const Range&)>& take) const {
-    for (const auto& [number, file] : parts_->all) {
-        const auto range = file.ranges.find(group);
-        if (!file.is_sealed() && range != file.ranges.end() && parts_->is_settled(file))
-            take(number, range->second);
-    }
+void Archive::each_body_file(const std::function<void(std::uint64_t, const Range&)>& take) const {
+    for (const auto group : {first_group, bodies_of(first_group)})
+        for (const auto& [number, file] : parts_->all) {
+            const auto range = file.ranges.find(group);
+            if (!file.is_sealed() && range != file.ranges.end() && parts_->is_settled(file))
+                take(number, range->second);
+        }
 }
 
 std::uint64_t Archive::overhead_bytes(std::uint64_t number) const {
@@ -333,10 +329,10 @@ std::uint64_t Archive::overhead_bytes(std::uint64_t number) const {
     return file.kind == ArchiveFile::Kind::kept ? file.bytes - entry_bytes(file.ranges) : 0;
 }
 
-raft::Index Archive::behind(raft::Group group, std::uint64_t bytes) const {
+raft::Index Archive::behind(std::uint64_t bytes) const {
     std::uint64_t sum = 0;
     for (auto file = parts_->all.rbegin(); file != parts_->all.rend(); ++file) {
-        const auto range = file->second.ranges.find(group);
+        const auto range = file->second.ranges.find(first_group);
         if (!file->second.is_sealed() || range == file->second.ranges.end()) continue;
         sum += file->second.bytes;
         if (sum > bytes) return range->second.last;
@@ -373,9 +369,8 @@ Result<Archive::Usage> Archive::usage() {
 }
 
 Result<bool> Archive::Parts::tidy_up(const Wanted& wanted) {
-    for (const auto& [name, last] : {std::pair{wanted.group, wanted.settled.entries},
-                                     std::pair{bodies_of(wanted.group), wanted.settled.bodies}})
-        settled_up_to[name] = std::max(settled_up_to[name], last);
+    settled_up_to.entries = std::max(settled_up_to.entries, wanted.settled.entries);
+    settled_up_to.bodies = std::max(settled_up_to.bodies, wanted.settled.bodies);
     if (settling) {
         CMQ_TRY(whole_or_none(settle_slice(wanted)));
         return true;
@@ -390,22 +385,18 @@ Result<bool> Archive::Parts::tidy_up(const Wanted& wanted) {
 bool Archive::Parts::is_settled(const ArchiveFile& file) const {
     return std::all_of(file.ranges.begin(), file.ranges.end(), [this](const auto& one) {
         const auto& [group, range] = one;
-        const auto told = settled_up_to.find(group);
-        const auto last = told == settled_up_to.end() ? raft::Index{} : told->second;
+        const auto last = are_bodies(group) ? settled_up_to.bodies : settled_up_to.entries;
         return range.first > range.last || range.last <= last;
     });
 }
 
-/// Which entries of other groups are needed is not known, so all of them count.
 std::uint64_t Archive::Parts::live_bytes(const ArchiveFile& file, const Wanted& wanted) const {
     std::uint64_t sum = 0;
     for (const auto& [group, range] : file.ranges)
         for (const auto& stripe : range.stripes) {
             if (stripe.first > range.last) break;
             const auto last = std::min(stripe.last, range.last);
-            const bool known = group_of(group) == wanted.group;
-            if (!known || wanted.live(wanted.group, stripe.first, last))
-                sum += std::max<std::uint64_t>(stripe.bytes, 1);
+            if (wanted.live(stripe.first, last)) sum += std::max<std::uint64_t>(stripe.bytes, 1);
         }
     return sum;
 }
@@ -428,10 +419,7 @@ Result<bool> Archive::Parts::tidy_file(std::uint64_t number, ArchiveFile& file,
     file.lacks_index = !begun && begun.error().code == Code::corrupt;
     if (file.lacks_index) return false;  // it stays; its bodies are read from other nodes
     CMQ_TRY(whole_or_none(begun));
-    if (is_thinned) {
-        settling->thinned = {{}, wanted.thinned->lives, wanted.thinned->remainder};
-        settling->thinned_for = wanted.group;
-    }
+    if (is_thinned) settling->thinned = {{}, wanted.thinned->lives, wanted.thinned->remainder};
     CMQ_TRY(whole_or_none(settle_slice(wanted)));
     return true;
 }
@@ -468,7 +456,7 @@ Status Archive::Parts::begin_settling(std::uint64_t number, ArchiveFile& file) {
         while (!entries.empty() && entries.back().index > last) entries.pop_back();
     }
     auto writer = CMQ_TRY(BodyWriter::make(files, directory, number));
-    settling.emplace(Settling{number, std::move(writer), std::move(index), {}, 0, {}, {}});
+    settling.emplace(Settling{number, std::move(writer), std::move(index), {}, 0, {}});
     settling->group = settling->index.begin();
     return {};
 }
@@ -486,9 +474,8 @@ Status Archive::Parts::settle_slice(const Wanted& wanted) {
             continue;
         }
         const auto& located = entries[work.next++];
-        const bool known = group_of(group) == wanted.group;
-        if (known && !wanted.live(wanted.group, located.index, located.index)) continue;
-        const bool is_thinned = work.thinned.lives && group_of(group) == work.thinned_for;
+        if (!wanted.live(located.index, located.index)) continue;
+        const bool is_thinned = work.thinned.lives != nullptr;
         if (is_thinned && !work.thinned.lives(located.index)) continue;
         const auto entry = entry_in(work.number, file, group, located);
         if (!entry && is_thinned && entry.error().code == Code::corrupt) {
@@ -536,7 +523,7 @@ Status Archive::Parts::give_up(raft::Group group, raft::Index index, const Error
     if (error.code != Code::corrupt) return tl::unexpected(error);
     const auto other = are_bodies(group) ? group_of(group) : bodies_of(group);
     if (const auto copy = read(other, index); copy && *copy) return {};
-    unsettled.emplace(group_of(group), index);
+    unsettled = index;
     settling.reset();
     return tl::unexpected(error);
 }
@@ -590,7 +577,7 @@ Status Archive::Parts::forget_gone(const std::set<std::uint64_t>& listed_now) {
     return {};
 }
 
-std::optional<Archive::Place> Archive::damaged() const { return parts_->unsettled; }
+std::optional<raft::Index> Archive::damaged() const { return parts_->unsettled; }
 
 std::uint64_t Archive::newest_file() const {
     return parts_->all.empty() ? 0 : parts_->all.rbegin()->first;
@@ -599,7 +586,7 @@ std::uint64_t Archive::newest_file() const {
 Result<Archive::Scrubbed> Archive::scrub(std::uint64_t bytes_max, std::uint64_t last_file) {
     Scrubbed scrubbed;
     auto& cursor = parts_->scrubbed;
-    std::vector<Place> damaged;
+    std::vector<raft::Index> damaged;
     for (auto left = bytes_max; left > 0;) {
         const auto file = parts_->all.lower_bound(cursor.file);
         scrubbed.round_ends = file == parts_->all.end() || file->first > last_file;
@@ -610,18 +597,16 @@ Result<Archive::Scrubbed> Archive::scrub(std::uint64_t bytes_max, std::uint64_t 
         if (file->first != cursor.file) cursor = {file->first, {}, {}};
         CMQ_TRY(parts_->scrub_file(file->first, file->second, left, damaged));
     }
-    for (const auto& [name, index] : damaged) {
-        const auto group = group_of(name);
-        const auto copy = read(group, index);
-        if (!copy && copy.error().code == Code::corrupt)
-            scrubbed.damaged.emplace_back(group, index);
+    for (const auto index : damaged) {
+        const auto copy = read(index);
+        if (!copy && copy.error().code == Code::corrupt) scrubbed.damaged.push_back(index);
     }
     return scrubbed;
 }
 
 /// Reads on from the cursor, at most to the end of the file.
 Status Archive::Parts::scrub_file(std::uint64_t number, ArchiveFile& file,
-                                  std::uint64_t& bytes_left, std::vector<Archive::Place>& damaged) {
+                                  std::uint64_t& bytes_left, std::vector<raft::Index>& damaged) {
     const auto found = index_of(number, file);
     if (!found && found.error().code != Code::corrupt) return tl::unexpected(found.error());
     if (!found) {  // without its index no entry can be located
@@ -629,7 +614,7 @@ Status Archive::Parts::scrub_file(std::uint64_t number, ArchiveFile& file,
             for (const auto& stripe : range.stripes)
                 for (auto index = stripe.first; index <= std::min(stripe.last, range.last);
                      ++index.value)
-                    damaged.emplace_back(group, index);
+                    damaged.push_back(index);
         scrubbed = {number + 1, {}, {}};
         return {};
     }
@@ -647,7 +632,7 @@ Status Archive::Parts::scrub_file(std::uint64_t number, ArchiveFile& file,
             const auto entry = entry_in(number, file, group, located);
             if (entry) continue;
             if (entry.error().code != Code::corrupt) return tl::unexpected(entry.error());
-            damaged.emplace_back(group, located.index);
+            damaged.push_back(located.index);
         }
     }
     scrubbed = {number + 1, {}, {}};

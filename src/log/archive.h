@@ -33,18 +33,18 @@ public:
     /// Takes over a sealed segment. Call once the first transaction of the next one is durable.
     void adopt(SealedSegment sealed);
 
-    /// The entry at (group, index), checked. errors  not_found: not in a sealed segment or body
-    /// file; corrupt: with file and position; io.
-    Result<raft::Entry> read(raft::Group group, raft::Index index);
+    /// The entry at `index`, checked. errors  not_found: not in a sealed segment or body file;
+    /// corrupt: with file and position; io.
+    Result<raft::Entry> read(raft::Index index);
 
     /// Whether `read` finds it. errors  as read.
-    Result<bool> holds(raft::Group group, raft::Index index);
+    Result<bool> holds(raft::Index index);
 
-    /// Discards the entries of `group` from `from` on: the active segment has replaced them.
-    void void_from(raft::Group group, raft::Index from);
+    /// Discards the entries from `from` on: the active segment has replaced them.
+    void void_from(raft::Index from);
 
     /// Whether any index in the range (inclusive) is still needed.
-    using Live = std::function<bool(raft::Group, raft::Index first, raft::Index last)>;
+    using Live = std::function<bool(raft::Index first, raft::Index last)>;
 
     struct Settled {
         raft::Index entries;  // up to here neither recovery nor a follower needs the log
@@ -62,36 +62,33 @@ public:
     /// there may be more.
     /// errors  corrupt: a live entry cannot be read, see damaged(). disk_full: a later call starts
     /// over. Neither loses an entry.
-    Result<bool> tidy_up(raft::Group group, Settled settled, const Live& live,
-                         Thinned* thinned = nullptr);
+    Result<bool> tidy_up(Settled settled, const Live& live, Thinned* thinned = nullptr);
 
     /// How much tidy_up has just copied, if it is in the middle of a file to be thinned; else 0.
     std::uint64_t thinned_slice_bytes() const;
 
-    /// Passes `take` the range of `group` in each body file that can be tidied. For fetched bodies
-    /// use bodies_of(group).
-    void each_body_file(raft::Group group,
-                        const std::function<void(std::uint64_t number, const Range&)>& take) const;
+    /// Passes `take` the ranges in each body file that can be tidied: first all those of entries,
+    /// then those of fetched bodies.
+    void each_body_file(const std::function<void(std::uint64_t number, const Range&)>& take) const;
 
     /// Returns the bytes of a kept segment that are no part of any entry; 0 for other files.
     std::uint64_t overhead_bytes(std::uint64_t number) const;
 
     /// Reads about `bytes_max` bytes, from where the last call stopped, to find damaged entries.
     /// The round ends with the file `last_file`.
-    using Place = std::pair<raft::Group, raft::Index>;
     struct Scrubbed {
-        std::vector<Place> damaged;  // no copy on this node can be read
-        bool round_ends = false;     // the next call starts from the beginning
+        std::vector<raft::Index> damaged;  // no copy on this node can be read
+        bool round_ends = false;           // the next call starts from the beginning
     };
     Result<Scrubbed> scrub(std::uint64_t bytes_max, std::uint64_t last_file);
     std::uint64_t newest_file() const;  // its number; 0: there is none
 
     /// The entry that tidy_up could not read when it failed as corrupt.
-    std::optional<Place> damaged() const;
+    std::optional<raft::Index> damaged() const;
 
-    /// The last entry of `group` that is older than the newest `bytes` of sealed segments; 0 if
-    /// they have fewer bytes.
-    raft::Index behind(raft::Group group, std::uint64_t bytes) const;
+    /// The last entry that is older than the newest `bytes` of sealed segments; 0 if they have
+    /// fewer bytes.
+    raft::Index behind(std::uint64_t bytes) const;
 
     /// Syncs the mark (log/mark.h). Call about once a second.
     Status sync_mark();

@@ -60,24 +60,17 @@ Status Fold::take(const Toc& toc) {
 }
 
 Status Fold::check(const Commit& commit) const {
-    std::map<raft::Group, std::pair<raft::Index, raft::Index>> ends;  // base, last
-    const auto end_of = [&](raft::Group group) -> auto& {
-        const auto [end, is_new] = ends.try_emplace(group);
-        const auto state = states_.find(group);
-        if (is_new && state != states_.end())
-            end->second = {state->second.base.index, state->second.last.index};
-        return end->second;
-    };
-    for (const auto& [group, base] : commit.bases) {
-        auto& [first, last] = end_of(group);
-        CMQ_TRY(check_base(group, base.index, first));
+    const auto state = states_.find(first_group);
+    const bool is_new = state == states_.end();
+    auto first = is_new ? raft::Index{} : state->second.base.index;
+    auto last = is_new ? raft::Index{} : state->second.last.index;
+    for (const auto& base : commit.bases) {
+        CMQ_TRY(check_base(first_group, base.index, first));
         first = base.index;
-        const auto state = states_.find(group);
-        if (state == states_.end() || !goes_on(state->second, base)) last = base.index;
+        if (is_new || !goes_on(state->second, base)) last = base.index;
     }
-    for (const auto& [group, entry] : commit.entries) {
-        auto& [base, last] = end_of(group);
-        CMQ_TRY(check_entry(group, entry.index, base, last));
+    for (const auto& entry : commit.entries) {
+        CMQ_TRY(check_entry(first_group, entry.index, first, last));
         last = entry.index;
     }
     return {};
@@ -127,8 +120,8 @@ Status Fold::take_base(raft::Group group, const raft::Base& base) {
     return {};
 }
 
-std::optional<raft::Index> Fold::voided_by(raft::Group group, const raft::Base& base) const {
-    const auto state = states_.find(group);
+std::optional<raft::Index> Fold::voided_by(const raft::Base& base) const {
+    const auto state = states_.find(first_group);
     if (state == states_.end() || goes_on(state->second, base)) return std::nullopt;
     return raft::Index{state->second.base.index.value + 1};
 }

@@ -1,4 +1,4 @@
-// log/fold.h: computes the state of each group from the rows of a log. Pure.
+// log/fold.h: computes the state of the group from the rows of a log. Pure.
 //
 // Rows are applied in journal order. Entry (group, index) replaces that index and all above it. A
 // base that matches an entry moves the beginning of the log there. A base after the last entry, or
@@ -21,8 +21,8 @@ public:
     /// Returns the same errors for a commit that is not written yet; changes nothing.
     Status check(const Commit& commit) const;
 
-    /// The first index of `group` that `base` would make void; nothing if there is none.
-    std::optional<raft::Index> voided_by(raft::Group group, const raft::Base& base) const;
+    /// The first index that `base` would make void; nothing if there is none.
+    std::optional<raft::Index> voided_by(const raft::Base& base) const;
 
     /// The chain value of the entry before `index`, if this segment or its opening has it.
     std::optional<std::uint64_t> chain_before(raft::Group group, raft::Index index) const;

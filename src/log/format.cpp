@@ -316,7 +316,9 @@ std::uint32_t crc_of(std::uint64_t segment, raft::Group group, const Located& en
 }
 
 Toc toc_of(const Commit& commit, RowName name) {
-    Toc toc{{}, commit.hard, commit.bases};
+    Toc toc;
+    for (const auto& hard : commit.hard) toc.hard.emplace_back(first_group, hard);
+    for (const auto& base : commit.bases) toc.bases.emplace_back(first_group, base);
     toc.entries.reserve(commit.entries.size() + commit.bodies.size());
     std::uint64_t offset = 0;
     const auto add = [&](raft::Group group, const raft::Entry& entry) {
@@ -327,8 +329,8 @@ Toc toc_of(const Commit& commit, RowName name) {
         offset += payload.size();
         toc.entries.emplace_back(group, located);
     };
-    for (const auto& [group, entry] : commit.entries) add(group, entry);
-    for (const auto& [group, body] : commit.bodies) add(bodies_of(group), body);
+    for (const auto& entry : commit.entries) add(first_group, entry);
+    for (const auto& body : commit.bodies) add(bodies_of(first_group), body);
     return toc;
 }
 

@@ -4,10 +4,10 @@
 // table `row` (log/rows.h): number, kind, toc, body. In a segment a row's number is its journal
 // number, so numbers go on from segment to segment; in a body file they count from 1.
 //
-//     opening  the first row of a segment: incarnation, older segments, the state of each group
+//     opening  the first row of a segment: incarnation, older segments, the state of the group
 //     commit   toc: what was committed, with a Located for each entry
 //              body: the payloads of the entries, back to back, and nothing else
-//     sealing  the last row. toc: the state of each group, and its range in this file
+//     sealing  the last row. toc: the state of the group, and its range in this file
 //              body: the index of all entries in this file
 //
 // A toc is: u8 version | content | u32 CRC32C of segment number, row number and all before it. The
@@ -32,6 +32,8 @@ namespace cmq::log {
 /// Number of a transaction in a node's log. Rises by one; never repeats within an incarnation.
 using Journal = Id<struct JournalTag>;
 
+/// A log has one Raft group, and the format stores it under this number (D11).
+inline constexpr raft::Group first_group{1};
 /// Fetched bodies are stored in tocs and indexes under a group id of their own.
 constexpr raft::Group bodies_of(raft::Group group) {
     return raft::Group{group.value | (std::uint64_t{1} << 63)};
@@ -41,15 +43,15 @@ constexpr raft::Group group_of(raft::Group bodies) {
 }
 constexpr bool are_bodies(raft::Group group) { return group_of(group) != group; }
 
-/// One row of the log, made durable by one fsync: entries of any groups, in the order in which they
-/// extend or replace the log (entry (group, index) replaces that index and all above), and new hard
-/// states or bases. `bodies` are entries that the state of a snapshot refers to, fetched from other
-/// nodes: at or below the base, in any order. They can be read, but are not part of the log.
+/// One row of the log, made durable by one fsync: entries, in the order in which they extend or
+/// replace the log (an entry replaces its index and all above), and new hard states or bases.
+/// `bodies` are entries that the state of a snapshot refers to, fetched from other nodes: at or
+/// below the base, in any order. They can be read, but are not part of the log.
 struct Commit {
-    std::vector<std::pair<raft::Group, raft::Entry>> entries;
-    std::vector<std::pair<raft::Group, raft::Entry>> bodies;
-    std::vector<std::pair<raft::Group, raft::HardState>> hard;
-    std::vector<std::pair<raft::Group, raft::Base>> bases;
+    std::vector<raft::Entry> entries;
+    std::vector<raft::Entry> bodies;
+    std::vector<raft::HardState> hard;
+    std::vector<raft::Base> bases;
 
     bool empty() const {
         return entries.empty() && bodies.empty() && hard.empty() && bases.empty();

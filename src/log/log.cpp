@@ -31,7 +31,7 @@ Result<T> fatal(Result<T> result) {
 std::uint64_t payload_bytes(const Commit& commit) {
     std::uint64_t sum = 0;
     for (const auto* list : {&commit.entries, &commit.bodies})
-        for (const auto& [group, entry] : *list)
+        for (const auto& entry : *list)
             if (entry.payload) sum += entry.payload->size();
     return sum;
 }
@@ -39,7 +39,7 @@ std::uint64_t payload_bytes(const Commit& commit) {
 std::vector<std::string_view> payloads_of(const Commit& commit) {
     std::vector<std::string_view> payloads;
     for (const auto* list : {&commit.entries, &commit.bodies})
-        for (const auto& [group, entry] : *list)
+        for (const auto& entry : *list)
             if (entry.payload) payloads.emplace_back(*entry.payload);
     return payloads;
 }
@@ -68,7 +68,6 @@ struct Log::Parts {
     Status open();
     void describe();
     std::uint64_t sealing_bytes(std::size_t more_entries) const;
-    std::optional<raft::Index> voided_by(raft::Group group, const raft::Base& base) const;
     Result<Appended> append(const Commit& commit);
     Result<Appended> append_to_next(const Commit& commit);
     Result<Rows> open_next();
@@ -126,35 +125,35 @@ Status Log::Parts::open() {
     for (auto& sealed : found.sealed) archive.adopt(std::move(sealed));
     if (!active) return {};
     CMQ_TRY(claim.begin(directory.wal(active->number)));
-    for (const auto& [group, from] : active->fold.replaced_from()) archive.void_from(group, from);
+    const auto& replaced = active->fold.replaced_from();
+    if (const auto from = replaced.find(first_group); from != replaced.end())
+        archive.void_from(from->second);
     return {};
 }
 
 void Log::Parts::describe() {
     if (!active) return;
     recovered.journal = active->end;
-    for (const auto& [group, state] : active->fold.states()) {
-        auto& tail = recovered.groups[group];
-        tail = {state.hard, state.base, state.last.index, state.terms, state.last.chain};
-    }
+    const auto found = active->fold.states().find(first_group);
+    if (found == active->fold.states().end()) return;
+    const auto& state = found->second;
+    recovered.tail = Tail{state.hard, state.base, state.last.index, state.terms, state.last.chain};
 }
 
-Status Log::replay(raft::Group group, raft::Index from,
-                   const std::function<Status(const raft::Entry&)>& take) {
+Status Log::replay(raft::Index from, const std::function<Status(const raft::Entry&)>& take) {
     if (!parts_->active) return {};
     auto& active = *parts_->active;
-    const auto found = active.fold.states().find(group);
+    const auto found = active.fold.states().find(first_group);
     if (found == active.fold.states().end()) return {};
     const auto last = found->second.last.index;
     std::optional<std::uint64_t> chain;
     if (from.value == found->second.base.index.value + 1) chain = found->second.base.chain;
     for (auto index = from; index <= last; ++index.value) {
-        const auto* here = active.fold.find(group, index);
-        const auto entry = CMQ_TRY(here ? active.rows.entry(active.number, group, *here)
-                                        : parts_->archive.read(group, index));
+        const auto* here = active.fold.find(first_group, index);
+        const auto entry = CMQ_TRY(here ? active.rows.entry(active.number, first_group, *here)
+                                        : parts_->archive.read(index));
         if (chain && raft::chain_of(entry.kind, *entry.payload, *chain) != entry.chain)
-            return fail(Code::corrupt, "group " + std::to_string(group.value) + ", entry " +
-                                           std::to_string(index.value) +
+            return fail(Code::corrupt, "group 1, entry " + std::to_string(index.value) +
                                            ": does not follow the entry before it");
         chain = entry.chain;
         CMQ_TRY(take(entry));
@@ -175,19 +174,16 @@ Status Log::replay_active(raft::Group group, const std::function<void(const raft
 Result<Appended> Log::append(const Commit& commit) {
     CMQ_CHECK(!commit.empty());
     if (parts_->failed) return fail(Code::io, "the log failed before and takes no more");
-    std::vector<std::pair<raft::Group, raft::Index>> voided;
-    for (const auto& [group, base] : commit.bases)
-        if (const auto from = parts_->voided_by(group, base)) voided.emplace_back(group, *from);
+    std::vector<raft::Index> voided;
+    if (const auto& active = parts_->active)
+        for (const auto& base : commit.bases)
+            if (const auto from = active->fold.voided_by(base)) voided.push_back(*from);
     auto appended = parts_->append(commit);
     if (appended) appended->voided = std::move(voided);
     if (appended) return appended;
     const auto code = appended.error().code;
     parts_->failed = code != Code::disk_full && code != Code::invalid;
     return appended;
-}
-
-std::optional<raft::Index> Log::Parts::voided_by(raft::Group group, const raft::Base& base) const {
-    return active ? active->fold.voided_by(group, base) : std::nullopt;
 }
 
 Result<Appended> Log::Parts::append(const Commit& commit) {
@@ -324,14 +320,14 @@ Status Log::Parts::write_commit(const Commit& commit) {
         return active->fold.take(toc);
     }
     const bool alone =
-        commit.entries.size() == 1 && commit.bodies.empty() && commit.entries[0].second.payload;
+        commit.entries.size() == 1 && commit.bodies.empty() && commit.entries[0].payload;
     if (!alone) {
         body.clear();
         for (const auto* list : {&commit.entries, &commit.bodies})
-            for (const auto& [group, entry] : *list)
+            for (const auto& entry : *list)
                 if (entry.payload) body += *entry.payload;
     }
-    const std::string_view bytes = alone ? *commit.entries[0].second.payload : body;
+    const std::string_view bytes = alone ? *commit.entries[0].payload : body;
     CMQ_TRY(write({name.row, RowKind::commit, encode(toc, name), bytes}));
     return active->fold.take(toc);
 }

@@ -23,7 +23,6 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -53,7 +52,7 @@ struct Options {
     Planted planted = Planted::none;
 };
 
-/// One group as it was found on disk.
+/// The group as it was found on disk.
 struct Tail {
     raft::HardState hard;
     raft::Base base;
@@ -63,8 +62,8 @@ struct Tail {
 };
 
 struct Recovered {
-    std::map<raft::Group, Tail> groups;  // empty: a new log
-    Journal journal;                     // of the last valid transaction
+    std::optional<Tail> tail;  // none: a new log
+    Journal journal;           // of the last valid transaction
 };
 
 /// A segment that takes no more rows, on its way from the writer to the archive.
@@ -84,8 +83,8 @@ struct Appended {
     Journal journal;
     SealedSegment sealed;      // the previous segment, if this commit began a new one
     std::optional<Room> room;  // the free space afterwards, if this commit took some
-    /// Groups whose log was replaced by a snapshot, and from where on older files are void.
-    std::vector<std::pair<raft::Group, raft::Index>> voided;
+    /// For each snapshot that replaced the log: from where on older files are void.
+    std::vector<raft::Index> voided;
 };
 
 class Archive;
@@ -102,12 +101,11 @@ public:
 
     const Recovered& recovered() const;
 
-    /// Passes the entries of `group` from `from` on to `take`, in order. Before the first append.
-    Status replay(raft::Group group, raft::Index from,
-                  const std::function<Status(const raft::Entry&)>& take);
+    /// Passes the entries from `from` on to `take`, in order. Before the first append.
+    Status replay(raft::Index from, const std::function<Status(const raft::Entry&)>& take);
 
     /// Passes the entries of `group` in the active segment to `take`: the only ones that the
-    /// archive cannot read. For fetched bodies use bodies_of(group). Before the first append.
+    /// archive cannot read. `group` is first_group, or its bodies_of. Before the first append.
     Status replay_active(raft::Group group, const std::function<void(const raft::Entry&)>& take);
 
     /// Durable when it returns. errors  io: stop the process. disk_full: nothing was written; the

@@ -46,16 +46,15 @@ int run(const std::filesystem::path& directory, Line line, double seconds) {
     for (auto now = begin; now < end;) {
         chain = raft::chain_of(raft::Kind::command, *payload, chain);
         log::Commit commit;
-        commit.entries.emplace_back(
-            raft::Group{1}, raft::Entry{{++index}, {1}, raft::Kind::command, chain, payload});
+        commit.entries.push_back(raft::Entry{{++index}, {1}, raft::Kind::command, chain, payload});
         auto appended = (*log)->append(commit);
         if (!appended) return std::fprintf(stderr, "%s\n", appended.error().message.c_str()), 1;
         const auto after = clock.steady();
         micros.push_back(std::chrono::duration<double, std::micro>(after - now).count());
         if (appended->sealed) {  // the background worker's, beside the clock
             archive.adopt(std::move(appended->sealed));
-            const auto dead = [](raft::Group, raft::Index, raft::Index) { return false; };
-            while (archive.tidy_up({1}, {{index - 1}, {}}, dead).value()) continue;
+            const auto dead = [](raft::Index, raft::Index) { return false; };
+            while (archive.tidy_up({{index - 1}, {}}, dead).value()) continue;
             while (archive.fill_pool().value()) continue;
         }
         now = clock.steady();

@@ -106,7 +106,7 @@ void Bodies::write(std::vector<raft::Entry> bodies) {
     WriteJob job;
     for (auto& body : bodies) {
         group_.flushes.log_grew(body.payload->size());
-        job.commit.bodies.emplace_back(first_group, std::move(body));
+        job.commit.bodies.push_back(std::move(body));
     }
     group_.figures.bodies_fetched += job.commit.bodies.size();
     missing_.write_begins();

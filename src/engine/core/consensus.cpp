@@ -62,14 +62,13 @@ void Consensus::write(raft::Output& output) {
     if (!output.hard && output.append.empty()) return;
     WriteJob job;
     job.persisted.emplace();
-    if (output.hard) job.commit.hard.emplace_back(first_group, *output.hard);
-    if (auto base = group_.flushes.take_base())
-        job.commit.bases.emplace_back(first_group, *std::move(base));
+    if (output.hard) job.commit.hard.push_back(*output.hard);
+    if (auto base = group_.flushes.take_base()) job.commit.bases.push_back(*std::move(base));
     for (auto& entry : output.append) {
         group_.flushes.log_grew(entry.payload->size());
         job.persisted->index = entry.index;
         job.persisted->term = entry.term;
-        job.commit.entries.emplace_back(first_group, std::move(entry));
+        job.commit.entries.push_back(std::move(entry));
     }
     job.persisted->hard = raft_.hard;
     ++group_.figures.commits;

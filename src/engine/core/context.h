@@ -22,8 +22,8 @@
 
 namespace cmq::engine {
 
-/// The number under which the formats on disk store the one group of a node (D11).
-inline constexpr raft::Group first_group{1};
+using log::first_group;
+
 /// How long an answer may take: before it answers the last chunk, a node checks a whole snapshot.
 inline constexpr std::chrono::seconds bulk_patience{60};
 

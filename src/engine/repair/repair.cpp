@@ -175,7 +175,7 @@ public:
 
 private:
     Status read() {
-        log_ = CMQ_TRY(log::Remains::read(files_, {log_options_.directory}, first_group));
+        log_ = CMQ_TRY(log::Remains::read(files_, {log_options_.directory}));
         state_ = CMQ_TRY(remains_of_checkpoint(files_, patient_.directory / "state" / "0001.db"));
         return {};
     }
@@ -317,7 +317,7 @@ private:
         if (may_have_lost_end()) end = raft::next(end);
         stands.index = end;
         if (plan_.log.begins_segment())
-            plan_.log.begin_at(first_group, {end, stands.term, stands.chain, voters});
+            plan_.log.begin_at({end, stands.term, stands.chain, voters});
         plan_.state = FlushJob{stands, voters, {}, {}};
         for (const auto& [place, value] : state_.rows.all())
             plan_.state->rows.push_back({place.first, place.second, value});

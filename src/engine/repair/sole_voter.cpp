@@ -22,14 +22,14 @@ public:
     explicit LogEnd(const raft::Start& start) : term_(raft::next_term(start.hard.term)) {
         index_ = start.entries.empty() ? start.base.index : start.entries.back().index;
         chain_ = start.entries.empty() ? start.base.chain : start.entries.back().chain;
-        commit_.hard.emplace_back(first_group, raft::HardState{term_, {}});
+        commit_.hard.push_back(raft::HardState{term_, {}});
     }
 
     void add(raft::Kind kind, std::string payload) {
         index_ = raft::next(index_);
         chain_ = raft::chain_of(kind, payload, chain_);
-        commit_.entries.emplace_back(
-            first_group, raft::Entry{index_, term_, kind, chain_, make_blob(std::move(payload))});
+        commit_.entries.push_back(
+            raft::Entry{index_, term_, kind, chain_, make_blob(std::move(payload))});
     }
     const log::Commit& commit() const { return commit_; }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "engine/core/context.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {
@@ -35,7 +34,7 @@ Result<raft::Loaded> read_range(log::Archive& archive, const ReadRange& range) {
     raft::Loaded loaded{wanted.peer, wanted.previous, {}, {}, false};
     auto previous_term = range.previous_term;
     if (!previous_term) {
-        const auto before = archive.read(first_group, wanted.previous);
+        const auto before = archive.read(wanted.previous);
         if (!before && before.error().code == Code::disk_full)
             return tl::unexpected(before.error());
         if (before) previous_term = before->term;
@@ -43,7 +42,7 @@ Result<raft::Loaded> read_range(log::Archive& archive, const ReadRange& range) {
     std::size_t bytes = 0;
     for (auto index = raft::next(wanted.previous);
          previous_term && bytes < wanted.entries_bytes_max; index = raft::next(index)) {
-        auto entry = archive.read(first_group, index);
+        auto entry = archive.read(index);
         // The entry is not gone: for lack of disk space it cannot be read now.
         if (!entry && loaded.entries.empty() && entry.error().code == Code::disk_full)
             return tl::unexpected(entry.error());
@@ -62,8 +61,7 @@ Result<MissingFound> find_missing(log::Archive& archive, const FindMissing& want
     for (const auto first : wanted.stripes)
         for (auto index = first; index.value < first.value + live_stripe && index <= wanted.last;
              ++index.value)
-            if (index.value > 0 && !CMQ_TRY(archive.holds(first_group, index)))
-                found.indexes.push_back(index);
+            if (index.value > 0 && !CMQ_TRY(archive.holds(index))) found.indexes.push_back(index);
     return found;
 }
 
@@ -81,7 +79,7 @@ Result<BodiesFound> find_bodies(log::Archive& archive, const ReadBodies& wanted)
         while (at_hand != wanted.at_hand.end() && at_hand->index < index) ++at_hand;
         auto entry = at_hand != wanted.at_hand.end() && at_hand->index == index
                          ? Result<raft::Entry>(*at_hand)
-                         : archive.read(first_group, index);
+                         : archive.read(index);
         if (!entry && entry.error().code == Code::not_found && wanted.has_all) continue;
         if (!entry && found.looked_at > 1) {  // returns what it has; the rest is asked for again
             --found.looked_at;
@@ -136,7 +134,7 @@ Status BackgroundWorker::on(Adopt& job) {
 }
 
 Status BackgroundWorker::on(const VoidFrom& job) {
-    archive_.void_from(first_group, job.from);
+    archive_.void_from(job.from);
     return {};
 }
 
@@ -152,7 +150,7 @@ Status BackgroundWorker::on(const TakeState& job) {
 }
 
 Status BackgroundWorker::on(const ReadEntry& job) {
-    auto entry = archive_.read(first_group, job.index);
+    auto entry = archive_.read(job.index);
     if (!entry && entry.error().code == Code::disk_full) return tl::unexpected(entry.error());
     ports_.tell(EntryRead{job.index, std::move(entry)});
     return {};
@@ -257,14 +255,10 @@ Status BackgroundWorker::tidy() {
     auto& tidying = *tidying_;
     auto& tidy = *tidying.tidy;
     auto last = tidy.durable_applied;
-    if (tidy.keep_log_bytes > 0)
-        last = std::min(last, archive_.behind(first_group, tidy.keep_log_bytes));
+    if (tidy.keep_log_bytes > 0) last = std::min(last, archive_.behind(tidy.keep_log_bytes));
     if (tidy.needed_after) last = std::min(last, *tidy.needed_after);
-    const auto live = [&](raft::Group, raft::Index from, raft::Index to) {
-        return tidy.live.any(from, to);
-    };
-    const auto more =
-        archive_.tidy_up(first_group, {last, tidy.durable_applied}, live, &tidy.thinned);
+    const auto live = [&](raft::Index from, raft::Index to) { return tidy.live.any(from, to); };
+    const auto more = archive_.tidy_up({last, tidy.durable_applied}, live, &tidy.thinned);
     if (more && *more) {
         const auto given = circumstances();
         if (!given.is_space_short && !given.is_idle)
@@ -281,14 +275,14 @@ Status BackgroundWorker::tidy() {
     if (more) return {};
     const auto damaged = archive_.damaged();
     if (!damaged || more.error().code != Code::corrupt) return tl::unexpected(more.error());
-    ports_.tell(Damaged{damaged->second, more.error(), true});
+    ports_.tell(Damaged{*damaged, more.error(), true});
     return {};
 }
 
 Result<log::Archive::Scrubbed> BackgroundWorker::scrub(std::uint64_t bytes,
                                                        std::uint64_t last_file) {
     auto scrubbed = CMQ_TRY(archive_.scrub(bytes, last_file));
-    for (const auto& [group, index] : scrubbed.damaged)
+    for (const auto index : scrubbed.damaged)
         ports_.tell(Damaged{index,
                             {Code::corrupt, "entry " + std::to_string(index.value) +
                                                 ": found while reading what lies still"},

@@ -6,7 +6,7 @@ namespace {
 std::size_t bytes_of(const log::Commit& commit) {
     std::size_t bytes = 0;
     for (const auto* list : {&commit.entries, &commit.bodies})
-        for (const auto& [group, entry] : *list) bytes += entry.payload->size();
+        for (const auto& entry : *list) bytes += entry.payload->size();
     return bytes;
 }
 
@@ -52,12 +52,9 @@ Result<LogWriter::Done> LogWriter::write(std::span<WriteJob> jobs) {
         ports_.background(Adopt{std::move(appended->sealed)});
         ports_.tell(SegmentSealed{});
     }
-    for (const auto& [group, from] : appended->voided) ports_.background(VoidFrom{from});
-    for (auto& job : jobs) {
-        std::vector<raft::Entry> bodies;
-        for (auto& [group, body] : job.commit.bodies) bodies.push_back(std::move(body));
-        ports_.tell(Written{job.persisted, std::move(bodies), appended->journal});
-    }
+    for (const auto from : appended->voided) ports_.background(VoidFrom{from});
+    for (auto& job : jobs)
+        ports_.tell(Written{job.persisted, std::move(job.commit.bodies), appended->journal});
     return done;
 }
 

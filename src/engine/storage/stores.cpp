@@ -73,9 +73,7 @@ Result<CheckpointHead> StateStore::load(store::Files& files) {
 }
 
 Result<raft::Start> StateStore::recover(store::Files& files, log::Log& log) {
-    const auto& groups = log.recovered().groups;
-    const auto group = groups.find(first_group);
-    const auto* tail = group == groups.end() ? nullptr : &group->second;
+    const auto& tail = log.recovered().tail;
     const auto standing = CMQ_TRY(checkpoint->head()).position.index;
     if (tail && tail->base.index > standing) CMQ_TRY(replace_files(files, tail->base));
     auto head = CMQ_TRY(load(files));
@@ -94,7 +92,7 @@ Result<raft::Start> StateStore::recover(store::Files& files, log::Log& log) {
         start.entries.push_back(entry);
         return {};
     };
-    CMQ_TRY(log.replay(first_group, raft::next(position.index), take_entry));
+    CMQ_TRY(log.replay(raft::next(position.index), take_entry));
     return start;
 }
 

@@ -12,7 +12,6 @@
 #include "broker/codec.h"
 #include "broker/queue/block.h"
 #include "broker/queue/stripes.h"
-#include "engine/core/context.h"
 #include "engine/core/entry.h"
 
 namespace cmq::engine {
@@ -122,13 +121,12 @@ std::uint64_t Stragglers::File::estimate() const {
 void Stragglers::each_stripe(
     const log::Archive& archive,
     const std::function<void(std::uint64_t, const log::Stripe&)>& take) const {
-    for (const auto group : {first_group, log::bodies_of(first_group)})
-        archive.each_body_file(group, [&](std::uint64_t number, const log::Range& range) {
-            for (const auto& stripe : range.stripes) {
-                if (stripe.first > range.last) break;
-                take(number, {stripe.first, std::min(stripe.last, range.last), stripe.bytes});
-            }
-        });
+    archive.each_body_file([&](std::uint64_t number, const log::Range& range) {
+        for (const auto& stripe : range.stripes) {
+            if (stripe.first > range.last) break;
+            take(number, {stripe.first, std::min(stripe.last, range.last), stripe.bytes});
+        }
+    });
 }
 
 /// Brings `files_` up to the archive and the flush. A new file counts as dying until the next
@@ -168,7 +166,7 @@ void Stragglers::update(const log::Archive& archive, const Tidy& tidy, Steady no
 /// Looks at the first entry that has any message.
 Stragglers::Sample Stragglers::sample_of(log::Archive& archive, const File& file) const {
     for (auto index = file.first; index.value < file.first.value + live_stripe; ++index.value) {
-        const auto entry = archive.read(first_group, index);
+        const auto entry = archive.read(index);
         if (!entry || entry->kind != raft::Kind::command) continue;
         const auto bodies = read_bodies(*entry->payload, broker::newest_format());
         if (!bodies || bodies->empty()) continue;

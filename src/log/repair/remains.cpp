@@ -256,7 +256,7 @@ Result<FileRemains> remains_of(store::Files& files, const Directory& directory,
     return Adder(number, std::move(rows)).run();
 }
 
-Result<Remains> Remains::read(store::Files& files, const Directory& directory, raft::Group group) {
+Result<Remains> Remains::read(store::Files& files, const Directory& directory) {
     Remains remains(files, directory);
     const auto listing = CMQ_TRY(list(files, directory));
     auto numbers = listing.wals;
@@ -264,19 +264,19 @@ Result<Remains> Remains::read(store::Files& files, const Directory& directory, r
     for (const auto number : numbers) {
         if (listing.gone.contains(number)) continue;
         const auto file = CMQ_TRY(remains_of(files, directory, number));
-        remains.add(number, file, group);
+        remains.add(number, file);
     }
     return remains;
 }
 
-void Remains::add(std::uint64_t number, const FileRemains& file, raft::Group group) {
-    if (const auto from = file.replaced_from.find(group); from != file.replaced_from.end()) {
+void Remains::add(std::uint64_t number, const FileRemains& file) {
+    if (const auto from = file.replaced_from.find(first_group); from != file.replaced_from.end()) {
         places_.erase(places_.lower_bound(from->second), places_.end());
         damaged_.erase(damaged_.lower_bound(from->second), damaged_.end());
     }
-    if (const auto own = file.damaged.find(group); own != file.damaged.end())
-        for (const auto& entry : own->second) damaged_[entry.index] = {number, entry, group};
-    for (const auto name : {group, bodies_of(group)}) {
+    if (const auto own = file.damaged.find(first_group); own != file.damaged.end())
+        for (const auto& entry : own->second) damaged_[entry.index] = {number, entry, first_group};
+    for (const auto name : {first_group, bodies_of(first_group)}) {
         const auto entries = file.entries.find(name);
         if (entries == file.entries.end()) continue;
         for (const auto& entry : entries->second) {

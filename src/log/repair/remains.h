@@ -31,10 +31,10 @@ struct FileRemains {
 Result<FileRemains> remains_of(store::Files& files, const Directory& directory,
                                std::uint64_t number);
 
-/// The readable entries of one group in all files, and where the log as a whole ends.
+/// The readable entries in all files, and where the log as a whole ends.
 class Remains {
 public:
-    static Result<Remains> read(store::Files& files, const Directory& directory, raft::Group group);
+    static Result<Remains> read(store::Files& files, const Directory& directory);
 
     bool is_damaged(raft::Index index) const { return damaged_.contains(index); }
     bool holds(raft::Index index) const { return places_.contains(index); }
@@ -56,7 +56,7 @@ private:
     };
     Remains(store::Files& files, Directory directory)
         : files_(&files), directory_(std::move(directory)) {}
-    void add(std::uint64_t number, const FileRemains& file, raft::Group group);
+    void add(std::uint64_t number, const FileRemains& file);
     Result<const FileRemains*> file(std::uint64_t number);
 
     store::Files* files_;

@@ -88,7 +88,7 @@ private:
     }
 
     Status look_at_end() {
-        const auto remains = CMQ_TRY(Remains::read(files_, survey_.directory, raft::Group{1}));
+        const auto remains = CMQ_TRY(Remains::read(files_, survey_.directory));
         plan_.end = std::max(remains.end(), survey_.end());
         if (survey_.mark) plan_.end = std::max(plan_.end, survey_.mark->journal);
         plan_.states = remains.states();
@@ -225,8 +225,8 @@ bool RepairPlan::begins_segment() const {
         steps, [](const RepairStep& step) { return step.what == Remedy::begin_segment; });
 }
 
-void RepairPlan::begin_at(raft::Group group, const raft::Base& base) {
-    auto& state = states[group];
+void RepairPlan::begin_at(const raft::Base& base) {
+    auto& state = states[first_group];
     state.base = base;
     state.last = {base.index, base.term, base.chain};
     state.hard.term = std::max(state.hard.term, base.term);

@@ -36,8 +36,8 @@ struct RepairPlan {
     std::vector<std::uint64_t> older;  // files still needed
 
     bool begins_segment() const;
-    /// Makes the new segment begin at `base`, the position of the state of `group`.
-    void begin_at(raft::Group group, const raft::Base& base);
+    /// Makes the new segment begin at `base`, the position of the state.
+    void begin_at(const raft::Base& base);
     /// For people: one line per step, and the entries that it loses.
     std::string text() const;
 };

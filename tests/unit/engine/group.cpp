@@ -45,7 +45,7 @@ TEST_SUITE("unit/engine") {
         std::string entries;
         for (; !world.writes.empty(); world.write_one()) {
             std::size_t bytes = 0;
-            for (const auto& [group, entry] : world.writes.front().commit.entries) {
+            for (const auto& entry : world.writes.front().commit.entries) {
                 bytes += raft::weight_of(entry);
                 CHECK(entry.payload->size() <= (256 << 10) + 100);
             }

@@ -308,7 +308,7 @@ TEST_SUITE("unit/engine") {
                 last.index = raft::next(last.index);
                 last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
                 log::Commit commit;
-                commit.entries.emplace_back(first_group, last);
+                commit.entries.push_back(last);
                 auto sealed = (*log)->append(commit).value().sealed;
                 if (!sealed) continue;
                 REQUIRE(worker.run(Adopt{std::move(sealed)}));
@@ -318,8 +318,8 @@ TEST_SUITE("unit/engine") {
         const auto spare_after = [&](std::chrono::seconds time) {
             clock.ticks += time;
             REQUIRE(worker.look_around(0));
-            const auto dead = [](auto, auto, auto) { return false; };
-            while (archive.tidy_up(first_group, {last.index, last.index}, dead).value()) continue;
+            const auto dead = [](auto, auto) { return false; };
+            while (archive.tidy_up({last.index, last.index}, dead).value()) continue;
             return archive.usage()->pool_files;
         };
         seal(6);
@@ -336,9 +336,8 @@ TEST_SUITE("unit/engine") {
                 return disk.counts().reads - before;
             };
             const auto settle = [&] {  // as body files, which are not in SQLite's cache
-                const auto live = [](auto, auto, auto) { return true; };
-                while (archive.tidy_up(first_group, {last.index, last.index}, live).value())
-                    continue;
+                const auto live = [](auto, auto) { return true; };
+                while (archive.tidy_up({last.index, last.index}, live).value()) continue;
             };
             seal(2);
             settle();
@@ -396,7 +395,7 @@ TEST_SUITE("unit/engine") {
             last.index = raft::next(last.index);
             last.chain = raft::chain_of(last.kind, *last.payload, last.chain);
             log::Commit commit;
-            commit.entries.emplace_back(first_group, last);
+            commit.entries.push_back(last);
             auto done = (*log)->append(commit);
             REQUIRE(done);
             sealed = done->sealed != nullptr;
@@ -422,8 +421,7 @@ TEST_SUITE("unit/engine") {
         REQUIRE(archive.usage()->body_files == 1);
         const auto readable = [&] {
             int count = 0;
-            for (std::uint64_t i = 1; i <= 40; ++i)
-                count += archive.read(first_group, {i}).has_value();
+            for (std::uint64_t i = 1; i <= 40; ++i) count += archive.read({i}).has_value();
             return count;
         };
         CHECK(readable() == 40);
@@ -436,6 +434,6 @@ TEST_SUITE("unit/engine") {
         work();
         CHECK(pieces < 200);
         CHECK(readable() == 0);
-        CHECK(archive.read(first_group, {50}));  // although nothing was live at the first flush
+        CHECK(archive.read({50}));  // although nothing was live at the first flush
     }
 }

@@ -9,9 +9,8 @@ namespace {
 
 WriteJob entry(std::uint64_t index, std::size_t bytes = 10) {
     WriteJob job;
-    job.commit.entries.emplace_back(
-        raft::Group{1}, raft::Entry{raft::Index{index}, raft::Term{1}, raft::Kind::command, 0,
-                                    make_blob(std::string(bytes, 'x'))});
+    job.commit.entries.push_back(raft::Entry{raft::Index{index}, raft::Term{1}, raft::Kind::command,
+                                             0, make_blob(std::string(bytes, 'x'))});
     return job;
 }
 
@@ -21,18 +20,18 @@ TEST_SUITE("unit/engine") {
     SCENARIO("what waits is written together, in order") {
         std::vector<WriteJob> jobs;
         for (const auto index : {7, 8, 5}) jobs.push_back(entry(static_cast<std::uint64_t>(index)));
-        jobs[1].commit.hard.emplace_back(raft::Group{1}, raft::HardState{raft::Term{2}, {}});
+        jobs[1].commit.hard.push_back(raft::HardState{raft::Term{2}, {}});
         REQUIRE(fit_together(jobs) == 3);
         const auto commit = together(jobs);
         REQUIRE(commit.entries.size() == 3);
-        CHECK(commit.entries[0].second.index == raft::Index{7});
-        CHECK(commit.entries[2].second.index == raft::Index{5});
+        CHECK(commit.entries[0].index == raft::Index{7});
+        CHECK(commit.entries[2].index == raft::Index{5});
         CHECK(commit.hard.size() == 1);
     }
 
     SCENARIO("a base comes after what was written before it") {
         std::vector<WriteJob> jobs{entry(7), entry(8), entry(9)};
-        jobs[1].commit.bases.emplace_back(raft::Group{1}, raft::Base{});
+        jobs[1].commit.bases.push_back(raft::Base{});
         CHECK(fit_together(jobs) == 1);
         CHECK(fit_together(std::span(jobs).subspan(1)) == 2);
     }

@@ -52,7 +52,7 @@ struct World {
         REQUIRE(!writes.empty());
         auto job = std::move(writes.front());
         writes.pop_front();
-        for (auto& [id, entry] : job.commit.entries) disk.push_back(entry);
+        for (auto& entry : job.commit.entries) disk.push_back(entry);
         group.handle(Written{job.persisted, {}, {}});
         group.advance();
     }

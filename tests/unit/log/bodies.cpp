@@ -21,27 +21,28 @@ raft::Entry body_at(std::uint64_t index) {
 
 Commit bodies(std::initializer_list<std::uint64_t> indexes) {
     Commit commit;
-    for (const auto index : indexes) commit.bodies.emplace_back(one, body_at(index));
+    for (const auto index : indexes) commit.bodies.push_back(body_at(index));
     return commit;
 }
 
 /// What a log begins with whose state came from another node.
 Commit snapshot_at_1000() {
     Commit commit;
-    commit.bases.emplace_back(
-        one, raft::Base{raft::Index{1'000}, raft::Term{3}, 77, {{raft::NodeId{1}}, {}}});
+    commit.bases.push_back(
+        raft::Base{raft::Index{1'000}, raft::Term{3}, 77, {{raft::NodeId{1}}, {}}});
     return commit;
 }
 
 std::string read(Node& node, std::uint64_t index) {
-    const auto entry = node.read(one, raft::Index{index});
+    const auto entry = node.read(raft::Index{index});
     return entry ? *entry->payload : "";
 }
 
 std::vector<std::uint64_t> active_bodies(Node& node) {
     std::vector<std::uint64_t> indexes;
-    REQUIRE(node.log->replay_active(
-        bodies_of(one), [&](const raft::Entry& entry) { indexes.push_back(entry.index.value); }));
+    REQUIRE(node.log->replay_active(bodies_of(first_group), [&](const raft::Entry& entry) {
+        indexes.push_back(entry.index.value);
+    }));
     return indexes;
 }
 
@@ -55,24 +56,24 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.append(snapshot_at_1000()));
         REQUIRE(node.append(bodies({40, 700, 12})));
         REQUIRE(node.append(bodies({999, 40})));
-        REQUIRE(node.append(next(node.model, one, "the entry behind the base")));
+        REQUIRE(node.append(next(node.model, "the entry behind the base")));
         node.close();
         WHEN("the power is cut") { disk.power_cut(Survive::none); }
         WHEN("it is not") {}
         REQUIRE(node.open());
         CHECK(active_bodies(node) == std::vector<std::uint64_t>{12, 40, 700, 999});
-        CHECK(node.log->recovered().groups.at(one).last == raft::Index{1'001});
+        CHECK(node.log->recovered().tail.value().last == raft::Index{1'001});
         while (node.archive->usage()->sealed_segments == 0)
-            REQUIRE(node.append(next(node.model, one, std::string(3'000, 'x'))));
+            REQUIRE(node.append(next(node.model, std::string(3'000, 'x'))));
         CHECK(read(node, 40) == *body_at(40).payload);
         CHECK(read(node, 999) == *body_at(999).payload);
         CHECK(read(node, 41).empty());
         THEN("they are settled while they are needed, and verified") {
-            const auto live = [](raft::Group group, raft::Index from, raft::Index to) {
-                return group == one && from <= raft::Index{700} && raft::Index{700} <= to;
+            const auto live = [](raft::Index from, raft::Index to) {
+                return from <= raft::Index{700} && raft::Index{700} <= to;
             };
-            const auto last = node.model.groups.at(one).last;
-            while (*node.archive->tidy_up(one, {last, last}, live)) continue;
+            const auto last = node.model.last;
+            while (*node.archive->tidy_up({last, last}, live)) continue;
             CHECK(node.archive->usage()->body_files == 1);
             CHECK(read(node, 700) == *body_at(700).payload);
             CHECK(read(node, 999).empty());
@@ -90,8 +91,8 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.append(snapshot_at_1000()));
         for (std::uint64_t index = 1; node.archive->usage()->sealed_segments < 4; ++index)
             REQUIRE(node.append(bodies({index})));
-        const auto alive = [](raft::Group, raft::Index, raft::Index) { return true; };
-        while (*node.archive->tidy_up(one, {{}, raft::Index{1'000}}, alive)) continue;
+        const auto alive = [](raft::Index, raft::Index) { return true; };
+        while (*node.archive->tidy_up({{}, raft::Index{1'000}}, alive)) continue;
         CHECK(node.archive->usage()->sealed_segments <= 1);  // that of the base
         CHECK(node.archive->usage()->body_files >= 3);
         CHECK(read(node, 1) == *body_at(1).payload);

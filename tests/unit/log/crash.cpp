@@ -120,14 +120,14 @@ Problem killed_before_fsync(Planted planted) {
         Node node(disk, small_segments(planted));
         if (!node.open()) return "cannot be opened";
         for (int i = 0; i < 2; ++i)
-            if (!node.append(next(node.model, one, "acknowledged"))) return "cannot be written";
+            if (!node.append(next(node.model, "acknowledged"))) return "cannot be written";
         disk.stop_after(calls);
-        if (node.append(next(node.model, one, "written, not synced"))) return std::nullopt;
+        if (node.append(next(node.model, "written, not synced"))) return std::nullopt;
         disk.kill();
         node.close();
         if (!node.open()) return "cannot be opened after it was killed";
-        const auto& groups = node.log->recovered().groups;
-        if (groups.at(one).last == raft::Index{3}) node.model.apply(*node.in_doubt);
+        if (node.log->recovered().tail.value().last == raft::Index{3})
+            node.model.apply(*node.in_doubt);
         node.in_doubt.reset();
         node.close();
         disk.power_cut(Survive::none);
@@ -145,9 +145,10 @@ std::string numbered_text(std::size_t size, std::uint64_t first) {
 }
 
 /// Returns a commit of two entries that is large enough for Rows::append_in_place.
-Commit large_commit(const Model& model, std::uint64_t round) {
-    auto commit = next(model, one, numbered_text(90'001, round));
-    commit.entries.push_back(next(model, two, numbered_text(50'003, 1'000 + round)).entries.at(0));
+Commit large_commit(Model model, std::uint64_t round) {
+    auto commit = next(model, numbered_text(90'001, round));
+    model.apply(commit);
+    commit.entries.push_back(next(model, numbered_text(50'003, 1'000 + round)).entries.at(0));
     return commit;
 }
 

@@ -90,17 +90,16 @@ TEST_SUITE("unit/log") {
             disk->flip_bit(body, byte, 0);
             Node node(*disk, small_segments());
             if (!node.open()) continue;
-            const auto is_needed = [](raft::Group, raft::Index, raft::Index) { return true; };
+            const auto is_needed = [](raft::Index, raft::Index) { return true; };
             Archive::Thinned thinned{{1},
                                      [](raft::Index index) { return index == raft::Index{5}; },
                                      [](const raft::Entry& entry) { return *entry.payload; }};
-            const auto last = written.node.model.groups.at(one).last;
+            const auto last = written.node.model.last;
             Result<bool> more = true;
-            while (more && *more)
-                more = node.archive->tidy_up(one, {last, last}, is_needed, &thinned);
+            while (more && *more) more = node.archive->tidy_up({last, last}, is_needed, &thinned);
             const bool knows_which = node.archive->damaged().has_value();  // and others have it
             CHECK_MESSAGE((more || knows_which), "byte ", byte, ": ", more.error().message);
-            stayed += more && !node.read(one, raft::Index{5});
+            stayed += more && !node.read(raft::Index{5});
         }
         CHECK(stayed > 0);
     }

@@ -44,9 +44,8 @@ Problem run_full_once(std::uint64_t call, Options options, bool& refused) {
     }
     disk.on_call({});
     disk.set_capacity(UINT64_MAX);
-    for (auto& [group, state] : node.model.groups)
-        if (const auto tidied = node.tidy(group, state.durable_applied); !tidied)
-            return tidied.error().message;
+    if (const auto tidied = node.tidy(node.model.durable_applied); !tidied)
+        return tidied.error().message;
     node.close();
     if (const auto found = compare(disk, node.options, node.model); !found) return text_of(found);
     disk.power_cut(Survive::none);
@@ -67,7 +66,7 @@ unsigned refusals_of_all_calls(bool grows) {
 
 void append(Node& node, unsigned count, std::size_t bytes = 700) {
     for (unsigned done = 0; done < count; ++done)
-        REQUIRE(node.append(next(node.model, one, std::string(bytes, 'x'))));
+        REQUIRE(node.append(next(node.model, std::string(bytes, 'x'))));
 }
 
 std::string problem_of(const Node& node) {
@@ -93,7 +92,7 @@ TEST_SUITE("unit/log") {
             REQUIRE(node.open());
             append(node, 70, 60'000);
             disk.fill(room);
-            const auto tidied = node.tidy(one, node.model.groups[one].last);
+            const auto tidied = node.tidy(node.model.last);
             is_cut = !tidied;
             if (is_cut) {
                 ++cuts;
@@ -101,7 +100,7 @@ TEST_SUITE("unit/log") {
                 for (const auto& path : disk.paths()) CHECK(path.extension() != ".body-new");
             }
             disk.set_capacity(UINT64_MAX);
-            REQUIRE(node.tidy(one, node.model.groups[one].last));
+            REQUIRE(node.tidy(node.model.last));
             node.close();
             CHECK(problem_of(node) == "");
         }
@@ -121,13 +120,13 @@ TEST_SUITE("unit/log") {
         CHECK_FALSE(node.archive->usage()->room.scarce);
         const auto before = node.log->cost().segments;
         Result<Journal> appended = Journal{};
-        while (appended) appended = node.append(next(node.model, one, "deleted"));
+        while (appended) appended = node.append(next(node.model, "deleted"));
         CHECK(appended.error().code == Code::disk_full);
         CHECK(node.log->cost().segments == before + 2);
         CHECK(node.archive->usage()->room.scarce);
         AND_WHEN("a segment was settled") {
             node.in_doubt.reset();
-            REQUIRE(node.tidy(one, {node.model.groups[one].last.value + 10'000}));
+            REQUIRE(node.tidy({node.model.last.value + 10'000}));
             THEN("its file is taken, without more room") {
                 append(node, 1);
                 node.close();
@@ -151,7 +150,7 @@ TEST_SUITE("unit/log") {
         unsigned taken = 0;
         Result<Journal> appended = Journal{};
         while (appended) {
-            appended = node.append(next(node.model, one, "deleted"));
+            appended = node.append(next(node.model, "deleted"));
             if (appended) ++taken;
         }
         CHECK(appended.error().code == Code::disk_full);
@@ -168,19 +167,19 @@ TEST_SUITE("unit/log") {
         Disk disk;
         Node node(disk, small_segments());
         REQUIRE(node.open());
-        const auto first = node.log->append(next(node.model, one, "first"));
+        const auto first = node.log->append(next(node.model, "first"));
         REQUIRE(first);
         REQUIRE(first->room);
         CHECK_FALSE(first->room->scarce);
-        node.model.apply(next(node.model, one, "first"));
-        const auto second = node.log->append(next(node.model, one, "second"));
+        node.model.apply(next(node.model, "first"));
+        const auto second = node.log->append(next(node.model, "second"));
         REQUIRE(second);
         CHECK_FALSE(second->room);
-        node.model.apply(next(node.model, one, "second"));
+        node.model.apply(next(node.model, "second"));
         disk.fill(2 * node.options.segment_bytes + (128 << 10));
         Result<Appended> appended = Appended{};
         while (appended && !appended->room) {
-            const auto commit = next(node.model, one, std::string(5'000, 'x'));
+            const auto commit = next(node.model, std::string(5'000, 'x'));
             appended = node.log->append(commit);
             node.model.apply(commit);
         }

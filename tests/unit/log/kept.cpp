@@ -20,8 +20,8 @@ constexpr std::uint64_t entries_per_commit = 4, entries_per_segment = 6 * entrie
 constexpr auto first_wal = "data/log/1.seg-wal";
 constexpr auto first_kept = "data/log/1.kept";
 
-bool all_live(raft::Group, raft::Index, raft::Index) { return true; }
-bool none_live(raft::Group, raft::Index, raft::Index) { return false; }
+bool all_live(raft::Index, raft::Index) { return true; }
+bool none_live(raft::Index, raft::Index) { return false; }
 
 Options dense_segments() {
     auto options = small_segments();
@@ -45,9 +45,9 @@ struct DenseLog {
         auto model = node.model;
         Commit commit;
         for (std::uint64_t at = 0; at < entries_per_commit; ++at) {
-            auto payload = label_of(model.groups[one].last.value + 1);
+            auto payload = label_of(model.last.value + 1);
             payload.resize(46'000, static_cast<char>('a' + at));
-            const auto single = next(model, one, std::move(payload));
+            const auto single = next(model, std::move(payload));
             model.apply(single);
             commit.entries.push_back(single.entries.front());
         }
@@ -55,8 +55,8 @@ struct DenseLog {
     }
 
     Status tidy(const Archive::Live& live, Archive::Thinned* thinned = nullptr) {
-        const auto last = node.model.groups.at(one).last;
-        while (CMQ_TRY(node.archive->tidy_up(one, {last, last}, live, thinned))) continue;
+        const auto last = node.model.last;
+        while (CMQ_TRY(node.archive->tidy_up({last, last}, live, thinned))) continue;
         return {};
     }
 
@@ -67,8 +67,8 @@ struct DenseLog {
             disk.paths(), [&](const auto& path) { return path.extension() == extension; });
     }
     bool reads(std::uint64_t index) {
-        const auto entry = node.archive->read(one, {index});
-        return entry && *entry->payload == *node.model.groups.at(one).entries.at(index).payload;
+        const auto entry = node.archive->read({index});
+        return entry && *entry->payload == *node.model.entries.at(index).payload;
     }
     std::string problem_after_restart() {
         node.close();
@@ -92,7 +92,7 @@ TEST_SUITE("unit/log") {
         CHECK(log.count(".kept") == segments);
         CHECK(log.count(".body") == 0);
         CHECK(log.usage().sealed_segments == 0);
-        CHECK(log.node.archive->behind(one, 1) == raft::Index{});
+        CHECK(log.node.archive->behind(1) == raft::Index{});
 
         REQUIRE(log.node.open());
         CHECK(log.usage().body_files == segments);
@@ -120,7 +120,7 @@ TEST_SUITE("unit/log") {
         DenseLog log(1);
         const raft::Index replaced{entries_per_segment};
         Commit commit;
-        commit.entries.emplace_back(one, entry_after(log.node.model, one, replaced, {2}, "new"));
+        commit.entries.push_back(entry_after(log.node.model, replaced, {2}, "new"));
         REQUIRE(log.node.append(commit));
         while (log.usage().sealed_segments < 2) log.append();
         REQUIRE(log.tidy(all_live));
@@ -207,11 +207,11 @@ TEST_SUITE("unit/log") {
         log.node.close();
         log.disk.flip_bit(first_wal, log.disk.content_of(first_wal).find(label_of(7)), 1);
         REQUIRE(log.node.open());
-        CHECK(log.node.archive->read(one, {7}).error().code == Code::corrupt);
+        CHECK(log.node.archive->read({7}).error().code == Code::corrupt);
         CHECK(log.reads(6));
         CHECK(log.reads(8));
         const auto scrubbed = log.node.archive->scrub(UINT64_MAX, UINT64_MAX).value();
-        CHECK(scrubbed.damaged == std::vector<Archive::Place>{{one, {7}}});
+        CHECK(scrubbed.damaged == std::vector{raft::Index{7}});
 
         log.node.close();
         CHECK_FALSE(verify(log.disk, log.node.options.directory).value().sound());

@@ -16,7 +16,7 @@ namespace {
 
 void append_some(Node& node, unsigned count, std::size_t size = 100) {
     for (unsigned done = 0; done < count; ++done)
-        REQUIRE(node.append(next(node.model, one, std::string(size, 'x'))));
+        REQUIRE(node.append(next(node.model, std::string(size, 'x'))));
 }
 
 std::string problem_of(const Node& node) {
@@ -47,10 +47,10 @@ TEST_SUITE("unit/log") {
         Disk disk;
         Node node(disk, small_segments());
         REQUIRE(node.open());
-        CHECK(node.log->recovered().groups.empty());
+        CHECK_FALSE(node.log->recovered().tail);
         append_some(node, 3);
-        Commit commit = next(node.model, two, "of the second group");
-        commit.hard.emplace_back(one, raft::HardState{{4}, {2}});
+        Commit commit = next(node.model, "with a vote");
+        commit.hard.push_back(raft::HardState{{4}, {2}});
         const auto last = node.append(commit).value();
         node.close();
         CHECK(problem_of(node) == "");
@@ -60,9 +60,9 @@ TEST_SUITE("unit/log") {
         }
         WHEN("the log is opened twice and appended to in between") {
             REQUIRE(node.open());
-            CHECK(node.log->recovered().groups.at(one).hard == raft::HardState{{4}, {2}});
+            CHECK(node.log->recovered().tail.value().hard == raft::HardState{{4}, {2}});
             CHECK(node.log->recovered().journal == last);
-            CHECK(node.append(next(node.model, one, "more")).value() > last);
+            CHECK(node.append(next(node.model, "more")).value() > last);
             node.close();
             CHECK(problem_of(node) == "");
         }
@@ -97,8 +97,8 @@ TEST_SUITE("unit/log") {
         CHECK(node.log->cost().segments > 10);
         CHECK(node.archive->usage()->sealed_segments == node.log->cost().segments - 1);
         for (std::uint64_t index = 1; index <= 100; index += 9)
-            CHECK(node.read(one, {index})->index == raft::Index{index});
-        CHECK(node.read(one, {101}).error().code == Code::not_found);
+            CHECK(node.read({index})->index == raft::Index{index});
+        CHECK(node.read({101}).error().code == Code::not_found);
         node.close();
         CHECK(problem_of(node) == "");
     }
@@ -118,14 +118,14 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         append_some(node, 40);
         Commit replaced;
-        replaced.entries.emplace_back(one, entry_after(node.model, one, {20}, {2}, "instead"));
+        replaced.entries.push_back(entry_after(node.model, {20}, {2}, "instead"));
         REQUIRE(node.append(replaced));
         append_some(node, 30);
-        CHECK(*node.read(one, {20})->payload == "instead");
+        CHECK(*node.read({20})->payload == "instead");
         node.close();
         CHECK(problem_of(node) == "");
         REQUIRE(node.open());
-        const auto& tail = node.log->recovered().groups.at(one);
+        const auto& tail = node.log->recovered().tail.value();
         CHECK(tail.last == raft::Index{50});
         CHECK(tail.terms ==
               std::vector<std::pair<raft::Index, raft::Term>>{{{1}, {1}}, {{20}, {2}}});
@@ -139,23 +139,23 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         append_some(node, 5);
         Commit snapshot;
-        snapshot.bases.emplace_back(one, raft::Base{{100}, {7}, 12345, {{{1}, {2}, {3}}, {{4}}}});
+        snapshot.bases.push_back(raft::Base{{100}, {7}, 12345, {{{1}, {2}, {3}}, {{4}}}});
         REQUIRE(node.append(snapshot));
-        node.model.groups[one].durable_applied = {100};
+        node.model.durable_applied = {100};
         for (int i = 0; i < 3; ++i) {
             Commit commit;
-            const auto index = node.model.groups[one].last.value + 1;
-            commit.entries.emplace_back(one, entry_after(node.model, one, {index}, {7}, "after"));
+            const auto index = node.model.last.value + 1;
+            commit.entries.push_back(entry_after(node.model, {index}, {7}, "after"));
             REQUIRE(node.append(commit));
         }
         node.close();
         REQUIRE(node.open());
-        const auto& tail = node.log->recovered().groups.at(one);
+        const auto& tail = node.log->recovered().tail.value();
         CHECK(tail.base.index == raft::Index{100});
         CHECK(tail.base.configuration == raft::Configuration{{{1}, {2}, {3}}, {{4}}});
         CHECK(tail.last == raft::Index{103});
         unsigned replayed = 0;
-        REQUIRE(node.log->replay(one, {101}, [&](const raft::Entry& entry) {
+        REQUIRE(node.log->replay({101}, [&](const raft::Entry& entry) {
             CHECK(*entry.payload == "after");
             ++replayed;
             return Status{};
@@ -170,8 +170,7 @@ TEST_SUITE("unit/log") {
         append_some(node, 2);
         const auto before = disk.counts().calls;
         Commit gap;
-        gap.entries.emplace_back(one,
-                                 raft::Entry{{4}, {1}, raft::Kind::command, 0, make_blob("gap")});
+        gap.entries.push_back(raft::Entry{{4}, {1}, raft::Kind::command, 0, make_blob("gap")});
         CHECK(node.append(gap).error().code == Code::invalid);
         CHECK(disk.counts().calls == before);
         append_some(node, 1);
@@ -196,13 +195,13 @@ TEST_SUITE("unit/log") {
         disk.set_capacity(0);
         Status status;
         for (int i = 0; i < 100 && status; ++i) {
-            const auto appended = node.append(next(node.model, one, std::string(100, 'x')));
+            const auto appended = node.append(next(node.model, std::string(100, 'x')));
             if (!appended) status = tl::unexpected(appended.error());
         }
         REQUIRE_FALSE(status);
         CHECK(status.error().code == Code::disk_full);
         node.in_doubt.reset();
-        const auto refused = node.append(next(node.model, one, "again"));
+        const auto refused = node.append(next(node.model, "again"));
         CHECK(refused.error().code == Code::disk_full);
         CHECK(node.archive->fill_pool().error().code == Code::disk_full);
         node.in_doubt.reset();
@@ -218,7 +217,7 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         for (int round = 0; round < 6; ++round) {
             append_some(node, 60);
-            REQUIRE(node.tidy(one, node.model.groups[one].last));
+            REQUIRE(node.tidy(node.model.last));
             while (node.archive->fill_pool().value()) continue;
         }
         const auto usage = node.archive->usage().value();
@@ -233,13 +232,13 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         CHECK(node.archive->usage()->body_files == usage.body_files);
         AND_WHEN("no entry is needed any more") {
-            REQUIRE(node.tidy(one, {node.model.groups[one].last.value + 10'000}));
+            REQUIRE(node.tidy({node.model.last.value + 10'000}));
             CHECK(node.archive->usage()->body_files == 0);
             CHECK(files_with(disk, ".body") == 0);
             append_some(node, 10);
-            REQUIRE(node.tidy(one, {node.model.groups[one].last.value + 10'000}));
+            REQUIRE(node.tidy({node.model.last.value + 10'000}));
             append_some(node, 10);
-            REQUIRE(node.tidy(one, {node.model.groups[one].last.value + 10'000}));
+            REQUIRE(node.tidy({node.model.last.value + 10'000}));
             CHECK(files_with(disk, ".gone") < 6);
         }
     }
@@ -250,14 +249,14 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         append_some(node, 30);
         const auto sealed = node.archive->usage()->sealed_segments;
-        const auto dead = [](raft::Group, raft::Index, raft::Index) { return false; };
+        const auto dead = [](raft::Index, raft::Index) { return false; };
         const auto up_to = [](std::uint64_t last) {
             return Archive::Settled{raft::Index{last}, raft::Index{last}};
         };
-        CHECK_FALSE(node.archive->tidy_up(one, up_to(0), dead).value());
-        CHECK_FALSE(node.archive->tidy_up(one, up_to(1), dead).value());
+        CHECK_FALSE(node.archive->tidy_up(up_to(0), dead).value());
+        CHECK_FALSE(node.archive->tidy_up(up_to(1), dead).value());
         CHECK(node.archive->usage()->sealed_segments == sealed);
-        CHECK(node.archive->tidy_up(one, up_to(30), dead).value());
+        CHECK(node.archive->tidy_up(up_to(30), dead).value());
         CHECK(node.archive->usage()->sealed_segments == sealed - 1);
     }
 
@@ -294,7 +293,7 @@ TEST_SUITE("unit/log") {
         Node node(disk, small_segments());
         REQUIRE(node.open());
         append_some(node, 60);
-        REQUIRE(node.tidy(one, {30}));
+        REQUIRE(node.tidy({30}));
         node.close();
         const auto check_missing = [&](const std::filesystem::path& path) {
             REQUIRE(disk.remove(path));

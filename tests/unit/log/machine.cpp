@@ -57,7 +57,7 @@ TEST_SUITE("unit/log") {
         const auto fill_segment = [&] {
             const auto sealed = node.archive->usage()->sealed_segments;
             while (node.archive->usage()->sealed_segments == sealed)
-                REQUIRE(node.append(next(node.model, one, std::string(400'000, 'x'))));
+                REQUIRE(node.append(next(node.model, std::string(400'000, 'x'))));
         };
         const auto writes_zeros = [&] {
             unsigned pieces = 0;
@@ -89,7 +89,7 @@ TEST_SUITE("unit/log") {
             options.grow_bytes = 256 << 10;
             Node node(*files, options);
             REQUIRE(node.open());
-            REQUIRE(node.append(next(node.model, one, "first")));
+            REQUIRE(node.append(next(node.model, "first")));
             const auto size = std::filesystem::file_size(options.directory / "1.seg-wal");
             CHECK(size < (512 << 10));
             unsigned pieces = 0;

@@ -5,9 +5,7 @@
 namespace cmq::log::test {
 namespace {
 
-std::string text(raft::Group group, raft::Index index) {
-    return "group " + std::to_string(group.value) + ", index " + std::to_string(index.value);
-}
+std::string text(raft::Index index) { return "index " + std::to_string(index.value); }
 
 bool same(const raft::Entry& a, const raft::Entry& b) {
     return a.index == b.index && a.term == b.term && a.kind == b.kind && a.chain == b.chain &&
@@ -21,15 +19,14 @@ tl::unexpected<Error> unreadable(const std::string& what, const Error& error) {
                 what + ": " + error.message);
 }
 
-Status compare_tail(raft::Group group, const Tail& tail, const Model::Group& model) {
-    if (tail.hard != model.hard) return wrong(text(group, {}) + ": another hard state");
-    if (tail.base != model.base) return wrong(text(group, {}) + ": another base");
+Status compare_tail(const Tail& tail, const Model& model) {
+    if (tail.hard != model.hard) return wrong("another hard state");
+    if (tail.base != model.base) return wrong("another base");
     if (tail.last != model.last)
-        return wrong(text(group, tail.last) + ": ends here, not at " +
-                     std::to_string(model.last.value));
+        return wrong(text(tail.last) + ": ends here, not at " + std::to_string(model.last.value));
     const auto last = model.entries.find(model.last.value);
     const auto chain = last == model.entries.end() ? model.base.chain : last->second.chain;
-    if (tail.chain != chain) return wrong(text(group, tail.last) + ": another chain at the end");
+    if (tail.chain != chain) return wrong(text(tail.last) + ": another chain at the end");
     std::vector<std::pair<raft::Index, raft::Term>> terms;
     for (const auto& [index, entry] : model.entries) {
         if (index <= model.base.index.value || index > model.last.value) continue;
@@ -40,88 +37,75 @@ Status compare_tail(raft::Group group, const Tail& tail, const Model::Group& mod
     auto found = tail.terms;
     if (found != terms && !terms.empty() && terms[0].second == model.base.term)
         terms.erase(terms.begin());
-    if (found != terms) return wrong(text(group, {}) + ": other terms");
+    if (found != terms) return wrong("other terms");
     return {};
 }
 
-Status compare_entries(Node& node, raft::Group group, const Model::Group& model) {
+Status compare_entries(Node& node, const Model& model) {
     const auto from = std::max(model.base.index.value, model.durable_applied.value) + 1;
     auto expected = model.entries.lower_bound(from);
-    const auto replayed = node.log->replay(group, {from}, [&](const raft::Entry& entry) -> Status {
+    const auto replayed = node.log->replay({from}, [&](const raft::Entry& entry) -> Status {
         if (expected == model.entries.end() || !same(expected->second, entry)) {
-            return wrong(text(group, entry.index) + ": replayed, but not what was written");
+            return wrong(text(entry.index) + ": replayed, but not what was written");
         }
         ++expected;
         return {};
     });
-    if (!replayed) return unreadable(text(group, {from}) + ": replay", replayed.error());
+    if (!replayed) return unreadable(text({from}) + ": replay", replayed.error());
     if (expected != model.entries.end())
-        return wrong(text(group, expected->second.index) + ": acknowledged, but not replayed");
+        return wrong(text(expected->second.index) + ": acknowledged, but not replayed");
     std::map<raft::Index, raft::Entry> active;  // cannot be read from the archive
     CMQ_TRY(node.log->replay_active(
-        group, [&](const raft::Entry& entry) { active.emplace(entry.index, entry); }));
+        first_group, [&](const raft::Entry& entry) { active.emplace(entry.index, entry); }));
     for (const auto& [index, entry] : model.entries) {
         if (index >= from) break;
         if (!is_live({index}, model.durable_applied)) continue;
         const auto here = active.find({index});
-        const auto found = here != active.end() ? Result<raft::Entry>(here->second)
-                                                : node.archive->read(group, {index});
-        if (!found) return unreadable(text(group, {index}), found.error());
-        if (!same(entry, *found)) return wrong(text(group, {index}) + ": not what was written");
+        const auto found =
+            here != active.end() ? Result<raft::Entry>(here->second) : node.archive->read({index});
+        if (!found) return unreadable(text({index}), found.error());
+        if (!same(entry, *found)) return wrong(text({index}) + ": not what was written");
     }
     return {};
 }
 
 Status compare_open(Node& node, const Model& model) {
-    const auto& found = node.log->recovered().groups;
-    for (const auto& [group, state] : model.groups) {
-        const auto tail = found.find(group);
-        if (tail == found.end()) {
-            if (state.last == raft::Index{} && state.hard == raft::HardState{}) continue;
-            return wrong(text(group, {}) + ": is lost");
-        }
-        CMQ_TRY(compare_tail(group, tail->second, state));
-        CMQ_TRY(compare_entries(node, group, state));
+    const auto& tail = node.log->recovered().tail;
+    if (!tail) {
+        if (model.last == raft::Index{} && model.hard == raft::HardState{}) return {};
+        return wrong("the log is lost");
     }
-    for (const auto& [group, tail] : found)
-        if (!model.groups.contains(group)) return wrong(text(group, {}) + ": is invented");
-    return {};
+    CMQ_TRY(compare_tail(*tail, model));
+    return compare_entries(node, model);
 }
 
 }  // namespace
 
 void Model::apply(const Commit& commit) {
-    for (const auto& [group, base] : commit.bases) {
-        auto& state = groups[group];
-        const bool goes_on = base.index <= state.last && term_at(group, base.index) == base.term;
+    for (const auto& next_base : commit.bases) {
+        const bool goes_on = next_base.index <= last && term_at(next_base.index) == next_base.term;
         if (!goes_on) {
-            state.entries.erase(state.entries.upper_bound(state.base.index.value),
-                                state.entries.end());
-            state.last = base.index;
+            entries.erase(entries.upper_bound(base.index.value), entries.end());
+            last = next_base.index;
         }
-        state.base = base;
+        base = next_base;
     }
-    for (const auto& [group, entry] : commit.entries) {
-        auto& state = groups[group];
-        state.entries.erase(state.entries.lower_bound(entry.index.value), state.entries.end());
-        state.entries[entry.index.value] = entry;
-        state.last = entry.index;
+    for (const auto& entry : commit.entries) {
+        entries.erase(entries.lower_bound(entry.index.value), entries.end());
+        entries[entry.index.value] = entry;
+        last = entry.index;
     }
-    for (const auto& [group, hard] : commit.hard) groups[group].hard = hard;
+    if (!commit.hard.empty()) hard = commit.hard.back();
 }
 
-std::uint64_t Model::chain_at(raft::Group group, raft::Index index) const {
-    const auto state = groups.find(group);
-    if (state == groups.end() || index == raft::Index{}) return 0;
-    if (index == state->second.base.index) return state->second.base.chain;
-    return state->second.entries.at(index.value).chain;
+std::uint64_t Model::chain_at(raft::Index index) const {
+    if (index == raft::Index{}) return 0;
+    return index == base.index ? base.chain : entries.at(index.value).chain;
 }
 
-raft::Term Model::term_at(raft::Group group, raft::Index index) const {
-    const auto state = groups.find(group);
-    if (state == groups.end() || index == raft::Index{}) return {};
-    if (index == state->second.base.index) return state->second.base.term;
-    return state->second.entries.at(index.value).term;
+raft::Term Model::term_at(raft::Index index) const {
+    if (index == raft::Index{}) return {};
+    return index == base.index ? base.term : entries.at(index.value).term;
 }
 
 bool is_live(raft::Index index, raft::Index applied) {
@@ -140,20 +124,17 @@ Options small_segments(Planted planted) {
     return options;
 }
 
-raft::Entry entry_after(const Model& model, raft::Group group, raft::Index index, raft::Term term,
+raft::Entry entry_after(const Model& model, raft::Index index, raft::Term term,
                         std::string payload) {
-    const auto before = model.chain_at(group, raft::Index{index.value - 1});
+    const auto before = model.chain_at(raft::Index{index.value - 1});
     const auto chain = raft::chain_of(raft::Kind::command, payload, before);
     return {index, term, raft::Kind::command, chain, make_blob(std::move(payload))};
 }
 
-Commit next(const Model& model, raft::Group group, std::string payload) {
-    const auto state = model.groups.find(group);
-    const raft::Index last = state == model.groups.end() ? raft::Index{} : state->second.last;
-    const auto term = std::max(model.term_at(group, last), raft::Term{1});
+Commit next(const Model& model, std::string payload) {
+    const auto term = std::max(model.term_at(model.last), raft::Term{1});
     Commit commit;
-    commit.entries.emplace_back(
-        group, entry_after(model, group, {last.value + 1}, term, std::move(payload)));
+    commit.entries.push_back(entry_after(model, raft::next(model.last), term, std::move(payload)));
     return commit;
 }
 
@@ -178,27 +159,26 @@ Result<Journal> Node::append(const Commit& commit) {
     return appended.journal;
 }
 
-Status Node::tidy(raft::Group group, raft::Index durable_applied) {
-    model.groups[group].durable_applied = durable_applied;
-    const auto live = [&](raft::Group, raft::Index first, raft::Index last) {
+Status Node::tidy(raft::Index durable_applied) {
+    model.durable_applied = durable_applied;
+    const auto live = [&](raft::Index first, raft::Index last) {
         for (auto index = first; index <= last; ++index.value)
             if (is_live(index, durable_applied)) return true;
         return false;
     };
-    while (CMQ_TRY(archive->tidy_up(group, {durable_applied, durable_applied}, live))) continue;
-    auto& state = model.groups[group];
-    std::erase_if(state.entries, [&](const auto& one_entry) {
-        return one_entry.first < state.base.index.value &&
+    while (CMQ_TRY(archive->tidy_up({durable_applied, durable_applied}, live))) continue;
+    std::erase_if(model.entries, [&](const auto& one_entry) {
+        return one_entry.first < model.base.index.value &&
                !is_live({one_entry.first}, durable_applied);
     });
     return {};
 }
 
-Result<raft::Entry> Node::read(raft::Group group, raft::Index index) {
-    auto found = archive->read(group, index);
+Result<raft::Entry> Node::read(raft::Index index) {
+    auto found = archive->read(index);
     if (found || found.error().code != Code::not_found) return found;
     std::optional<raft::Entry> replayed;
-    CMQ_TRY(log->replay(group, index, [&](const raft::Entry& entry) {
+    CMQ_TRY(log->replay(index, [&](const raft::Entry& entry) {
         if (entry.index == index) replayed = entry;
         return Status{};
     }));
@@ -233,8 +213,7 @@ Commit Script::commit(const Model& model) {
     Commit commit;
     auto grown = model;
     for (auto left = 1 + chance_() % 3; left > 0; --left) {
-        const auto bytes = payload();  // drawn first on every architecture
-        auto one_more = next(grown, one_in(4) ? two : one, bytes);
+        auto one_more = next(grown, payload());
         grown.apply(one_more);
         commit.entries.push_back(std::move(one_more.entries[0]));
     }
@@ -244,37 +223,28 @@ Commit Script::commit(const Model& model) {
 /// A new leader replaces what was not committed, and votes were given in between.
 Commit Script::new_term(const Model& model) {
     Commit commit;
-    const auto state = model.groups.find(one);
-    if (state == model.groups.end()) return this->commit(model);
-    const auto& group = state->second;
-    const auto kept = std::max(group.base.index, group.durable_applied);
-    const auto from = kept.value + 1 + chance_() % (group.last.value - kept.value + 1);
-    const raft::Term term{std::max(group.hard.term, model.term_at(one, group.last)).value + 1};
-    commit.hard.emplace_back(one, raft::HardState{term, {chance_() % 3}});
-    commit.entries.emplace_back(one, entry_after(model, one, {from}, term, payload()));
+    const auto kept = std::max(model.base.index, model.durable_applied);
+    const auto from = kept.value + 1 + chance_() % (model.last.value - kept.value + 1);
+    const raft::Term term{std::max(model.hard.term, model.term_at(model.last)).value + 1};
+    commit.hard.push_back({term, {chance_() % 3}});
+    commit.entries.push_back(entry_after(model, {from}, term, payload()));
     return commit;
 }
 
 Status Script::step(Node& node) {
-    auto& groups = node.model.groups;
+    const auto& model = node.model;
     if (one_in(12)) {
         CMQ_TRY(node.archive->fill_pool());
         return node.archive->sync_mark();
     }
     if (one_in(10)) {
-        const auto group = one_in(2) ? one : two;
-        auto& state = groups[group];
         const auto below = chance_() % 12;
-        const auto applied = state.last.value > below ? state.last.value - below : 0;
-        return node.tidy(group, std::max(state.durable_applied, raft::Index{applied}));
+        const auto applied = model.last.value > below ? model.last.value - below : 0;
+        return node.tidy(std::max(model.durable_applied, raft::Index{applied}));
     }
-    auto next_commit = one_in(12) ? new_term(node.model) : commit(node.model);
-    if (const auto& state = groups[one]; one_in(8) && state.durable_applied > state.base.index)
-        next_commit.bases.emplace_back(one,
-                                       raft::Base{state.durable_applied,
-                                                  node.model.term_at(one, state.durable_applied),
-                                                  node.model.chain_at(one, state.durable_applied),
-                                                  {{{1}, {2}}, {}}});
+    auto next_commit = one_in(12) ? new_term(model) : commit(model);
+    if (const auto at = model.durable_applied; one_in(8) && at > model.base.index)
+        next_commit.bases.push_back({at, model.term_at(at), model.chain_at(at), {{{1}, {2}}, {}}});
     CMQ_TRY(node.append(next_commit));
     return {};
 }

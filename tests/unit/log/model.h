@@ -13,23 +13,17 @@
 
 namespace cmq::log::test {
 
-inline const raft::Group one{1};
-inline const raft::Group two{2};
-
 /// The state that the commits so far result in, by the rules in log/format.h.
 struct Model {
-    struct Group {
-        raft::HardState hard;
-        raft::Base base;
-        std::map<std::uint64_t, raft::Entry> entries;  // of the log and, below base, what was
-        raft::Index last;
-        raft::Index durable_applied;
-    };
-    std::map<raft::Group, Group> groups;
+    raft::HardState hard;
+    raft::Base base;
+    std::map<std::uint64_t, raft::Entry> entries;  // of the log and, below base, what was
+    raft::Index last;
+    raft::Index durable_applied;
 
     void apply(const Commit& commit);
-    std::uint64_t chain_at(raft::Group group, raft::Index index) const;
-    raft::Term term_at(raft::Group group, raft::Index index) const;
+    std::uint64_t chain_at(raft::Index index) const;
+    raft::Term term_at(raft::Index index) const;
 };
 
 /// Which entries the state still needs when everything up to `applied` is in its checkpoint. Once
@@ -38,10 +32,10 @@ bool is_live(raft::Index index, raft::Index applied);
 
 Options small_segments(Planted planted = Planted::none);
 
-raft::Entry entry_after(const Model& model, raft::Group group, raft::Index index, raft::Term term,
+raft::Entry entry_after(const Model& model, raft::Index index, raft::Term term,
                         std::string payload);
 /// One entry behind the last, in its term (at least 1).
-Commit next(const Model& model, raft::Group group, std::string payload);
+Commit next(const Model& model, std::string payload);
 
 /// Log and archive over a disk, as a node has them.
 struct Node {
@@ -50,8 +44,8 @@ struct Node {
     Status open();
     void close();
     Result<Journal> append(const Commit& commit);  // the model learns of it
-    Status tidy(raft::Group group, raft::Index durable_applied);
-    Result<raft::Entry> read(raft::Group group, raft::Index index);  // wherever it is
+    Status tidy(raft::Index durable_applied);
+    Result<raft::Entry> read(raft::Index index);  // wherever it is
 
     store::Files& files;
     Options options;

@@ -32,8 +32,8 @@ std::size_t readable_entries(Written& written, Disk& disk) {
     const auto opened = node.open();
     REQUIRE_MESSAGE(opened, text_of(opened));
     std::size_t readable = 0;
-    for (const auto& [index, entry] : written.node.model.groups[one].entries) {
-        const auto found = node.read(one, {index});
+    for (const auto& [index, entry] : written.node.model.entries) {
+        const auto found = node.read({index});
         if (!found) {
             CHECK(found.error().code == Code::not_found);
             continue;
@@ -121,7 +121,7 @@ TEST_SUITE("unit/log") {
         CHECK(report.segments > 1);
         CHECK(report.body_files > 1);
         CHECK(report.entries > 22);
-        CHECK(report.states.at(one).last.index == written.node.model.groups[one].last);
+        CHECK(report.states.at(first_group).last.index == written.node.model.last);
         CHECK(planned(written.disk, written.node.options).steps.empty());
     }
 
@@ -148,9 +148,8 @@ TEST_SUITE("unit/log") {
         REQUIRE(node.open());
         std::string payload;  // no two of its pages are alike
         for (int line = 0; line < 4'000; ++line) payload += std::to_string(line) + '\n';
-        for (int count = 0; count < 40; ++count)
-            REQUIRE(node.append(next(node.model, one, payload)));
-        REQUIRE(node.tidy(one, node.model.groups[one].last));
+        for (int count = 0; count < 40; ++count) REQUIRE(node.append(next(node.model, payload)));
+        REQUIRE(node.tidy(node.model.last));
         node.close();
         const auto path = written.newest(".body");
         const auto whole = readable_entries(written, *written.disk.copy());
@@ -313,17 +312,17 @@ TEST_SUITE("unit/log") {
         });
         Node node(*done.disk, written.node.options);
         REQUIRE(node.open());
-        const auto& tail = node.log->recovered().groups.at(one);
+        const auto& tail = node.log->recovered().tail.value();
         const auto payload = std::string("after the repair");
         Commit commit;
-        commit.entries.emplace_back(
-            one, raft::Entry{{tail.last.value + 1},
-                             {1},
-                             raft::Kind::command,
-                             raft::chain_of(raft::Kind::command, payload, tail.chain),
-                             make_blob(payload)});
+        commit.entries.push_back(
+            raft::Entry{{tail.last.value + 1},
+                        {1},
+                        raft::Kind::command,
+                        raft::chain_of(raft::Kind::command, payload, tail.chain),
+                        make_blob(payload)});
         REQUIRE(node.log->append(commit));
         REQUIRE(node.open());
-        CHECK(*node.read(one, commit.entries[0].second.index)->payload == payload);
+        CHECK(*node.read(commit.entries[0].index)->payload == payload);
     }
 }

@@ -18,15 +18,15 @@ struct Written {
     Written() {
         REQUIRE(node.open());
         append(40);
-        REQUIRE(node.tidy(one, {25}));
+        REQUIRE(node.tidy({25}));
         append(7);
         node.close();
     }
     /// Neighbours have different letters.
     void append(unsigned count) {
         for (unsigned done = 0; done < count; ++done)
-            REQUIRE(node.append(next(node.model, one,
-                                     std::string(700 + done, static_cast<char>('a' + done % 20)))));
+            REQUIRE(node.append(
+                next(node.model, std::string(700 + done, static_cast<char>('a' + done % 20)))));
     }
 
     std::filesystem::path newest(const std::string& suffix, std::size_t skip = 0) const {
