@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "tests/unit/auth/examples.h"
+#include "tests/unit/wire/examples.h"
 
 namespace cmq::auth {
 namespace {

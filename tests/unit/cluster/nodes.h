@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/rpc/links.h"
-#include "tests/unit/net/peers.h"
+#include "tests/support/peers.h"
 
 namespace cmq::cluster {
 

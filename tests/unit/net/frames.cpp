@@ -5,7 +5,7 @@
 #include <future>
 #include <thread>
 
-#include "tests/unit/net/peers.h"
+#include "tests/support/peers.h"
 
 namespace {
 

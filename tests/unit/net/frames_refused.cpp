@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "net/frames/frames.h"
-#include "tests/unit/net/peers.h"
+#include "tests/support/peers.h"
 
 namespace {
 

@@ -32,7 +32,7 @@ const std::string least = "http_port: 8080\nkeys: keys.yaml\n";
 
 }  // namespace
 
-TEST_SUITE("unit/config") {
+TEST_SUITE("unit/node") {
     TEST_CASE("what a node of a cluster is told") {
         const Folder folder;
         const auto options =

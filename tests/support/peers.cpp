@@ -1,4 +1,4 @@
-#include "tests/unit/net/peers.h"
+#include "tests/support/peers.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

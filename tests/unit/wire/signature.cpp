@@ -6,11 +6,11 @@
 #include <array>
 
 #include "base/text.h"
-#include "tests/unit/auth/examples.h"
+#include "tests/unit/wire/examples.h"
 
 namespace cmq::auth {
 
-TEST_SUITE("unit/auth") {
+TEST_SUITE("unit/wire") {
     SCENARIO("the worked examples of the contract sign as it says") {
         for (const auto& example : examples()) {
             CAPTURE(example.what);

@@ -34,7 +34,7 @@ std::string authorization(const std::string& id, const std::string& scope,
 
 }  // namespace
 
-TEST_SUITE("unit/auth") {
+TEST_SUITE("unit/wire") {
     SCENARIO("published and own signatures of API 3.0 are good, and no others") {
         const std::string payload =
             R"({"Limit": 1, "Filters": [{"Values": ["\u672a\u547d\u540d"], "Name": "instance-name"}]})";

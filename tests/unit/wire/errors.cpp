@@ -14,7 +14,7 @@ struct Expected {
 
 }  // namespace
 
-TEST_SUITE("unit/protocol") {
+TEST_SUITE("unit/wire") {
     SCENARIO("each reason of the broker has its row of the contract") {
         using enum broker::Reason;
         const std::vector<Expected> table = {

@@ -7,7 +7,7 @@
 
 #include "wire/json_input.h"
 
-TEST_SUITE("unit/protocol") {
+TEST_SUITE("unit/wire") {
     SCENARIO("whatever character a text has, and wherever, it is read as it was written") {
         for (int byte = 0; byte < 128; ++byte)
             for (std::size_t length = 1; length < 40; ++length)
