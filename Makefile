@@ -37,23 +37,7 @@ link      = $(CXX) $(CXXFLAGS) $(if $(has_mold),-fuse-ld=mold -z keep-text-secti
 quiet := $(if $(V),,@)
 say   := @$(if $(V),:,echo)
 
-sources = $(shell find $(1) -name '*.cpp' 2>/dev/null)
-objects = $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,$(1)))
-joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(BUILD) $(sort $(1))))
-# These are compiled alone: a test of upgrades replaces the first, the static binary the second, and the third has CLI11.
-alone   := src/api/newest_format.cpp $(http_client) src/cli/parser.cpp
-SRC     := $(call joined,$(filter-out $(alone),$(call sources,src))) $(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/console/files.o
-CMD     := $(call joined,$(filter-out cmd/commit.cpp,$(call sources,cmd))) $(patsubst %.cpp,$(BUILD)/%.o,$(wildcard cmd/commit.cpp))
-TESTS   := $(BUILD)/tests/main.o $(call joined,$(call sources,$(filter-out tests/fuzz tests/bench tests/previous tests/main.cpp,$(wildcard tests/*))))
-tests_in = $(filter $(foreach folder,$(1),$(BUILD)/tests/$(folder)/%),$(TESTS))
-# Most tests take longer to compile than to run, so only those that compute a lot are optimised.
-computing := $(call tests_in,simulation support tidy unit/broker)
-cases     := $(filter-out $(computing),$(TESTS))
-single    := $(BUILD)/tests/main.o $(FILES:%.cpp=$(BUILD)/%.o)
-
-# A first build says how far it is.
-total := $(if $(wildcard $(BUILD)/cmq)$(MODULES),,$(words $(SRC) $(CMD) $(if $(filter run-test,$(MAKECMDGOALS)),$(TESTS))))
-count  = $(if $(total),$(eval compiled += x)[$(words $(compiled)) of $(total)] )
+include third_party/compile.mk
 
 .PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse asan tsan fuzz clean unit only
 .DEFAULT_GOAL := all
@@ -94,46 +78,14 @@ help:
 	  'make clean      remove build/'
 
 include third_party/package/optimize.mk
-$(BUILD)/cmq:      $(CMD) $(SRC)
-# Of an inline function the linker takes the first copy, and those in tests are less optimised.
+$(BUILD)/cmq:      $(SRC) $(CMD)
 $(BUILD)/cmq_test: $(SRC) $(computing) $(cases)
 # For tests of an upgrade: the same program, but it knows one version of the formats less.
-$(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(CMD) $(filter-out %/newest_format.o,$(SRC))
-$(BUILD)/cmq_static: $(CMD) $(filter-out $(http_client:%.cpp=$(BUILD)/%.o),$(SRC)) $(static_parts)
+$(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(filter-out %/newest_format.o,$(SRC)) $(CMD)
+$(BUILD)/cmq_static: $(filter-out $(http_client:%.cpp=$(BUILD)/%.o),$(SRC)) $(CMD) $(static_parts)
 $(BUILD)/cmq $(BUILD)/cmq_test $(BUILD)/cmq_previous $(BUILD)/cmq_static:
 	$(say) link $@
 	$(quiet)$(link) $^ $(LDLIBS) -o $@
-
-# g++ 12 sees uninitialised parts of moved-from std::variants that are not there.
-$(foreach folder,cmd src/cli src/flow src/launch,$(BUILD)/$(folder)/%.o): private CXXFLAGS += -Wno-maybe-uninitialized
-define compile
-	@mkdir -p $(@D)
-	$(say) "$(count)compile $<"
-	$(quiet)$(CCACHE) $(CXX) $(CPPFLAGS) $(library_flags) $(CXXFLAGS) -fpch-preprocess -include $(basename $(word 2,$^)) -c $< -o $@
-endef
-$(BUILD)/%.o: %.cpp $(BUILD)/third_party/precompiled.h.gch
-	$(compile)
-$(BUILD)/%.o: $(BUILD)/%.cpp $(BUILD)/third_party/precompiled.h.gch
-	$(compile)
-$(single): $(BUILD)/%.o: %.cpp $(BUILD)/tests/precompiled.h.gch
-	$(compile)
-$(filter-out $(single),$(cases)): %.o: %.cpp $(BUILD)/tests/precompiled.h.gch
-	$(compile)
-$(computing): %.o: %.cpp $(BUILD)/tests/optimised/precompiled.h.gch
-	$(compile)
-$(single) $(cases) $(BUILD)/tests/precompiled.h.gch: private CXXFLAGS += -O0 -U_FORTIFY_SOURCE
-$(computing) $(BUILD)/tests/optimised/precompiled.h.gch: private CXXFLAGS += $(if $(filter release,$(FLAVOUR)),-O1)
-
-precompiled := $(addprefix $(BUILD)/,$(addsuffix /precompiled.h.gch,third_party tests tests/optimised))
-$(BUILD)/third_party/precompiled.h.gch: third_party/precompiled.h
-$(filter $(BUILD)/tests/%,$(precompiled)): tests/precompiled.h third_party/precompiled.h
-$(filter $(BUILD)/tests/%,$(precompiled)): | $(libraries).test
-$(precompiled): $(libraries).cflags
-$(precompiled):
-	@mkdir -p $(@D)
-	$(say) compile $<
-	$(quiet)cp $< $(basename $@)
-	$(quiet)$(CCACHE) $(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -x c++-header $(basename $@) -o $@
 
 # The web console. The folder is a prerequisite because its time changes when a file is removed.
 console_files := $(sort $(wildcard $(addprefix src/console/*.,html css js svg)))
@@ -266,7 +218,7 @@ checked := $(patsubst %.cpp,$(BUILD)/%.checked,$(call sources,tests/fuzz tests/b
 lint: lint-format lint-shell $(BUILD)/tidy $(checked)
 	$(BUILD)/tidy
 .PHONY: $(checked)
-$(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/third_party/precompiled.h.gch
+$(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/precompiled/standard.h.gch
 	$(say) check $<
 	$(quiet)$(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -include $(basename $(word 2,$^)) -fsyntax-only $<
 lint-format:
@@ -282,7 +234,7 @@ analyse: $(libraries).cflags
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/base src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/serve/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
+fuzzed := $(call sources,src/base src/api src/wire src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/serve/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp | $(libraries).cflags
@@ -308,7 +260,7 @@ install:
 	        echo 'make install: the manual needs go-md2man; install the package go-md2man, or run make build-deps' >&2; exit 1; }; \
 	    $(MAKE) --no-print-directory run-install
 run-install: $(BUILD)/cmq
-	install -Dm755 $< $(destination)/bin/cmq
+	install -Dm755 --strip --strip-program=$(STRIP) $< $(destination)/bin/cmq
 	third_party/man_pages.sh $(destination)/share/man
 	install -Dm644 -t $(destination)/share/doc/cmq README.md
 	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png $(wildcard man/*.svg)
@@ -328,12 +280,20 @@ include third_party/package/package.mk
 clean:
 	rm -rf build
 
-# Only the unit tests of some modules: `make unit MODULES="base broker"`.
-$(BUILD)/unit: $(call tests_in,$(MODULES:%=unit/%) support) $(BUILD)/tests/main.o $(SRC)
+# Only the unit tests of some modules, linked with what modules.txt allows them: `make unit MODULES="base broker"`.
+unit_parts = $(call under,$(addprefix src/,$(shell tests/tidy/allowed.sh $(1))),$(SRC)) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
+$(BUILD)/unit: $(if $(MODULES),$(call unit_parts,$(MODULES)))
+	$(if $(MODULES),,$(error name the modules: make unit MODULES="base broker"))
 	$(say) link $@
 	$(quiet)$(link) $^ $(LDLIBS) -o $@
 unit: $(BUILD)/unit
 	$< $(ARGS)
+# Shows that each module's unit tests link in that way.
+unit_links := $(patsubst tests/unit/%,$(BUILD)/unit-%,$(wildcard tests/unit/*))
+.PHONY: $(BUILD)/unit check-unit-links
+check-unit-links: $(unit_links)
+$(unit_links): $(BUILD)/unit-%: $(BUILD)/cmq_test tests/tidy/modules.txt
+	$(quiet)$(link) $(call unit_parts,$*) $(LDLIBS) -o $@ && : >$@
 # Only some test files, and the files that help them: `make only FILES=tests/cli/expect.cpp`.
 only: $(SRC) $(call tests_in,support) $(single) | $(BUILD)/cmq
 	$(say) link $(BUILD)/only

@@ -1,8 +1,6 @@
-// The same as third_party/precompiled.h, for tests.
+// Headers that nearly every test needs, beside those of third_party/precompiled.h.
 #include <doctest/doctest.h>
 
 #include <fstream>
 #include <iostream>
 #include <nlohmann/json.hpp>
-
-#include "third_party/precompiled.h"

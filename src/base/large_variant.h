@@ -1,8 +1,8 @@
 // base/large_variant.h: a std::variant of dozens of alternatives that is cheap to compile with.
 //
-// A source that constructs, copies or destroys a std::variant instantiates templates for each of its
-// alternatives, and their number grows with the square of the alternatives. Here one source does
-// that for all others:
+// A source that constructs, copies or destroys a std::variant instantiates templates for each of
+// its alternatives, and their number grows with the square of the alternatives. Here one source
+// does that for all others:
 //
 //     using Replies = std::variant<Done, Sent, ...>;           // in the header
 //     struct Reply : LargeVariant<Replies> { using LargeVariant::LargeVariant; };
@@ -31,11 +31,9 @@ inline constexpr std::size_t index_in<Kind, std::variant<Kinds...>> = [] {
 template <class Variant>
 class LargeVariant : public Variant {
 public:
-    using Alternatives = Variant;
-
     template <class Kind>
-        requires(index_in<Kind, Variant> != std::variant_npos)
-    LargeVariant(Kind kind) noexcept : LargeVariant(index_in<Kind, Variant>, &kind) {}
+    requires(index_in<Kind, Variant> != std::variant_npos) LargeVariant(Kind kind)
+    noexcept : LargeVariant(index_in<Kind, Variant>, &kind) {}
 
     LargeVariant();
     LargeVariant(const LargeVariant&);
@@ -43,6 +41,10 @@ public:
     LargeVariant& operator=(const LargeVariant&);
     LargeVariant& operator=(LargeVariant&&) noexcept;
     ~LargeVariant();
+
+    /// For templates that take any std::variant.
+    Variant& alternatives() { return *this; }
+    const Variant& alternatives() const { return *this; }
 
 private:
     /// Moves from `kind`, which points to the alternative at `index`.

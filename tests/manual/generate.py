@@ -83,7 +83,8 @@ def alerts():
 
 
 def cmq_errors():
-    source = "".join((ROOT / "src/protocol" / name).read_text() for name in ("error_codes.cpp", "http_actions.cpp"))
+    names = ("wire/error_codes.cpp", "protocol/http_actions.cpp")
+    source = "".join((ROOT / "src" / name).read_text() for name in names)
     source = re.sub(r"\berror\((\d{5}),", r"error(4000, \1,", source)
     errors = {(number, outer, "".join(re.findall(r'"([^"]*)"', text)))
               for outer, number, text in re.findall(r"\b(\d{4}),\s+(\d{5}),\s+" + STRINGS, source)}

@@ -56,6 +56,8 @@ public:
     void fill(T& value) {
         if constexpr (is_a<T, std::unique_ptr>) {
             return;  // it owns other records
+        } else if constexpr (requires { value.alternatives(); }) {
+            fill(value.alternatives());
         } else if constexpr (is_a<T, std::variant>) {
             choose(value, random_() % std::variant_size_v<T>);
         } else if constexpr (requires { this->set(value); }) {
@@ -156,6 +158,8 @@ std::string printed(const T& value) {
         return std::to_string(value.count());
     } else if constexpr (is_a<T, std::optional> || is_a<T, std::shared_ptr>) {
         return value ? printed(*value) : "none";
+    } else if constexpr (requires { value.alternatives(); }) {
+        return printed(value.alternatives());
     } else if constexpr (is_a<T, std::variant>) {
         return std::to_string(value.index()) + ':' +
                std::visit([](const auto& kind) { return printed(kind); }, value);

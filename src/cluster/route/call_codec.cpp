@@ -202,6 +202,8 @@ public:
         out_.u8(static_cast<std::uint8_t>(choice.index()));
         std::visit([&](const auto& kind) { put(kind); }, choice);
     }
+    void put(const broker::Question& question) { put(question.alternatives()); }
+    void put(const broker::Reply& reply) { put(reply.alternatives()); }
     void put(const broker::Command& command) {
         std::string bytes;
         broker::encode(command, bytes);
@@ -361,6 +363,8 @@ public:
         is_good_ &= place < sizeof...(Kinds);
         ((at++ == place ? get(choice.template emplace<Kinds>()) : void()), ...);
     }
+    void get(broker::Question& question) { get(question.alternatives()); }
+    void get(broker::Reply& reply) { get(reply.alternatives()); }
     void get(broker::Command& command) {
         auto read = broker::decode(in_.text());
         is_good_ &= read.has_value();

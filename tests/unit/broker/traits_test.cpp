@@ -35,12 +35,12 @@ static_assert(!std::is_default_constructible_v<Traits> && !std::is_aggregate_v<T
 
 template <std::size_t... places>
 std::vector<Action> default_actions(std::index_sequence<places...>) {
-    return {Action(std::in_place_index<places>)...};
+    return {std::variant_alternative_t<places, AnyAction>{}...};
 }
 
 /// One of each command, with default values.
 std::vector<Action> default_actions() {
-    return default_actions(std::make_index_sequence<std::variant_size_v<Action>>());
+    return default_actions(std::make_index_sequence<std::variant_size_v<AnyAction>>());
 }
 
 using Places = std::set<std::size_t>;

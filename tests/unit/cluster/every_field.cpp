@@ -82,9 +82,9 @@ void constrain(engine::BodiesFound& found) {
 }
 
 /// Calls `check` with random values of each alternative of `Variant`.
-template <class Variant>
+template <class Variant, class Alternatives = Variant>
 void for_each_kind(const std::function<void(Variant&, RandomFields&)>& check) {
-    for (std::size_t kind = 0; kind < std::variant_size_v<Variant>; ++kind)
+    for (std::size_t kind = 0; kind < std::variant_size_v<Alternatives>; ++kind)
         for (std::uint64_t seed = 0; seed < seeds; ++seed) {
             CAPTURE(kind);
             CAPTURE(seed);
@@ -141,35 +141,38 @@ std::string printed_without_owners(std::vector<broker::Body> bodies) {
 
 TEST_SUITE("unit/cluster") {
     TEST_CASE("every field of every command survives the log, and the way to the leader") {
-        for_each_kind<broker::Action>([](broker::Action& action, RandomFields& random) {
-            broker::Command command;
-            random.fill(command);
-            command.action = action;
-            std::string bytes;
-            broker::encode(command, bytes);
-            auto read = broker::decode(bytes);
-            REQUIRE_MESSAGE(read, printed(command));
-            constrain(*read);
-            REQUIRE(printed(*read) == printed(command));
-            check_call(command, random);
-        });
+        for_each_kind<broker::Action, broker::AnyAction>(
+            [](broker::Action& action, RandomFields& random) {
+                broker::Command command;
+                random.fill(command);
+                command.action = action;
+                std::string bytes;
+                broker::encode(command, bytes);
+                auto read = broker::decode(bytes);
+                REQUIRE_MESSAGE(read, printed(command));
+                constrain(*read);
+                REQUIRE(printed(*read) == printed(command));
+                check_call(command, random);
+            });
     }
 
     TEST_CASE("every field of every other call survives the way to the leader") {
-        for_each_kind<broker::Question>([](broker::Question& question, RandomFields& random) {
-            broker::Query query;
-            random.fill(query);
-            query.question = question;
-            constrain(query);
-            check_call(query, random);
-        });
+        for_each_kind<broker::Question, broker::AnyQuestion>(
+            [](broker::Question& question, RandomFields& random) {
+                broker::Query query;
+                random.fill(query);
+                query.question = question;
+                constrain(query);
+                check_call(query, random);
+            });
         for_each_kind<engine::ClusterRequest>(check_call<engine::ClusterRequest>);
         using What = decltype(cluster::Call::what);
         for_each_kind<What>(check_call<What>);
     }
 
     TEST_CASE("every field of every answer survives the way back") {
-        for_each_kind<broker::Reply>([](broker::Reply& reply, RandomFields& random) {
+        for_each_kind<broker::Reply, broker::AnyReply>([](broker::Reply& reply,
+                                                          RandomFields& random) {
             const broker::Answer answer{reply, bodies_for(reply, random)};
             const auto read = cluster::decode_answer(cluster::encode(answer));
             REQUIRE_MESSAGE((read && read->outcome), printed(reply));
