@@ -169,6 +169,9 @@ struct Serve final : Command {
         std::vector<std::string> cors;
     } plain_http;  // with --dev
     std::string copies;
+    struct {
+        std::string election_timeout, speedup;
+    } timers;
     std::string secret_id;
     fs::path secret_key_file;
     std::vector<std::string> queues;
@@ -239,6 +242,7 @@ struct Serve final : Command {
                        "show queue names and depths in /metrics to other machines; the page needs "
                        "no key");
         arguments.flag("--no-console", pages.no_console, "do not serve the web console");
+        describe_timers(arguments);
         describe_process(arguments);
         arguments.from_environment();
         arguments.example("cmq serve --dev", "start a local development broker");
@@ -246,6 +250,19 @@ struct Serve final : Command {
                           "start a development broker with a queue");
         arguments.example("cmq serve --config broker/cmq.yaml",
                           "start a production broker that was set up by cmq init broker");
+    }
+
+    void describe_timers(Arguments& arguments) {
+        arguments
+            .option("--election-timeout", timers.election_timeout,
+                    "how long followers wait for a silent leader before they elect another, 100ms "
+                    "to 5s (default: 300ms, unless set in the configuration)")
+            .placeholder("DURATION");
+        arguments
+            .option("--timer-speedup", timers.speedup,
+                    "for test clusters only: divide the waits for bootstrap, reports and automatic "
+                    "splits by this number, 1 to 10 (default: 1, unless set in the configuration)")
+            .placeholder("N");
     }
 
     void describe_process(Arguments& arguments) {
@@ -482,6 +499,11 @@ struct Serve final : Command {
         if (pages.remote_queue_metrics) options.remote_queue_metrics = true;
         if (pages.no_console) options.console = false;
         if (!copies.empty()) options.copies = CMQ_TRY(config::parse_copies(copies));
+        if (!timers.election_timeout.empty())
+            options.election_timeout =
+                CMQ_TRY(config::parse_election_timeout(timers.election_timeout));
+        if (!timers.speedup.empty())
+            options.timer_speedup = CMQ_TRY(config::parse_timer_speedup(timers.speedup));
         CMQ_TRY(take_ports(options));
         if (!dev) CMQ_TRY(config::apply_to_this_node(options, cluster.name, names));
         return options;

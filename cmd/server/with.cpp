@@ -36,7 +36,8 @@ tl::unexpected<Error> cannot(const std::string& what) {
     return fail(Code::io, "cannot " + what + ": " + std::strerror(errno));
 }
 
-/// Takes CMQ_ variables out of the environment: `cmq serve` would read them as options.
+/// Takes CMQ_ variables out of the environment: `cmq serve` would read them as options. Those
+/// of the timers stay, for the nodes of a test cluster.
 Variables take_variables() {
     Variables taken;
     for (char** at = environ; *at; ++at)
@@ -45,7 +46,8 @@ Variables take_variables() {
             taken.emplace(variable.substr(0, end),
                           variable.substr(std::min(end + 1, variable.size())));
         }
-    for (const auto& [name, value] : taken) ::unsetenv(name.c_str());
+    for (const auto& [name, value] : taken)
+        if (name != "CMQ_ELECTION_TIMEOUT" && name != "CMQ_TIMER_SPEEDUP") ::unsetenv(name.c_str());
     return taken;
 }
 

@@ -50,8 +50,10 @@ Result<net::PeerCredentials> guest_credentials(const HeldSecrets& secrets, std::
 /// What the event loops share with the main thread.
 class WaitingState {
 public:
-    WaitingState(cluster::Greeting self, const Clock& clock)
-        : clock_(clock), bootstrap_(std::move(self)) {}
+    WaitingState(cluster::Greeting self, const Clock& clock, int timer_speedup)
+        : clock_(clock),
+          bootstrap_(std::move(self), Bootstrap::Planted::none,
+                     cluster::quiet_time / timer_speedup) {}
 
     Greeter::Handlers handlers() {
         Greeter::Handlers on;
@@ -107,7 +109,7 @@ public:
     EmptyNode(const Options& options, store::Files& files, const cluster::Greeting& self)
         : options_(options),
           files_(files),
-          waiting_(self, clock_),
+          waiting_(self, clock_, options.timer_speedup),
           greeter_(loops_, clock_, waiting_.handlers()) {}
     ~EmptyNode() { loops_.stop(); }
 

@@ -36,6 +36,10 @@ Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options 
     links.address = options.listen;
     links.open_protocols = {seed_protocol, join_protocol};
     links.port = options.port;
+    links.limits.idle_time = options.idle_time;
+    // One keep-alive a second, because a peer may have a shorter idle time.
+    links.limits.ticks_an_idle_time = static_cast<unsigned>(options.idle_time.count());
+    links.limits.connect_time = std::max(links.limits.connect_time, links.limits.idle_time);
     neighbours->links_ =
         CMQ_TRY(cluster::Links::open(loops, std::move(links), neighbours->handlers()));
     neighbours->seeds_->call(neighbours->links_->tls(),

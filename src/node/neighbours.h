@@ -39,6 +39,7 @@ public:
         /// Where some other node is, if all have moved. Used until that is connected.
         std::optional<net::PeerAddress> peer;
         SeedService::Options seeds{};
+        std::chrono::seconds idle_time{3};  // a peer that is silent for this long is disconnected
     };
     /// Listens when it returns. Messages and calls that arrive before `serve` are not processed.
     static Result<std::unique_ptr<Neighbours>> open(net::Loops& loops, Options options,

@@ -123,6 +123,7 @@ Status Node::Parts::start_neighbours() {
     links.port = *options.peer_port;
     links.peer = peer_address_of(options.peer);
     links.seeds = CMQ_TRY(seed_options());
+    links.idle_time = engine::leader_patience_for(options.election_timeout);
     links.remember = [this](const broker::DirectoryView& directory) {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
@@ -136,9 +137,10 @@ Status Node::Parts::start_neighbours() {
     auto joined = CMQ_TRY(with_remedy(read_joined(*files, options.data), options.data));
     if (joined && links.known.nodes.empty()) links.known.nodes = std::move(joined->nodes);
     neighbours = CMQ_TRY(Neighbours::open(*loops, std::move(links), clock));
-    chores.sharding = std::make_unique<Sharding>(
-        Sharding::Options{identity.node, identity.cluster, options.data, options.replicas}, *files,
-        clock);
+    chores.sharding =
+        std::make_unique<Sharding>(Sharding::Options{identity.node, identity.cluster, options.data,
+                                                     options.replicas, options.timer_speedup},
+                                   *files, clock);
     return {};
 }
 
@@ -180,7 +182,9 @@ Status Node::Parts::start_engine() {
     engine_options.log.grow_first = options.dev;
     engine_options.log.incarnation = identity.incarnation;
     engine_options.group.in_flight_bytes_max = options.in_flight_bytes_max;
+    engine_options.group.raft = raft::options_for(options.election_timeout, options.timer_speedup);
     engine_options.group.raft.copies = options.copies;
+    engine_options.group.timer_speedup = options.timer_speedup;
     engine_options.group.secret = random_bytes(32);
     engine_options.group.seed = random_number();
     engine_options.group.development = options.dev;
@@ -339,7 +343,8 @@ cluster::Router::Options Node::Parts::router_options() {
             },
             [this](const engine::ClusterRequest& request, const engine::Continuation& done) {
                 return chores.sharding && chores.sharding->serve(request, done);
-            }};
+            },
+            engine::leader_patience_for(options.election_timeout)};
 }
 
 /// Clients must not use up the file descriptors that the store needs.

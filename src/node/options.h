@@ -74,6 +74,10 @@ struct Options {
     /// and opened again, and then is a spare (node/shards/renewal.h).
     std::function<void()> on_released{};
     bool console = true;  // the HTTP and HTTPS listeners serve /console/
+    std::chrono::milliseconds election_timeout = raft::Options{}.election;
+    /// For tests: divides the waits that man/cluster.md lists, but no timeout that detects a
+    /// failure.
+    int timer_speedup = 1;
 };
 
 }  // namespace cmq::node

@@ -150,7 +150,10 @@ Output step(State& state, const Input& input, Steady now) {
     Output output;
     if (!state.damaged.empty()) return output;
     Step step{state, now, output};
-    if (!std::exchange(state.started, true)) wait_for_leader(step);
+    if (!std::exchange(state.started, true)) {
+        wait_for_leader(step);
+        hasten_pre_vote(step);
+    }
     const auto hard = state.hard;
     std::visit([&](const auto& event) { on(step, event); }, input);
     if (!state.damaged.empty()) {

@@ -63,6 +63,7 @@ void count_vote(Step& step, NodeId voter) {
 void become_pre_candidate(Step& step) {
     auto& state = step.state;
     become_follower(step, state.hard.term, NodeId{});
+    hasten_pre_vote(step);
     state.role = Role::pre_candidate;
     ask_for_votes(step, {.last = {}, .last_term = {}, .pre = true}, next_term(state.hard.term));
     count_vote(step, state.self);
@@ -101,6 +102,11 @@ void wait_for_leader(Step& step) {
         (state.stands_back ? stand_back_timeouts : 1) * patience(state) * state.options.election;
     const auto drawn = state.chance.draw() % static_cast<std::uint64_t>(election.count());
     state.election_at += election + Steady::duration(drawn);
+}
+
+void hasten_pre_vote(Step& step) {
+    auto& state = step.state;
+    state.election_at = step.now + (state.election_at - step.now) / state.options.pre_vote_speedup;
 }
 
 void become_follower(Step& step, Term term, NodeId leader) {

@@ -1,6 +1,7 @@
 // raft/options.h: the options of consensus.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -62,6 +63,22 @@ struct Options {
     std::chrono::milliseconds sync_patience{300};
     Copies copies = Copies::in_sync;
     Planted planted = Planted::none;
+    /// A node that has just started, or whose pre-vote found no majority, asks for pre-votes this
+    /// many times as often. They disturb no leader, so they need not wait for a long timeout.
+    int pre_vote_speedup = 1;
 };
+
+/// Returns the options for an election timeout. A longer one stands for a slower network, so a copy
+/// may lag for longer, too. Heartbeats do not slow down: they also tell followers what is
+/// committed.
+inline Options options_for(std::chrono::milliseconds election, int timer_speedup) {
+    const Options defaults;
+    Options options;
+    options.election = election;
+    options.heartbeat = std::min(defaults.heartbeat, election / 6);
+    options.sync_patience = std::max(defaults.sync_patience, election / timer_speedup);
+    options.pre_vote_speedup = std::max(1, static_cast<int>(election / defaults.election));
+    return options;
+}
 
 }  // namespace cmq::raft

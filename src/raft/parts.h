@@ -31,6 +31,7 @@ void damage(Step& step, std::string what);
 // election.cpp: terms and votes
 void become_follower(Step& step, Term term, NodeId leader);
 void wait_for_leader(Step& step);     // restarts the election timer
+void hasten_pre_vote(Step& step);     // shortens that wait; see Options::pre_vote_speedup
 void elect_when_due(Step& step);      // on Tick, unless this node leads
 void keep_vote_promises(Step& step);  // sends votes and vote requests that waited for the disk
 bool heard_leader(const Step& step);  // within an election timeout

@@ -54,8 +54,8 @@ Result<Greeting> decode_greeting(std::string_view bytes) {
     return greeting;
 }
 
-Bootstrap::Bootstrap(Greeting self, Planted planted)
-    : self_(std::move(self)), planted_(planted), answers_(self_.seeds.size()) {
+Bootstrap::Bootstrap(Greeting self, Planted planted, std::chrono::seconds quiet)
+    : self_(std::move(self)), planted_(planted), quiet_time_(quiet), answers_(self_.seeds.size()) {
     CMQ_CHECK(!self_.seeds.empty());
     CMQ_CHECK(self_.standing != Standing::member);
 }
@@ -120,9 +120,9 @@ Bootstrap::Decision Bootstrap::decide(Steady now) {
                     ", is to found the cluster"};
     const auto since = quiet_since_.value_or(now);
     quiet_since_ = since;
-    if (now - since >= quiet_time) return Found{};
+    if (now - since >= quiet_time_) return Found{};
     return Wait{"all seeds are empty; this node founds the cluster unless a member calls within " +
-                std::to_string(quiet_time.count()) + " s"};
+                std::to_string(quiet_time_.count()) + " s"};
 }
 
 Bootstrap::Decision Bootstrap::choose_cluster(const Members& found, Steady now) const {

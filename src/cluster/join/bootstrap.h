@@ -77,7 +77,8 @@ public:
     using Decision = std::variant<Wait, Found, Join>;
 
     /// `self` has at least one seed. It is `joining` if an earlier run has heard a member.
-    explicit Bootstrap(Greeting self, Planted planted = Planted::none);
+    explicit Bootstrap(Greeting self, Planted planted = Planted::none,
+                       std::chrono::seconds quiet = quiet_time);
 
     /// What this node tells the others. Once it is `joining`, that must survive a restart.
     const Greeting& self() const { return self_; }
@@ -104,6 +105,7 @@ private:
 
     Greeting self_;
     Planted planted_;
+    std::chrono::seconds quiet_time_;
     std::vector<std::optional<Heard>> answers_;  // by seed
     std::map<std::string, Heard> callers_;       // members, by peer address
     std::optional<Steady> member_since_;         // a member has been heard since then

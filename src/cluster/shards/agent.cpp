@@ -287,13 +287,13 @@ void ShardAgent::Parts::report() {
         coordinator.hear(own);
         note(hints());
         contact.first_at = now;
-        reporting.next = now + leader_report_interval;
+        reporting.next = now + around.shortened(leader_report_interval);
         return;
     }
     if (reporting.target == NodeId{} || reporting.target == own.self.node)
         reporting.target = next_candidate();
     const auto asked = reporting.target;
-    reporting.next = asked == NodeId{} ? now + report_interval : Steady::max();
+    reporting.next = asked == NodeId{} ? now + around.shortened(report_interval) : Steady::max();
     if (asked == NodeId{}) return;
     around.call(asked, std::move(own), [this, asked, number](const Result<ShardAnswer>& result) {
         const auto* answer = result ? std::get_if<ReportAnswer>(&*result) : nullptr;
@@ -317,7 +317,7 @@ void ShardAgent::Parts::answered(NodeId asked, const Result<ShardAnswer>& result
     reporting.is_hinted = follows_hint;
     reporting.target = leader == asked || follows_hint ? leader : NodeId{};
     const auto interval = description.latest ? leader_report_interval : report_interval;
-    reporting.next = now + (leader == asked ? interval : agent_retry_pause);
+    reporting.next = now + (leader == asked ? around.shortened(interval) : agent_retry_pause);
     if (std::exchange(reporting.is_outdated, false) && leader == asked) reporting.next = now;
 }
 
@@ -383,7 +383,7 @@ void ShardAgent::Parts::describe() {
         const auto now = around.now();
         const auto* state = shard_state_in(answer);
         description.is_asked = false;
-        description.next = now + (state ? report_interval : agent_retry_pause);
+        description.next = now + (state ? around.shortened(report_interval) : agent_retry_pause);
         if (!state) return;
         description.latest = state->report;
         description.at = now;
@@ -420,7 +420,7 @@ void ShardAgent::Parts::adopt_from(
 /// Does what this node's own post asks for. Both steps may be repeated.
 void ShardAgent::Parts::do_duty() {
     if (around.now() < next_duty) return;
-    next_duty = around.now() + report_interval;
+    next_duty = around.now() + around.shortened(report_interval);
     const auto self = around.self().node;
     const auto& layout = copy->head.layout;
     const auto post = engine::post_of(layout, self);

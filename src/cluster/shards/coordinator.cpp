@@ -129,7 +129,7 @@ bool Coordinator::is_fresh(NodeId node) const {
 }
 
 bool Coordinator::has_heard_enough() const {
-    if (around_.now() >= leads_since_ + first_reports_timeout) return true;
+    if (around_.now() >= leads_since_ + around_.shortened(first_reports_timeout)) return true;
     return std::ranges::all_of(directory_->head.nodes, [this](const broker::NodeEntry& row) {
         return reports_.contains(row.node) || is_released_in(directory_->head.layout, row.node);
     });
@@ -228,7 +228,7 @@ void Coordinator::split_if_due() {
     if (now < next_split_) return;
     const auto parent = due_to_split(*directory_, reports_, now);
     if (!parent) return;
-    next_split_ = now + automatic_split_interval;
+    next_split_ = now + around_.shortened(automatic_split_interval);
     plan(broker::PlanShard{*parent}, [shard = *parent](const broker::Answer& answer) {
         if (answer.outcome) return log::info("automatic_split", {{"shard", shard.value}});
         log::warn("automatic_split_refused",

@@ -77,6 +77,8 @@ public:
     virtual Steady now() const = 0;
     virtual const broker::NodeEntry& self() const = 0;
     virtual const LocalShard& local() const = 0;
+    /// Returns a wait as a test cluster has it (node::Options::timer_speedup).
+    virtual Steady::duration shortened(Steady::duration wait) const { return wait; }
 
     /// Asks this node's engine, and no other.
     virtual void submit(engine::Request request, engine::Continuation done) = 0;

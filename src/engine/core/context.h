@@ -60,6 +60,7 @@ struct GroupOptions {
     bool development = false;  // its clock may be stopped (`cmq clock`)
     broker::FormatVersion newest_format = broker::newest_format();  // that this program knows
     Planted planted = Planted::none;
+    int timer_speedup = 1;  // see node::Options
 };
 
 /// Read by other threads while the group works.

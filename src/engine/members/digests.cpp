@@ -89,11 +89,13 @@ void Digests::advance() {
     if (now < compare_at_ || group_.stops || !consensus_.leads()) return;
     if (group_.formats.in_force() < broker::digest_format) return;
     conclude();  // without the nodes that have not answered
-    compare_at_ = now + digest_interval;
+    const auto speedup = group_.options.timer_speedup;
+    compare_at_ = now + Steady::duration{digest_interval} / speedup;
     for (const auto& peer : consensus_.raft().leading.peers) {
         const bool is_heard = now - peer.heard < group_.options.raft.election;
         if (!is_heard || awaited_.contains(peer.id)) continue;
-        if (!compared_.contains(peer.id)) compare_at_ = now + digest_pause;
+        if (!compared_.contains(peer.id))
+            compare_at_ = now + Steady::duration{digest_pause} / speedup;
         if (peer.copy != raft::Peer::Copy::out) ask(peer.id);
     }
 }

@@ -21,7 +21,10 @@ namespace cmq::engine {
 class Commands {
 public:
     Commands(GroupContext& group, Consensus& consensus, Bodies& bodies)
-        : group_(group), consensus_(consensus), bodies_(bodies) {}
+        : group_(group),
+          consensus_(consensus),
+          bodies_(bodies),
+          held_(leader_patience_for(group.options.raft.election)) {}
 
     /// Whether clients may be served: this node leads, the state knows what time it is, and the
     /// replicas have had time to acknowledge a new leader.

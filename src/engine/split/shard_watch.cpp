@@ -9,7 +9,7 @@
 namespace cmq::engine {
 namespace {
 
-constexpr std::chrono::seconds busy_period{10};
+constexpr std::chrono::milliseconds busy_period{10'000};
 
 /// A node whose addition or removal is not committed yet may turn out to be there.
 std::set<raft::NodeId> possible_nodes(const raft::State& own) {
@@ -88,7 +88,7 @@ void ShardWatch::turn_ends() {
     if (!is_timed_) return turn_began_.reset();
     const auto now = group_.now();
     busy_ += now - std::exchange(turn_began_, std::nullopt).value_or(now);
-    if (was_timed && now - period_began_ < busy_period) return;
+    if (was_timed && now - period_began_ < busy_period / group_.options.timer_speedup) return;
     busy_percent_ = was_timed ? static_cast<unsigned>(busy_ * 100 / (now - period_began_)) : 0;
     period_began_ = now;
     busy_ = {};

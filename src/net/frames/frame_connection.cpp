@@ -15,9 +15,6 @@ constexpr unsigned records_a_turn = 64;
 constexpr unsigned batches_a_turn = 4;
 constexpr std::size_t batch_bytes = 128 << 10;  // that are encrypted before they are sent
 constexpr std::size_t written_at_once = 32 << 10;
-/// Silence is counted in ticks, not in time: a process that was suspended for long has missed only
-/// one.
-constexpr unsigned ticks_an_idle_time = 3;
 constexpr std::string_view removal = "removed";  // the frame that is sent instead of the welcome
 
 Session session_of(const PeerTls& tls, FrameConnection::Side side, const PeerName& looks_for,
@@ -260,7 +257,7 @@ std::string FrameConnection::delay() const {
 }
 
 void FrameConnection::tick_later() {
-    timer_.expires_after(limits_.idle_time / ticks_an_idle_time);
+    timer_.expires_after(limits_.idle_time / limits_.ticks_an_idle_time);
     timer_.async_wait([this, self = shared_from_this()](Failure cancelled) {
         if (!cancelled) tick();
     });
@@ -278,7 +275,7 @@ void FrameConnection::tick() {
 
 void FrameConnection::watch(bool progress, unsigned& idle, const char* complaint) {
     idle = progress ? 0 : idle + 1;
-    if (idle >= ticks_an_idle_time) shut(complaint);
+    if (idle >= limits_.ticks_an_idle_time) shut(complaint);
 }
 
 void FrameConnection::post(std::function<void()> work) { asio::post(io_, std::move(work)); }

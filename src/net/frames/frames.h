@@ -40,6 +40,9 @@ struct FrameLimits {
     std::size_t queue_bytes = 64 << 20;            // of one connection, not written yet
     std::chrono::milliseconds connect_time{5000};  // for TCP; again for TLS and welcome
     std::chrono::milliseconds idle_time{3000};
+    /// Silence is counted in ticks, not in time: a process that was suspended for long has missed
+    /// only one. Each tick may send a keep-alive.
+    unsigned ticks_an_idle_time = 3;
     std::uint64_t key_records = 1 << 22;  // TLS 1.3 changes the key after this many
     std::size_t strangers = 256;          // connections that are not admitted yet
     std::size_t strangers_per_address = 32;

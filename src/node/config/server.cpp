@@ -257,6 +257,12 @@ const std::vector<Row>& general_rows() {
         {{"loops", "1 to 64", "2", "number of event loop threads that handle connections"},
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},
+        {{"timer_speedup", "1 to 10", "1",
+          "for test clusters only: divides the waits for bootstrap, reports and automatic splits"},
+         [](Draft& draft, const std::string& text) -> Status {
+             draft.options.timer_speedup = CMQ_TRY(parse_timer_speedup(text));
+             return {};
+         }},
     };
     return table;
 }
@@ -313,6 +319,13 @@ const std::vector<Row>& cluster_rows() {
           "replicas that must have a message on disk before the send is acknowledged; with all, "
           "sends are refused while a replica is missing"},
          copies()},
+        {{"cluster.election_timeout", "100ms to 5s", "300ms",
+          "how long followers wait for a silent leader before they elect another; raise it on all "
+          "nodes if the network is slow"},
+         [](Draft& draft, const std::string& text) -> Status {
+             draft.options.election_timeout = CMQ_TRY(parse_election_timeout(text));
+             return {};
+         }},
         {{"cluster.replicas", "3 or 5", "",
           "nodes that hold each shard; further nodes become spares; it is used once, and only in "
           "a cluster with no more nodes than that; otherwise, use cmq cluster set --replicas"},
@@ -544,6 +557,21 @@ Result<raft::Copies> parse_copies(std::string_view text) {
     if (text == "majority") return raft::Copies::majority;
     if (text == "all") return raft::Copies::all;
     return fail(Code::invalid, '"' + std::string(text) + "\" is not in-sync, majority or all");
+}
+
+Result<std::chrono::milliseconds> parse_election_timeout(const std::string& text) {
+    const auto timeout = CMQ_TRY(parse_duration(text));
+    // A request may wait three timeouts for a leader, and clients wait 20 s for an answer.
+    if (timeout < std::chrono::milliseconds{100} || timeout > std::chrono::seconds{5})
+        return fail(Code::invalid, "an election timeout of " + text + " is not within 100ms to 5s");
+    return timeout;
+}
+
+Result<int> parse_timer_speedup(const std::string& text) {
+    const auto speedup = CMQ_TRY(parse_whole(text));
+    if (speedup < 1 || speedup > 10)
+        return fail(Code::invalid, "a timer speedup of " + text + " is not within 1 to 10");
+    return static_cast<int>(speedup);
 }
 
 const std::vector<ServerKey>& server_keys() {

@@ -1,6 +1,7 @@
 // node/config/server.h: reads the settings of a broker, cmq.yaml and keys.yaml, into node::Options.
 #pragma once
 
+#include <chrono>
 #include <filesystem>
 #include <map>
 #include <string>
@@ -41,6 +42,8 @@ Result<std::string> parse_key_id(const std::string& text);
 
 /// errors  invalid.
 Result<raft::Copies> parse_copies(std::string_view text);
+Result<std::chrono::milliseconds> parse_election_timeout(const std::string& text);
+Result<int> parse_timer_speedup(const std::string& text);
 
 /// The keys of cmq.yaml, for the manual page and for the file that `cmq init` writes.
 const std::vector<ServerKey>& server_keys();

@@ -257,7 +257,7 @@ void Sharding::publish() {
 /// The disk is what this node can use: its own files, and the free space. Spare log files are free.
 void Sharding::measure_disk() {
     if (!agent_->directory() || now() < next_measurement_) return;
-    next_measurement_ = now() + disk_measurement_interval;
+    next_measurement_ = now() + shortened(disk_measurement_interval);
     const auto& data = options_.data;
     const auto free_bytes = files_.free_bytes(data);
     if (!free_bytes) return;  // the engine reports a disk that fails

@@ -36,6 +36,7 @@ public:
         std::string cluster_id{};
         std::filesystem::path data{};
         std::int64_t replicas = 0;  // to propose if this node leads and the cluster has none yet
+        int timer_speedup = 1;
     };
     struct Ports {
         engine::Engine& engine;
@@ -93,6 +94,9 @@ private:
     Steady now() const override { return clock_.steady(); }
     const broker::NodeEntry& self() const override { return self_; }
     const cluster::LocalShard& local() const override { return local_; }
+    Steady::duration shortened(Steady::duration wait) const override {
+        return wait / options_.timer_speedup;
+    }
     void submit(engine::Request request, engine::Continuation done) override;
     void route(broker::Command command, std::shared_ptr<const void> owner,
                engine::Continuation done) override;

@@ -60,6 +60,17 @@ TEST_SUITE("unit/raft") {
         }
     }
 
+    SCENARIO("a long election timeout delays only a node that has heard a leader") {
+        auto start = start_of({one, two, three}, 4);
+        start.options = options_for(3s, 1);
+        Hand hand(start);
+        CHECK(sent<VoteRequest>(hand.tick(600ms), two).size() == 1);
+        CHECK(sent<VoteRequest>(hand.tick(600ms), two).size() == 1);
+        hand.hear(two, 4, Append{{}, {}, {}, {}});
+        CHECK(hand.tick(2'999ms).send.empty());
+        CHECK(sent<VoteRequest>(hand.tick(3'001ms), two).size() == 1);
+    }
+
     SCENARIO("a majority of votes makes a leader, whose no-op follows at once") {
         Hand hand(start_of({one, two, three}, 4, log_of({1, 4})));
         hand.tick(600ms);
