@@ -272,7 +272,7 @@ TEST_SUITE("chaos") {
 
     SCENARIO("a cluster grows to ten nodes, loses one, and then a zone" *
              doctest::skip(!chaos::is_long())) {
-        support::Shards cluster(3, {"--heal-after", "10s"});
+        support::Shards cluster(3, {"--heal-after", "10s"}, chaos::Place{});
         auto& nodes = cluster.nodes();
         std::deque<Traffic> traffic;
         start_traffic(cluster, traffic);

@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
+#include "tests/support/timers.h"
 
 namespace cmq::chaos {
 
@@ -26,6 +27,12 @@ struct Place {
     std::vector<std::string> options{};  // of `cmq serve`, beside the usual
     std::string program = support::cmq_binary();
 };
+
+/// For a test that plans no election; a plain Place has the default timers.
+inline Place steady_place() { return {.environment = support::steady_timers()}; }
+inline std::vector<Place> steady_places(std::size_t count = 3) {
+    return std::vector(count, steady_place());
+}
 
 class Nodes {
 public:

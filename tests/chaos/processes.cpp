@@ -50,18 +50,17 @@ TEST_SUITE("chaos") {
     }
 
     SCENARIO("a rolling restart is not noticed") {
-        Story story("rolling restart");
+        Story story("rolling restart", steady_places());
         auto options = verified(story.nodes.plain_broker(), "pipelined");
         options.window = 8;
         Load pipelined(std::move(options));
-        const bool planned = restart_nodes(story, amount(40, 2));
+        CHECK(restart_nodes(story, amount(40, 2)));
         const auto piped = pipelined.finish();
         say("over HTTP, pipelined: " + text_of(piped));
         if (!piped.verdict->good()) FAIL_CHECK(text_of(*piped.verdict));
         const auto report = story.end();
         for (const auto* each : {&report, &piped}) {
             CHECK(each->sent > 0);
-            if (!planned) continue;
             CHECK(each->failure == "");
             CHECK(each->refused + each->unknown + each->failed == 0);
         }

@@ -10,6 +10,7 @@
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
+#include "tests/support/timers.h"
 
 using namespace cmq::support;
 
@@ -69,9 +70,11 @@ TEST_SUITE("cli") {
 
     SCENARIO("links, lists and temporary keys follow the rights, also through a follower") {
         const TemporaryDirectory home;
+        auto environment = steady_timers();
+        environment["HOME"] = home.path();
         const auto outcome =
             run({cmq_binary(), "with", "--nodes", "3", "--", python(), "tests/api/rights_links.py"},
-                {.environment = {{"HOME", home.path()}}});
+                {.environment = environment});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         CHECK(mentions(outcome.out, "ok    all"));
     }

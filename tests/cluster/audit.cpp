@@ -20,6 +20,8 @@ using Json = nlohmann::json;
 namespace {
 
 struct AuditedCluster : chaos::Nodes {
+    using Nodes::Nodes;
+
     Outcome cmq(std::vector<std::string> words) const {
         words.insert(words.begin(), cmq_binary());
         ProcessOptions options;
@@ -133,7 +135,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("rotating a key under load causes no client error") {
-        const AuditedCluster nodes;
+        const AuditedCluster nodes(chaos::steady_places());
         good(nodes.cmq({"queue", "create", "orders"}));
         const auto signer_of = [](const Json& key) {
             return client::Signer{key["secret_id"], key["secret_key"]};

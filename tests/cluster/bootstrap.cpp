@@ -52,6 +52,7 @@ public:
                                          "\nkeys: secret/keys.yaml"
                                          "\ntls: {names: [cmq.example.org]}"
                                          "\nlimits: {disk_reserve: 0B}"
+                                         "\ntimer_speedup: 10"
                                          "\ncluster:\n  secrets: secret/cluster"
                                          "\n  advertise: https://127.0.0.{name}:" +
                                          port_ + "\n  peer_port: " + peer_port +
@@ -69,6 +70,8 @@ public:
                                {"CMQ_LISTEN", host_of(node)},
                                {"CMQ_NODE_NAME", name.empty() ? std::to_string(node) : name},
                                {"HOME", path("home")}};
+        // Only the first start is quick: later, members need the default time to call the seeds.
+        if (fs::exists(log_file(node))) options.environment["CMQ_TIMER_SPEEDUP"] = "1";
         options.error_file = log_file(node);
         running_[node] =
             std::make_unique<Process>(std::vector<std::string>{cmq_binary(), "serve"}, options);
@@ -182,7 +185,7 @@ private:
 
 const std::multiset<std::string> first_members{"65537", "131073", "196609"};
 
-/// Founding takes ten seconds, so three clusters run side by side.
+/// They mostly wait, so three clusters run side by side.
 using Clusters = std::array<IdenticalNodes, 3>;
 using Order = std::array<int, 3>;
 
@@ -199,6 +202,7 @@ void form(Clusters& clusters, const std::array<Order, 3>& orders) {
         }
     for (auto& nodes : clusters) {
         nodes.await_members(first_members);
+        CHECK(has(read_file(nodes.log_file(1)), "unless a member calls within 1 s"));
         nodes.store_message();
     }
 }

@@ -63,7 +63,7 @@ void await_days_left(const Nodes& nodes, Number node, days least, days most) {
 
 TEST_SUITE("cluster") {
     SCENARIO("a node renews its certificate before it ends, at a start and on SIGHUP") {
-        Nodes nodes(std::vector<cmq::chaos::Place>(2));
+        Nodes nodes(cmq::chaos::steady_places(2));
         CHECK(days_left(nodes, 0, "node") >= days{820});  // the founder's
         CHECK(days_left(nodes, 0, "listener") >= days{820});
 

@@ -31,7 +31,7 @@ int damage(const fs::path& data, const std::string& text) {
 
 TEST_SUITE("cluster") {
     SCENARIO("a group waits for a message that only an absent node can read; other groups go on") {
-        chaos::Nodes nodes;
+        chaos::Nodes nodes(chaos::steady_places());
         const auto attempt = [&](std::vector<std::string> words, const std::string& input = {}) {
             words.insert(words.begin(), cmq_binary());
             ProcessOptions options;

@@ -60,10 +60,8 @@ TEST_SUITE("cluster") {
         CHECK(drained(nodes, "stays", 3) == bodies);
 
         // The founders read their shard from their own logs.
-        for (const auto node : founders) {
-            nodes.kill(node);
-            nodes.start(node);
-        }
+        for (const auto node : founders) nodes.kill(node);
+        for (const auto node : founders) nodes.start(node);
         cluster.await_settled();
         for (const auto node : parents) nodes.kill(node);
         CHECK(drained(nodes, "leaves", 2) == std::vector<std::string>{"two", "three"});

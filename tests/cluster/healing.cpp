@@ -22,11 +22,8 @@ bool has_on_disk(const fs::path& data, const std::string& text) {
     return false;
 }
 
-/// An election may interrupt the command, so it is repeated.
 void heal_after(const support::Shards& cluster, const std::string& delay) {
-    cluster.nodes().await("another delay", [&] {
-        return cluster.cmq({"cluster", "set", "--heal-after", delay}).status == 0;
-    });
+    support::good(cluster.cmq({"cluster", "set", "--heal-after", delay}));
 }
 
 bool shows_first_node(const support::Shards& cluster, std::uint64_t incarnation,
@@ -48,6 +45,7 @@ TEST_SUITE("cluster") {
         const std::vector<std::string> bodies{"a body that three nodes keep"};
         REQUIRE(user->send("orders", bodies));
         cluster.await_settled();  // a slow replica may have been left out
+        support::good(cluster.cmq({"cluster", "transfer", nodes.id(2)}));  // which is never killed
 
         nodes.kill(0);  // the founder, which has no certificate on its disk
         REQUIRE(has_on_disk(nodes.data(0), bodies.front()));

@@ -116,7 +116,7 @@ struct Knocker {
 
 TEST_SUITE("cluster") {
     SCENARIO("a node that was taken out gets in nowhere, under no name") {
-        Nodes nodes;
+        Nodes nodes(cmq::chaos::steady_places());
         await_keys(nodes);
         const auto members = nodes.status()->nodes;
         auto client = cmq::client::Client::open(nodes.broker({0, 1}));
@@ -146,7 +146,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("a node without a token is refused at the listener, and the leader is not asked") {
-        Nodes nodes(std::vector<cmq::chaos::Place>(2));
+        Nodes nodes(cmq::chaos::steady_places(2));
         const auto leader = nodes.await_leader(), follower = nodes.other(leader);
         const auto options = nodes.broker({follower});
         auto secure = connection_to(options.endpoints, options.ca_file);

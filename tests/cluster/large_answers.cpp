@@ -26,7 +26,7 @@ struct Follower {
         for (int at = 0; at < count; ++at) REQUIRE(client->send("orders", std::vector{body}));
     }
 
-    chaos::Nodes nodes;
+    chaos::Nodes nodes{chaos::steady_places()};
     std::optional<client::Client> client;
 };
 

@@ -28,9 +28,9 @@ void lead(const Nodes& nodes, Number node) {
 
 TEST_SUITE("cluster") {
     SCENARIO("a node that was away follows a leader that joined meanwhile") {
-        Nodes nodes;
+        Nodes nodes(cmq::chaos::steady_places());
         nodes.stop(1);
-        const auto late = nodes.add();
+        const auto late = nodes.add(cmq::chaos::steady_place());
         lead(nodes, late);
         nodes.start(1);
         nodes.await_in_sync();

@@ -18,7 +18,7 @@ namespace {
 
 /// A cluster, and commands to it.
 struct Cluster : chaos::Nodes {
-    explicit Cluster(std::size_t count) : Nodes(std::vector<chaos::Place>(count)) {
+    explicit Cluster(std::size_t count) : Nodes(chaos::steady_places(count)) {
         REQUIRE(cmq({"queue", "create", "orders"}).status == 0);
     }
 
@@ -29,13 +29,8 @@ struct Cluster : chaos::Nodes {
         if (!moved_to.empty()) options.environment["CMQ_ENDPOINT"] += "," + moved_to;
         return run(words, options);
     }
-    /// A busy machine may hold up a leader for so long that another one follows it: then nobody
-    /// knows what became of a send, and the same is sent again.
     void require_service(const std::string& body) const {
-        constexpr int unknown = 12;
-        const auto send = [&] { return cmq({"send", "orders", body, "--dedup-id", body}); };
-        auto sent = send();
-        for (int again = 0; sent.status == unknown && again < 5; ++again) sent = send();
+        const auto sent = cmq({"send", "orders", body, "--dedup-id", body});
         REQUIRE_MESSAGE(sent.status == 0, sent.err);
     }
     /// Ids of all nodes, in order, with what each is: "65537 leader, 131073 voter".
@@ -67,7 +62,8 @@ struct Cluster : chaos::Nodes {
         REQUIRE_MESSAGE(joined.status == 0, joined.err);
         Readiness ready;
         ProcessOptions options;
-        options.environment = {{"HOME", directory() / "work"}};
+        options.environment = steady_timers();
+        options.environment["HOME"] = directory() / "work";
         options.inherited = ready.descriptor();
         options.error_file = directory() / "moved.log";
         successor = std::make_unique<Process>(

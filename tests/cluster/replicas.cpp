@@ -9,6 +9,7 @@
 #include "client/connection.h"
 #include "engine/storage/checkpoint.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/good.h"
 
 using namespace cmq;
 using namespace cmq::support;
@@ -21,16 +22,17 @@ bool contains(const std::string& text, const std::string& part) {
     return text.find(part) != std::string::npos;
 }
 
-/// One node for each letter, in that zone; '-' stands for none.
+/// One node for each letter, in that zone.
 std::vector<chaos::Place> places_in(const std::string& zones) {
     std::vector<chaos::Place> places(zones.size());
     for (std::size_t at = 0; at < zones.size(); ++at)
-        if (zones[at] != '-') places[at].options = {"--zone", zones.substr(at, 1)};
+        places[at].options = {"--zone", zones.substr(at, 1)};
     return places;
 }
 
 struct Cluster : chaos::Nodes {
-    explicit Cluster(const std::string& zones = "---") : Nodes(places_in(zones)) {}
+    Cluster() : Nodes(chaos::steady_places()) {}
+    explicit Cluster(const std::string& zones) : Nodes(places_in(zones)) {}
 
     Outcome cmq(std::vector<std::string> words) const {
         words.insert(words.begin(), cmq_binary());
@@ -123,10 +125,7 @@ TEST_SUITE("cluster") {
         const auth::Parameters queue{{"queueName", "payments"}};
         auto transactional = queue;
         transactional.insert(transactional.end(), {{"transaction", "1"}, {"maxQueryCount", "2"}});
-        cluster.await("queue", [&] {
-            (void)cluster.call("CreateQueue", transactional);
-            return cluster.call("GetQueueAttributes", queue)["code"] == 0;
-        });
+        REQUIRE(cluster.call("CreateQueue", transactional)["code"] == 0);
         cluster.await_in_sync();
         cluster.stop(2);
         cluster.start(2);
@@ -190,9 +189,9 @@ TEST_SUITE("cluster") {
 
     SCENARIO("repair --alone shows which survivor is the most recent") {
         Cluster cluster;
-        cluster.await_success({"queue", "create", "orders"});
+        good(cluster.cmq({"queue", "create", "orders"}));
         cluster.stop(2);
-        cluster.await_success({"send", "orders", "late"});
+        good(cluster.cmq({"send", "orders", "late"}));
         cluster.kill(0);
         cluster.kill(1);
         const auto recency = [&cluster](int node) {

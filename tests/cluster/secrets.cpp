@@ -162,7 +162,7 @@ struct Rotating {
         }
     }
 
-    cmq::chaos::Nodes nodes;
+    cmq::chaos::Nodes nodes{cmq::chaos::steady_places()};
     TemporaryDirectory files;
     const User admin{nodes.environment()};
     const Json key = admin.json({"key", "create", "--allow", "send:orders"});

@@ -137,15 +137,16 @@ void check_each_shard_alone(SevenNodes& site, const Caller& boss, const Caller& 
     auto& nodes = site.cluster.nodes();
     const auto first = site.cluster.nodes_of(1), second = site.cluster.nodes_of(2);
     const auto spare = site.cluster.spare();
+    const auto follower = second.at(site.cluster.leader_of(2) == second.front() ? 1 : 0);
     for (const auto node : first) nodes.kill(node);
     team.check_round_trip("without the first shard");
 
     // These two have only their disks to tell them the keys, and where the queue is.
-    for (const auto node : {spare, second.front()}) {
+    for (const auto node : {spare, follower}) {
         nodes.kill(node);
         nodes.start(node);
     }
-    for (const auto node : {spare, second.front()}) {
+    for (const auto node : {spare, follower}) {
         good(site.at(node, team)({"health", "--wait", "60s"}));
         site.at(node, team).check_round_trip("after a restart");
     }

@@ -47,7 +47,7 @@ void make_leader(const chaos::Nodes& nodes, chaos::Number node) {
 
 TEST_SUITE("cluster") {
     SCENARIO("a TCP route names every node that runs, and each of them knows a queue's policy") {
-        chaos::Nodes nodes;
+        chaos::Nodes nodes(chaos::steady_places());
         Json route;
         const auto has = [&](std::size_t count) {
             route = ask(nodes.broker({0}), "QueryQueueRoute").at("addr");
@@ -121,7 +121,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("a producer is asked about its transactions at whichever node it is connected") {
-        chaos::Nodes nodes;
+        chaos::Nodes nodes(chaos::steady_places());
         const auto outcome = support::run(tcp_client(nodes, "questions"));
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }

@@ -42,7 +42,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("with all copies asked for, sends are refused while a node is missing") {
-        cmq::chaos::Place strict;
+        auto strict = chaos::steady_place();
         strict.options = {"--copies", "all"};
         cmq::chaos::Nodes nodes(std::vector(3, strict));
         ProcessOptions options;
@@ -70,7 +70,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("a leader is not removed while nobody may take over, and is told why") {
-        cmq::chaos::Nodes nodes(std::vector<cmq::chaos::Place>(2));
+        cmq::chaos::Nodes nodes(chaos::steady_places(2));
         const auto leader = nodes.await_leader(), other = nodes.other(leader);
         auto patient = nodes.broker();
         patient.answer_time = std::chrono::minutes{1};  // a removal includes an election
@@ -95,7 +95,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("each node answers as the leader does") {
-        chaos::Nodes nodes;
+        chaos::Nodes nodes(chaos::steady_places());
         const auto leader = nodes.await_leader();
         const auto run = [&](chaos::Number node, const std::vector<std::string>& words) {
             auto all = words;
@@ -161,7 +161,7 @@ TEST_SUITE("cluster") {
 
     SCENARIO(
         "when all nodes have new addresses, one address is enough for each to find the others") {
-        chaos::Nodes nodes;
+        chaos::Nodes nodes(chaos::steady_places());
         for (chaos::Number node = 0; node < nodes.count(); ++node) nodes.kill(node);
         for (chaos::Number node = 0; node < nodes.count(); ++node) {
             auto& place = nodes.place(node);
@@ -174,7 +174,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("two nodes that were away while all others were replaced say that they are lost") {
-        chaos::Nodes nodes(std::vector<chaos::Place>(5));
+        chaos::Nodes nodes(chaos::steady_places(5));
         const auto await = [](const std::function<bool()>& is_so) {
             for (int rounds = 0; rounds < 600 && !is_so(); ++rounds)
                 std::this_thread::sleep_for(std::chrono::milliseconds{100});
@@ -183,7 +183,7 @@ TEST_SUITE("cluster") {
         const std::vector<chaos::Number> away{3, 4};
         for (const auto node : away) nodes.kill(node);
         for (const chaos::Number replaced : {1, 2, 0}) {  // the first one admits new nodes
-            nodes.add();
+            nodes.add(chaos::steady_place());
             REQUIRE(await([&] { return nodes.status() && nodes.status()->copies_in_sync == 4; }));
             ProcessOptions options;
             options.environment = nodes.environment();

@@ -52,7 +52,7 @@ std::string status_of_page(const std::string& url) {
 
 TEST_SUITE("cluster") {
     SCENARIO("with all copies asked for, clients do not notice leader transfers") {
-        chaos::Place strict;
+        auto strict = chaos::steady_place();
         strict.options = {"--copies", "all"};
         const chaos::Nodes nodes(std::vector(3, strict));
         REQUIRE(client::Client::open(nodes.broker())->create_queue("orders", {}));

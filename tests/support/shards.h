@@ -25,7 +25,8 @@ public:
     /// Starts `count` nodes, at least three, in the zones a, b, c, a, ... The first three are shard
     /// 1, and the others spares. `settings` are more options of `cmq cluster set`; unless they say
     /// otherwise, nothing splits by itself. Every node runs like `model`.
-    explicit Shards(std::size_t count, const Words& settings = {}, chaos::Place model = {})
+    explicit Shards(std::size_t count, const Words& settings = {},
+                    chaos::Place model = chaos::steady_place())
         : model_(std::move(model)),
           nodes_(std::vector{place_in("a"), place_in("b"), place_in("c")}) {
         Words words{"cluster", "set", "--replicas", "3"};
@@ -33,12 +34,7 @@ public:
         for (const auto* option : {"--split-at-disk", "--split-at-load"})
             if (std::ranges::count(settings, std::string(option)) == 0)
                 words.insert(words.end(), {option, "0"});
-        Outcome set;
-        nodes_.await("answer to cmq cluster set", [&] {
-            constexpr int unavailable_status = 12;  // an election has interrupted it
-            return (set = cmq(words)).status != unavailable_status;
-        });
-        good(set);
+        good(cmq(words));
         while (nodes_.count() < count) join();
         await_settled();
     }
