@@ -21,7 +21,8 @@ namespace {
 
 using cmq::support::skip_prefix;
 
-bool may_skip() {
+bool may_skip(std::string_view why) {
+    if (!why.starts_with(cmq::support::need_prefix)) return true;
     const char* given = std::getenv("TEST_SKIP");
     return !given || std::string_view(given) != "never";
 }
@@ -42,7 +43,7 @@ struct Count final : doctest::IReporter {
     void test_case_end(const doctest::CurrentTestCaseStats&) override {
         if (!missing.empty() && told != name) {
             ++skipped;
-            skips << "skipped: " << name << ": needs " << missing << '\n';
+            skips << "skipped: " << name << ": " << missing << '\n';
         }
         missing.clear();
         is_skipping = false;
@@ -57,7 +58,7 @@ struct Count final : doctest::IReporter {
     void log_message(const doctest::MessageData& data) override {
         const bool fails = !(data.m_severity & doctest::assertType::is_warn);
         const std::string_view text = data.m_string.c_str();
-        if (fails && text.starts_with(skip_prefix) && may_skip())
+        if (fails && text.starts_with(skip_prefix) && may_skip(text.substr(skip_prefix.size())))
             skip(text.substr(skip_prefix.size()));
         if (fails) tell(data.m_string.c_str(), data.m_file, data.m_line);
     }
@@ -91,7 +92,7 @@ private:
     static constexpr std::size_t context_bytes = 400;
     std::mutex mutex;
     const char *name = "", *told = "";
-    std::string missing;       // what this case lacks
+    std::string missing;       // why this case is skipped
     bool is_skipping = false;  // until its next subcase
 };
 unsigned Count::passed = 0, Count::failed = 0, Count::skipped = 0;

@@ -5,6 +5,7 @@
 The whole output of each file goes to test-logs/ beside the program, and is shown if the file fails. TEST_JOBS sets how
 many files that mostly wait run at once (default: twice the number of cores); 1 runs all files one after the other.
 A case that lacks root or a tool is skipped, and named at the end; with TEST_SKIP=never it fails.
+A case that belongs to another run, such as `make chaos`, is named there too, with that command, and never fails.
 """
 
 import fnmatch
@@ -49,10 +50,11 @@ def matches(file, patterns):
 
 
 def count_cases(command):
-    """Returns the number of test cases in each file."""
-    listing = subprocess.run([*command, "--list-test-cases", "--reporters=xml"], check=True, capture_output=True)
+    """Returns the number of test cases in each file. One that doctest::skip hides is counted, so its file fails."""
+    options = ["--list-test-cases", "--no-skip", "--reporters=xml"]
+    listing = subprocess.run([*command, *options], check=True, capture_output=True)
     cases = ElementTree.fromstring(listing.stdout).iter("TestCase")
-    return Counter(case.get("filename") for case in cases if case.get("skipped") != "true")
+    return Counter(case.get("filename") for case in cases)
 
 
 def reported(verdict, output):

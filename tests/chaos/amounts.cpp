@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "tests/support/needs.h"
 
 namespace cmq::chaos {
 namespace {
@@ -37,6 +38,8 @@ unsigned share() {
     const char* text = std::getenv("CHAOS");
     return text ? static_cast<unsigned>(std::atoi(text)) : share_of_tests;
 }
+
+void only_in_long_form() { support::skip_if(!is_long(), "it takes minutes; run make chaos"); }
 
 unsigned amount(unsigned whole, unsigned least) { return std::max(least, whole * share() / 100); }
 

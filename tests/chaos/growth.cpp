@@ -249,8 +249,8 @@ void judge(chaos::Load& running, const std::string& name) {
 }  // namespace
 
 TEST_SUITE("chaos") {
-    SCENARIO("a shard with a backlog splits under load, and both halves free their disks" *
-             doctest::skip(!chaos::is_long())) {
+    SCENARIO("a shard with a backlog splits under load, and both halves free their disks") {
+        chaos::only_in_long_form();
         support::Shards cluster(6);
         store_interleaved(cluster, std::uint64_t{chaos::amount(500, 50)} << 20);
         const auto light = [&cluster](std::string queue) {
@@ -270,8 +270,8 @@ TEST_SUITE("chaos") {
         report_disks(cluster);
     }
 
-    SCENARIO("a cluster grows to ten nodes, loses one, and then a zone" *
-             doctest::skip(!chaos::is_long())) {
+    SCENARIO("a cluster grows to ten nodes, loses one, and then a zone") {
+        chaos::only_in_long_form();
         support::Shards cluster(3, {"--heal-after", "10s"}, chaos::Place{});
         auto& nodes = cluster.nodes();
         std::deque<Traffic> traffic;

@@ -4,12 +4,13 @@
 #include <doctest/doctest.h>
 
 #include "tests/chaos/story.h"
+#include "tests/support/needs.h"
 
 using namespace cmq::chaos;
 
 TEST_SUITE("chaos") {
-    SCENARIO("nodes are killed, paused, handed over to, all in one run" *
-             doctest::skip(is_long())) {
+    SCENARIO("nodes are killed, paused, handed over to, all in one run") {
+        cmq::support::skip_if(is_long(), "the long form has a case for each; run make test");
         Story story("a little of everything");
         hand_over(story, amount(50, 3));
         kill_leaders(story, amount(100, 2));
@@ -18,31 +19,36 @@ TEST_SUITE("chaos") {
         story.end();
     }
 
-    SCENARIO("kill -9 of any node, again and again" * doctest::skip(!is_long())) {
+    SCENARIO("kill -9 of any node, again and again") {
+        only_in_long_form();
         Story story("kills");
         kill_nodes(story, amount(200, 1));
         story.end();
     }
 
-    SCENARIO("kill -9 of the leader, again and again" * doctest::skip(!is_long())) {
+    SCENARIO("kill -9 of the leader, again and again") {
+        only_in_long_form();
         Story story("fail-over");
         kill_leaders(story, amount(100, 1));
         story.end();
     }
 
-    SCENARIO("the leader stands still for a while" * doctest::skip(!is_long())) {
+    SCENARIO("the leader stands still for a while") {
+        only_in_long_form();
         Story story("pauses");
         pause_leaders(story, amount(50, 1));
         story.end();
     }
 
-    SCENARIO("a planned hand-over is not noticed" * doctest::skip(!is_long())) {
+    SCENARIO("a planned hand-over is not noticed") {
+        only_in_long_form();
         Story story("hand-overs");
         hand_over(story, amount(50, 1));
         story.end();
     }
 
-    SCENARIO("a follower loses its disk, and is replaced" * doctest::skip(!is_long())) {
+    SCENARIO("a follower loses its disk, and is replaced") {
+        only_in_long_form();
         // A node that joins anew is at another address: clients stay with the first.
         Story story("wiped followers", std::vector<Place>(3), {0});
         wipe_followers(story, amount(10, 1));

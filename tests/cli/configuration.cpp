@@ -420,9 +420,8 @@ TEST_SUITE("cli") {
         CHECK(home.cmq({"context", "show", "-o", "template={context}"}).out == "dev\n");
     }
 
-    // ThreadSanitizer itself writes a file at the start.
-    TEST_CASE("a context that cannot be written leaves nothing behind" *
-              doctest::skip(is_sanitized)) {
+    TEST_CASE("a context that cannot be written leaves nothing behind") {
+        skip_if(is_sanitized, "a sanitizer may write a file at the start; run make test");
         Home home;
         const auto folder = home.directory.write(".config/cmq/contexts.yaml", "").parent_path();
         auto options = ProcessOptions{.environment = home.environment};

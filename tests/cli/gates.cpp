@@ -42,4 +42,13 @@ TEST_SUITE("tidy") {
         CHECK(failed.status == 1);
         CHECK_MESSAGE(failed.out.ends_with("needs git\n0 passed, 1 failed\n"), failed.out);
     }
+
+    SCENARIO("a case of another run is listed with its command, and is no failure") {
+        const auto listed = run({"/proc/self/exe", "--test-case=*kill -9 of any node*"},
+                                {.environment = {{"TEST_SKIP", "never"}}});
+        CHECK(listed.status == 0);
+        CHECK_MESSAGE(listed.out.ends_with("again and again: it takes minutes; run make chaos\n"
+                                           "0 passed, 0 failed, 1 skipped\n"),
+                      listed.out);
+    }
 }

@@ -167,15 +167,15 @@ TEST_SUITE("cluster") {
 }
 
 TEST_SUITE("chaos") {
-    SCENARIO("the tests of CMQ and TCP pass through a spare, in a namespace of shard 2" *
-             doctest::skip(!chaos::is_long())) {
+    SCENARIO("the tests of CMQ and TCP pass through a spare, in a namespace of shard 2") {
+        chaos::only_in_long_form();
         ThroughSpare spare;
         spare.split_off_namespace();
         check_cmq_scripts(spare, {});
     }
 
-    SCENARIO("the tests of CMQ and TCP pass through a spare, with every link crossing shards" *
-             doctest::skip(!chaos::is_long())) {
+    SCENARIO("the tests of CMQ and TCP pass through a spare, with every link crossing shards") {
+        chaos::only_in_long_form();
         ThroughSpare spare;
         Words names;
         for (const auto* name :
@@ -185,8 +185,8 @@ TEST_SUITE("chaos") {
         check_cmq_scripts(spare, {.environment = {{"CMQ_TEST_LINKS_CROSS", "true"}}});
     }
 
-    SCENARIO("the tests of SQS and SNS pass through a spare, and again with every link crossing" *
-             doctest::skip(!chaos::is_long())) {
+    SCENARIO("the tests of SQS and SNS pass through a spare, and again with every link crossing") {
+        chaos::only_in_long_form();
         support::need_npm_packages();
         ThroughSpare spare(10);
         spare.split_off_namespace();

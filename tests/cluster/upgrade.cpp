@@ -9,6 +9,7 @@
 #include "api/format_version.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/needs.h"
 
 using namespace cmq;
 using namespace cmq::support;
@@ -214,8 +215,9 @@ TEST_SUITE("cluster") {
     }
 
     /// `make test-upgrade` builds the release and names it in CMQ_RELEASE_BINARY.
-    SCENARIO("the last release is replaced on three nodes under load, and then splits" *
-             doctest::skip(std::getenv("CMQ_RELEASE_BINARY") == nullptr)) {
+    SCENARIO("the last release is replaced on three nodes under load, and then splits") {
+        skip_if(!std::getenv("CMQ_RELEASE_BINARY"),
+                "it builds the last release; run make test-upgrade");
         const std::string release = std::getenv("CMQ_RELEASE_BINARY");
         chaos::Nodes nodes(std::vector(3, place_of(release)));
         std::uint64_t before = 0;

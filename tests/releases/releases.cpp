@@ -53,8 +53,8 @@ TEST_SUITE("releases") {
              "the git history");
     }
 
-    // libfaketime cannot be loaded into a program with a sanitizer.
-    SCENARIO("what each release stored opens whole" * doctest::skip(is_sanitized)) {
+    SCENARIO("what each release stored opens whole") {
+        skip_if(is_sanitized, "libfaketime does not work with a sanitizer; run make test");
         need_tools({"tar", "xz"});
         need_time_zones();
         libfaketime();

@@ -37,10 +37,14 @@ std::string python_name() {
 
 }  // namespace
 
-void need(bool is_there, const std::string& what) {
-    if (is_there) return;
-    const auto message = std::string(skip_prefix) + what;
+void skip_if(bool is_skipped, const std::string& why) {
+    if (!is_skipped) return;
+    const auto message = std::string(skip_prefix) + why;
     FAIL(message);
+}
+
+void need(bool is_there, const std::string& what) {
+    skip_if(!is_there, std::string(need_prefix) + what);
 }
 
 std::string tool(const std::string& name) {

@@ -11,7 +11,13 @@
 namespace cmq::support {
 
 /// tests/main.cpp recognises a skip by this beginning of a failure's message.
-inline constexpr std::string_view skip_prefix = "skipped: needs ";
+inline constexpr std::string_view skip_prefix = "skipped: ";
+/// The reason begins like this if the machine lacks something.
+inline constexpr std::string_view need_prefix = "needs ";
+
+/// Ends a case that belongs to another run. `why` gives the reason and the command of that run.
+/// The case is listed, and is no failure even with TEST_SKIP=never.
+void skip_if(bool is_skipped, const std::string& why);
 
 /// Ends the case unless `is_there`. `what` completes the sentence "it needs ...".
 void need(bool is_there, const std::string& what);
