@@ -42,6 +42,7 @@ public:
           thread_([this](const std::stop_token& stop) { flow(stop); }) {}
 
     std::uint64_t rounds() const { return rounds_; }
+    std::uint64_t error_count() const { return error_count_; }
 
     /// Stops, receives the rest, and adds the errors that the client saw to `errors`.
     void finish(const chaos::Nodes& nodes, std::map<std::string, std::uint64_t>& errors) {
@@ -84,14 +85,20 @@ private:
         const auto call = lane.topic.empty() ? client::sending(lane.queue, bodies, options)
                                              : client::publishing(lane.topic, bodies, options);
         const auto ids = client_.put(call.value());
-        ++(ids ? lane.sent : errors_["send: " + ids.error().message]);
+        if (!ids) return note_error("send: " + ids.error().message);
+        ++lane.sent;
+    }
+
+    void note_error(const std::string& text) {
+        ++errors_[text];
+        ++error_count_;
     }
 
     void receive(Lane& lane) {
         const auto messages = client_.receive(lane.queue, {16, 0ms});
         if (!messages) {
             if (messages.error().code != Code::empty)
-                ++errors_["receive: " + messages.error().message];
+                note_error("receive: " + messages.error().message);
             return;
         }
         std::vector<std::string> handles;
@@ -106,14 +113,14 @@ private:
             handles.push_back(message.handle);
         }
         const auto deleted = client_.delete_messages(lane.queue, handles);
-        if (!deleted) ++errors_["delete: " + deleted.error().message];
+        if (!deleted) note_error("delete: " + deleted.error().message);
     }
 
     client::Client client_;
     std::vector<Lane> lanes_;
     std::map<std::string, std::uint64_t> errors_;
     std::vector<std::string> faults_;
-    std::atomic<std::uint64_t> rounds_ = 0;
+    std::atomic<std::uint64_t> rounds_ = 0, error_count_ = 0;
     std::jthread thread_;
 };
 
@@ -129,7 +136,8 @@ void start_traffic(const support::Shards& cluster, std::deque<Traffic>& traffic)
     support::good(cluster.cmq({"topic", "create", "news"}));
     support::good(cluster.cmq({"subscribe", "news", "copy", "--to", "queue:copies"}));
     lanes.front().push_back({"copies", "news"});
-    for (auto& its : lanes) traffic.emplace_back(cluster.nodes().broker(), std::move(its));
+    for (auto& its : lanes)
+        traffic.emplace_back(chaos::patient(cluster.nodes().broker()), std::move(its));
 }
 
 /// Waits until every client has gone through all its lanes several times.
@@ -200,8 +208,8 @@ std::uint64_t bytes_on_disk(const std::filesystem::path& data) {
     return sum;
 }
 
-/// Reports each disk once all are within the aim, or none has shrunk for a minute and a half.
-void report_disks(const support::Shards& cluster) {
+/// Checks each disk once all are within the aim, or none has shrunk for a minute and a half.
+void check_disks(const support::Shards& cluster) {
     constexpr std::uint64_t aim_percent = 130, mebibyte = 1 << 20;
     const auto since = std::chrono::steady_clock::now();
     std::map<chaos::Number, std::uint64_t> live;
@@ -230,20 +238,12 @@ void report_disks(const support::Shards& cluster) {
     chaos::say("split: the disks shrank for " + std::to_string((shrunk - since) / 1s) + " s");
     for (const auto& [node, bytes] : live) {
         const auto size = bytes_on_disk(cluster.nodes().data(node));
-        chaos::say(
-            "split: node " + std::to_string(node) + " has " + std::to_string(size / mebibyte) +
-            " MiB on disk for " + std::to_string(bytes / mebibyte) +
-            " MiB of messages: " + std::to_string(size * 100 / bytes) + " %, and the aim is 130");
+        chaos::say("split: node " + std::to_string(node) + " has " +
+                   std::to_string(size / mebibyte) + " MiB on disk for " +
+                   std::to_string(bytes / mebibyte) +
+                   " MiB of messages: " + std::to_string(size * 100 / bytes) + " %");
+        CHECK(size * 100 / bytes <= aim_percent);
     }
-}
-
-void judge(chaos::Load& running, const std::string& name) {
-    const auto report = running.finish();
-    chaos::say(name + ": " + std::to_string(report.refused + report.unknown + report.failed) +
-               " client errors; " + chaos::text_of(report));
-    const auto verdict = report.verdict.value_or(check::Verdict{});
-    CHECK(verdict.acknowledged > 0);
-    CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
 }
 
 }  // namespace
@@ -253,21 +253,17 @@ TEST_SUITE("chaos") {
         chaos::only_in_long_form();
         support::Shards cluster(6);
         store_interleaved(cluster, std::uint64_t{chaos::amount(500, 50)} << 20);
-        const auto light = [&cluster](std::string queue) {
-            auto options = chaos::verified(cluster.nodes().broker(), std::move(queue));
-            options.rate = 100;
-            return options;
-        };
-        chaos::Load leaving(light("leaves")), staying(light("stays"));
+        const auto broker = cluster.nodes().broker();
+        chaos::Load leaving(chaos::light(broker, "leaves")), staying(chaos::light(broker, "stays"));
         const auto since = std::chrono::steady_clock::now();
         REQUIRE(cluster.split({"--queue", "returns", "--queue", "leaves"}) == 2);
         chaos::say("split: took " +
                    std::to_string((std::chrono::steady_clock::now() - since) / 1ms) + " ms");
         leaving.stop();
         staying.stop();
-        judge(leaving, "split: departing queue");
-        judge(staying, "split: other queue");
-        report_disks(cluster);
+        leaving.check_undisturbed();
+        staying.check_undisturbed();
+        check_disks(cluster);
     }
 
     SCENARIO("a cluster grows to ten nodes, loses one, and then a zone") {
@@ -276,9 +272,7 @@ TEST_SUITE("chaos") {
         auto& nodes = cluster.nodes();
         std::deque<Traffic> traffic;
         start_traffic(cluster, traffic);
-        auto options = chaos::verified(nodes.broker(), "load");
-        options.rate = 20;
-        chaos::Load checked(options);
+        chaos::Load growing(chaos::light(nodes.broker(), "load", 20));
 
         while (nodes.count() < 7) cluster.join();
         cluster.await_settled();
@@ -291,7 +285,13 @@ TEST_SUITE("chaos") {
         cluster.await_settled();
         REQUIRE(cluster.split({"1"}) == 3);
         await_traffic(cluster, traffic, "in three shards");
+        growing.check_undisturbed();
+        for (const auto& one : traffic) CHECK(one.error_count() == 0);
 
+        // From here on, a request that is under way at a node that dies may fail.
+        auto options = chaos::verified(nodes.broker(), "losses");
+        options.rate = 20;
+        chaos::Load checked(options);
         lose_a_node(cluster);
         await_traffic(cluster, traffic, "after the loss of a node");
         for (chaos::Number node = 0; node < nodes.count(); ++node)
@@ -308,6 +308,9 @@ TEST_SUITE("chaos") {
         chaos::say("growth: kinds of errors that clients saw: " + std::to_string(errors.size()));
         for (const auto& [text, times] : errors)
             chaos::say("growth:     " + std::to_string(times) + " times " + text);
-        judge(checked, "growth: load");
+        const auto report = checked.finish();
+        chaos::say("growth: load: " + chaos::text_of(report));
+        CHECK(report.verdict->acknowledged > 0);
+        CHECK_MESSAGE(report.verdict->good(), chaos::text_of(report));
     }
 }

@@ -1,5 +1,7 @@
 #include "tests/chaos/load.h"
 
+#include <doctest/doctest.h>
+
 #include <stdexcept>
 
 #include "client/client.h"
@@ -36,6 +38,18 @@ load::LoadOptions verified(client::Options broker, std::string queue) {
     return options;
 }
 
+client::Options patient(client::Options broker) {
+    broker.connect_time = broker.answer_time = 1min;
+    return broker;
+}
+
+load::LoadOptions light(client::Options broker, std::string queue, std::uint64_t rate) {
+    auto options = verified(patient(std::move(broker)), std::move(queue));
+    options.senders = options.receivers = 1;
+    options.rate = rate;
+    return options;
+}
+
 void make_queue(const client::Options& broker, const std::string& name,
                 std::chrono::seconds rewind) {
     auto client = client::Client::open(broker);
@@ -68,6 +82,17 @@ load::LoadReport Load::finish() {
     thread_.join();
     if (!*report_) throw std::runtime_error("load: " + report_->error().message);
     return **std::exchange(report_, std::nullopt);
+}
+
+void Load::check_undisturbed() {
+    const auto report = finish();
+    const auto text = options_.queue + ": " + text_of(report);
+    say(text);
+    INFO(text);
+    CHECK(report.verdict->acknowledged > 0);
+    CHECK(report.verdict->good());
+    CHECK(report.verdict->duplicates_unexplained() == 0);
+    CHECK(report.refused + report.unknown + report.failed == 0);
 }
 
 std::string text_of(const check::Verdict& verdict) {

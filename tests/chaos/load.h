@@ -21,6 +21,11 @@ void make_queue(const client::Options& broker, const std::string& name,
 /// Three senders and receivers, one request outstanding each, until it is stopped.
 load::LoadOptions verified(client::Options broker, std::string queue);
 
+/// Returns `broker` for a client that gives up on no request just because the machine is busy.
+client::Options patient(client::Options broker);
+/// One patient sender and one such receiver, of `rate` messages a second.
+load::LoadOptions light(client::Options broker, std::string queue, std::uint64_t rate = 100);
+
 class Load {
 public:
     /// On the queue "load"; how much is outstanding is left to chance.
@@ -34,6 +39,8 @@ public:
     void stop() { end_ = true; }  // sends no more, soon, and drains the queue
     /// Stops, waits until the queue is drained, and judges. Throws when it could not be run.
     load::LoadReport finish();
+    /// Finishes, and checks that the verdict is good and that no client saw an error.
+    void check_undisturbed();
 
 private:
     load::LoadOptions options_;

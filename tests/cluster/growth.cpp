@@ -27,13 +27,6 @@ void check_refused(const support::Outcome& outcome, int status, std::string_view
     CHECK_MESSAGE(has(outcome.err, cause), outcome.err);
 }
 
-load::LoadOptions light_load(const support::Shards& cluster, std::string queue) {
-    auto options = chaos::verified(cluster.nodes().broker(), std::move(queue));
-    options.senders = options.receivers = 1;
-    options.rate = 100;
-    return options;
-}
-
 /// Waits until each queue has got more messages, so that the load surrounds what comes between.
 void await_sends(const support::Shards& cluster) {
     auto client = client::Client::open(cluster.nodes().broker()).value();
@@ -47,17 +40,6 @@ void await_sends(const support::Shards& cluster) {
         }
         return busy == 2;
     });
-}
-
-void check_load(chaos::Load& running, const std::string& name) {
-    const auto report = running.finish();
-    chaos::say("split, " + name + ": " +
-               std::to_string(report.refused + report.unknown + report.failed) +
-               " client errors; " + chaos::text_of(report));
-    const auto verdict = report.verdict.value_or(check::Verdict{});
-    CHECK(verdict.acknowledged > 0);
-    CHECK_MESSAGE(verdict.good(), chaos::text_of(verdict));
-    CHECK(verdict.duplicates_unexplained() == 0);
 }
 
 void check_refusals(const support::Shards& cluster) {
@@ -138,10 +120,35 @@ TEST_SUITE("cluster") {
             CHECK_MESSAGE(has(findings, kind), findings);
     }
 
+    SCENARIO("a busy shard splits by itself, and its clients see no error") {
+        const support::Shards cluster(7);  // one spare must be left
+        const auto& nodes = cluster.nodes();
+        chaos::Load orders(chaos::light(nodes.broker(), "orders", 500)),
+            returns(chaos::light(nodes.broker(), "returns", 500));
+        await_sends(cluster);
+        CHECK(cluster.status().shards.size() == 1);
+
+        good(cluster.cmq({"cluster", "set", "--split-at-load", "1", "--split-load-for", "1s"}));
+        nodes.await("a second shard", [&] { return cluster.status().shards.size() == 2; });
+        cluster.await_settled();
+        await_sends(cluster);
+        orders.stop();
+        returns.stop();
+        orders.check_undisturbed();
+        returns.check_undisturbed();
+
+        CHECK(has(nodes.log(0) + nodes.log(1) + nodes.log(2), "automatic_split shard=1"));
+        nodes.await("one queue in each shard", [&] {
+            return std::ranges::count(cluster.status().shards, 1U, &client::ClusterShard::queues) ==
+                   2;
+        });
+    }
+
     SCENARIO("a shard splits under load, and status, top, the audit log and the metrics show it") {
         support::Shards cluster(7);
         check_refusals(cluster);
-        chaos::Load leaving(light_load(cluster, "leaves")), staying(light_load(cluster, "stays"));
+        const auto broker = cluster.nodes().broker();
+        chaos::Load leaving(chaos::light(broker, "leaves")), staying(chaos::light(broker, "stays"));
         await_sends(cluster);
 
         const auto preview = json_of(cluster, {"cluster", "split", "--dry-run"});
@@ -156,8 +163,8 @@ TEST_SUITE("cluster") {
         await_sends(cluster);
         leaving.stop();
         staying.stop();
-        check_load(leaving, "departing queue");
-        check_load(staying, "other queue");
+        leaving.check_undisturbed();
+        staying.check_undisturbed();
         check_refused(cluster.cmq({"cluster", "add-shard"}), 7, "a shard needs 3");
         check_views(cluster);
         std::vector<chaos::Number> spares;
