@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/shards/shard_view.h"
+#include "engine/split/splitter.h"
 
 namespace cmq::engine {
 namespace {
