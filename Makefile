@@ -39,7 +39,7 @@ say   := @$(if $(V),:,echo)
 
 include third_party/compile.mk
 
-.PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse asan tsan fuzz clean unit only
+.PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
 .DEFAULT_GOAL := all
 all: $(BUILD)/cmq
 
@@ -49,6 +49,7 @@ help:
 	  'make demo       set up, then send and receive through a broker, and say what happens' \
 	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
 	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
+	  'make test-long  the checks that take hours; goes on where it stopped; PARTS="asan tsan" picks some' \
 	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
 	  'make test-amazon-tools   OpenTofu with the AWS provider, and Celery, against a broker; needs micromamba' \
@@ -69,7 +70,7 @@ help:
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
 	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/console' \
-	  'make asan tsan  all tests under a sanitizer' \
+	  'make asan tsan  all tests under ASan and UBSan; those with threads under TSan' \
 	  'make soak       simulated clusters for HOURS (300) virtual hours, then all planted bugs; FROM=seed goes on' \
 	  'make fuzz       each decoder against RUNS (100000) mutated inputs' \
 	  'make analyse    clang-tidy' \
@@ -167,11 +168,7 @@ soak: $(BUILD)/cmq_test
 	SEEDS=500 $< --test-case='*a split survives a crash*,*a fleet that splits twice*'
 	SEEDS=100 $< --test-case='*a fleet restores three replicas*,*a fleet that heals*'
 	TURN=3 $< --test-case='*rule of consensus*,*rule of a whole cluster*,*is missed*,*planted*,*ends whose state*'
-# Simulated clusters take ten times as long then: one hour of them.
-# A race in a process that is killed later is told by its end.
-asan tsan: export TSAN_OPTIONS = halt_on_error=1
-asan tsan:
-	HOURS=1 $(MAKE) test FLAVOUR=$@
+include tests/long.mk
 run-demo-cluster: $(BUILD)/cmq
 	@tests/demo/three_nodes.sh $<
 # The suite `chaos`, of which `make test` runs a hundredth.

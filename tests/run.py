@@ -6,6 +6,8 @@ The whole output of each file goes to test-logs/ beside the program, and is show
 many files that mostly wait run at once (default: twice the number of cores); 1 runs all files one after the other.
 A case that lacks root or a tool is skipped, and named at the end; with TEST_SKIP=never it fails.
 A case that belongs to another run, such as `make chaos`, is named there too, with that command, and never fails.
+TEST_EXCLUDE has patterns of files to leave out. TEST_RESUME names a directory that records the files whose cases have
+all passed; those are not run again.
 """
 
 import fnmatch
@@ -64,6 +66,19 @@ def reported(verdict, output):
 
 def and_skipped(count):
     return f", {count} skipped" if count else ""
+
+
+def record_of(name):
+    """Returns the file whose existence says that a test file has passed, or None if no records are kept."""
+    return Path(os.environ["TEST_RESUME"], name.replace("/", "-")) if os.environ.get("TEST_RESUME") else None
+
+
+def leave_out(cases):
+    """Removes and names the files that are excluded or have passed earlier."""
+    for name in sorted(cases):
+        is_excluded = matches(name, os.environ.get("TEST_EXCLUDE", "").split())
+        if is_excluded or (record_of(name) and record_of(name).exists()):
+            print(f"{'excluded' if is_excluded else 'passed earlier'}: {name}: {cases.pop(name)} cases", flush=True)
 
 
 class RunningFile:
@@ -136,6 +151,8 @@ class Run:
             print("\n".join(output.splitlines()[-FAILURE_LINES_MAX:]), flush=True)
             names = reported("failed", output) or [f"exit status {status}"]
             self.failures += [f"failed: {file.name}: {name} (see {file.log})" for name in names]
+        elif not skipped and record_of(file.name):
+            record_of(file.name).touch()
 
     def stop(self):
         for file in self.running.values():
@@ -155,6 +172,7 @@ def main(program, suite=""):
     run = Run([program, *([f"--test-suite={suite}*"] if suite else [])], logs)
     if not run.cases:
         sys.exit(f"no test suite begins with {suite!r}")
+    leave_out(run.cases)
     jobs = int(os.environ.get("TEST_JOBS", 2 * CORES))
     files = longest_first(run.cases)
     alone = [file for file in files if jobs <= 1 or matches(file, ALONE)]

@@ -20,7 +20,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     container:
       image: debian:12  # its glibc is the oldest that the packages run on
-      options: --privileged  # the tests create namespaces
+      options: --privileged --init  # the tests create namespaces, and expect orphans to be reaped
     steps:
       - name: Install git and make
         run: |
@@ -29,10 +29,14 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0  # a test compares the interface with that of every earlier commit
           persist-credentials: false
       - run: make package OPTIMIZE=1
       - name: Check that the tag names this version
         run: test "$(build/package/usr/bin/cmq version | sed -n 1p)" = "cmq ${GITHUB_REF_NAME#v}"
+      - run: make test FLAVOUR=optimized
+        env:
+          TEST_SKIP: never
       - run: make test-package
       - uses: actions/upload-artifact@v4
         with:

@@ -1,4 +1,5 @@
-// The programs that decide whether a change lands: tests/run.py and tests/tidy/lint.py.
+// The programs that decide whether a change lands: tests/run.py, tests/long.py and
+// tests/tidy/lint.py.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -19,6 +20,11 @@ void check_gate(const std::string& gate) {
 
 TEST_SUITE("tidy") {
     SCENARIO("the test runner fails when it should") { check_gate("Runner"); }
+
+    SCENARIO("the second tier resumes, and fails when it should") {
+        need_tools({"git", "make"});
+        check_gate("Long");
+    }
 
     SCENARIO("the linters fail when they should") {
         need_tools({"git", "flake8"});

@@ -1,6 +1,7 @@
-"""Tests of tests/run.py and tests/tidy/lint.py: a gate that cannot fail would let everything through."""
+"""Tests of tests/run.py, tests/long.py and tests/tidy/lint.py: a gate that cannot fail would let everything through."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -46,10 +47,10 @@ class InDirectory(unittest.TestCase):
 
 
 class Runner(InDirectory):
-    def run_files(self, files):
+    def run_files(self, files, **variables):
         self.write("program", TEST_PROGRAM)
         (self.directory / "program").chmod(0o755)
-        return self.execute(sys.executable, ROOT / "tests/run.py", "./program", FILES=files)
+        return self.execute(sys.executable, ROOT / "tests/run.py", "./program", FILES=files, **variables)
 
     def test_every_file_runs_and_is_counted(self):
         done = self.run_files("tests/cli/a.cpp tests/simulation/b.cpp tests/cli/disk_space.cpp")
@@ -73,6 +74,51 @@ class Runner(InDirectory):
 
     def test_a_run_without_cases_fails(self):
         self.assertEqual(self.run_files("").returncode, 1)
+
+    def test_a_resumed_run_repeats_the_files_that_failed_or_skipped_a_case(self):
+        for _ in range(2):
+            done = self.run_files("tests/good.cpp tests/leaks.cpp tests/lacks.cpp", TEST_RESUME=str(self.home))
+            self.assertEqual(done.returncode, 1)
+        self.assertIn("passed earlier: tests/good.cpp", done.stdout)
+        self.assertEqual(sorted(re.findall(r"/2\] \w+ tests/(\w+)", done.stdout)), ["lacks", "leaks"])
+
+    def test_an_excluded_file_is_named_and_does_not_run(self):
+        done = self.run_files("tests/good.cpp tests/unit/fails.cpp", TEST_EXCLUDE="other tests/unit/*")
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertIn("excluded: tests/unit/fails.cpp", done.stdout)
+
+
+class Long(InDirectory):
+    def setUp(self):
+        super().setUp()
+        self.write(".gitignore", "records\n")
+        self.write("Makefile", "long-good: ; test -d $$TEST_RESUME\nlong-bad: ; false\n"
+                               "long-stops: ; kill $$(cat ../pid); exec sleep 600\n")
+        self.assertEqual(self.execute("git", "init").returncode, 0)
+
+    def run_parts(self, *parts):
+        """Returns the exit status and the verdicts."""
+        done = self.execute("sh", "-c", 'echo $$ >../pid; exec "$@"', "sh", sys.executable, ROOT / "tests/long.py",
+                            "records", *parts)
+        return done.returncode, re.findall(r"(?m)^test-long: (\w+: .*?)(?: in \d+ min)?$", done.stdout)
+
+    def test_a_failure_stops_no_other_part_and_is_repeated(self):
+        self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed"]))
+        self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed earlier"]))
+
+    def test_a_pass_holds_until_a_file_changes(self):
+        for text in ("one", "two"):
+            self.write("source", text)
+            self.assertEqual(self.run_parts("good"), (0, ["good: passed"]))
+            self.assertEqual(self.run_parts("good"), (0, ["good: passed earlier"]))
+
+    def test_an_interrupted_run_names_what_did_not_run(self):
+        self.assertEqual(self.run_parts("good", "stops", "bad"),
+                         (143, ["good: passed", "stops: interrupted", "bad: did not run"]))
+
+    def test_the_workflow_has_a_job_for_every_part(self):
+        parts = re.search(r"(?m)^PARTS \?= (.*)", (ROOT / "tests/long.mk").read_text())[1].split()
+        self.assertIn(f"part: [{', '.join(parts)}]", (ROOT / ".github/workflows/long.yml").read_text())
 
 
 class Lint(InDirectory):

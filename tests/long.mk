@@ -1,0 +1,29 @@
+# `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
+PARTS ?= amazon amazon-tools upgrade console simulation analyzer chaos asan tsan
+.PHONY: test-long asan tsan $(PARTS:%=long-%)
+test-long: deps
+	+@MAKE='$(MAKE)' $(PYTHON) -B tests/long.py build/long $(PARTS)
+
+long-amazon:
+	@AMAZON_CASES=all $(MAKE) test SUITE=amazon
+long-amazon-tools: test-amazon-tools
+long-upgrade:      test-upgrade
+long-console:      test-console
+long-simulation:
+	@$(MAKE) test SUITE=simulation HOURS=10
+long-analyzer:
+	@$(MAKE) lint-new LINT_ANALYZE='*' LINT_SECONDS=inf
+long-chaos:
+	@$(MAKE) chaos CHAOS=100
+long-asan:
+	@AMAZON_CASES=all $(MAKE) asan SUITE=
+long-tsan:
+	@$(MAKE) tsan SUITE=
+
+# Simulated clusters take ten times as long then: one hour of them.
+# A race in a process that is killed later is told by its end.
+asan tsan: export TSAN_OPTIONS = halt_on_error=1
+# These tests start no thread.
+tsan: export TEST_EXCLUDE = tests/simulation/* tests/tidy/* tests/unit/broker/* tests/unit/raft/*
+asan tsan:
+	HOURS=1 $(MAKE) test FLAVOUR=$@

@@ -1,0 +1,68 @@
+"""Runs parts of `make test-long` one after the other, and names those that passed, failed and did not run.
+
+    tests/long.py DIRECTORY PART...
+
+A part is the target long-PART of tests/long.mk. DIRECTORY records which parts, and which test files of a part, have
+passed for the present content of the checkout. Those are not run again.
+"""
+
+import hashlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+
+def digest_of_sources():
+    """Covers the name, mode and content of every file that git does not ignore."""
+    listing = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"])
+    digest = hashlib.sha256()
+    for file in sorted({Path(os.fsdecode(name)) for name in listing.split(b"\0")}):
+        if file.is_file():
+            digest.update(repr((str(file), file.stat().st_mode, file.stat().st_size)).encode() + file.read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def passes(part, records):
+    command = [os.environ.get("MAKE", "make"), "--no-print-directory", f"long-{part}"]
+    # make shares its jobs through inherited descriptors.
+    with subprocess.Popen(command, env={**os.environ, "TEST_RESUME": str(records)}, close_fds=False) as make:
+        try:
+            return make.wait() == 0
+        finally:
+            make.terminate()
+
+
+def run(part, records):
+    """Returns the verdict."""
+    passed = records / "passed"
+    if passed.exists():
+        return "passed earlier"
+    print(f"test-long: running {part}", flush=True)
+    records.mkdir(parents=True, exist_ok=True)
+    started = time.monotonic()
+    if passes(part, records):
+        passed.touch()
+    return f"{'passed' if passed.exists() else 'FAILED'} in {(time.monotonic() - started) / 60:.0f} min"
+
+
+def main(directory, *parts):
+    records = Path(directory, digest_of_sources()).absolute()
+    verdicts = dict.fromkeys(parts, "did not run")
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    try:
+        for part in verdicts:
+            verdicts[part] = "interrupted"
+            verdicts[part] = run(part, records / part)
+    finally:
+        print(*(f"test-long: {part}: {verdict}" for part, verdict in verdicts.items()), sep="\n")
+    return 0 if all(verdict.startswith("passed") for verdict in verdicts.values()) else 1
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    sys.exit(main(*sys.argv[1:]))
