@@ -208,9 +208,10 @@ TEST_SUITE("cli") {
     SCENARIO("a message that recurs is sent by the broker, once each time") {
         need_time_zones();
         good({"queue", "create", "ticks"});
+        good({"queue", "create", "nights"});  // it may be Monday at three
         good({"schedule", "add", "tick", "--every", "1s", "--to", "ticks", "now"});
         const auto added = good({"schedule", "add", "night", "--cron", "0 3 * * mon", "--time-zone",
-                                 "Europe/Berlin", "--to", "ticks", "-"},
+                                 "Europe/Berlin", "--to", "nights", "-"},
                                 "sleep");
         CHECK(added.out.find("added night; next at 20") == 0);
         CHECK(good({"receive", "ticks", "--count", "2", "--timeout", "60s"}).out == "now\nnow\n");

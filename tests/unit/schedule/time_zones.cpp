@@ -109,11 +109,10 @@ TEST_SUITE("unit/schedule") {
     }
 
     TEST_CASE("cron: the rule at the end of a zone file applies after its last transition") {
-        support::need_time_zones();
-        CHECK(runs("0 12 1 1,7 *", "Europe/Berlin", "2040-02-01T00:00:00Z", 2) ==
-              "2040-07-01T10:00 2041-01-01T11:00");
-        const ZoneDirectory zones;
+        const ZoneDirectory zones;  // the future rules of a real zone may change
         zones.add_slim_zone("Slim");
+        CHECK(runs("0 12 1 1,7 *", "Slim", "2040-02-01T00:00:00Z", 2) ==
+              "2040-07-01T10:00 2041-01-01T11:00");
         CHECK(runs("0 12 1 1,7 *", "Slim", "2026-02-01T00:00:00Z", 2) ==
               "2026-07-01T10:00 2027-01-01T11:00");
     }
