@@ -1,9 +1,10 @@
-// chaos/faked_clock.h: the wall clock of a node, moved while it runs (libfaketime). Steady clocks
-// go on as they do.
+// chaos/faked_clock.h: the wall clock of a node, moved while it runs. Steady clocks go on as they
+// do.
 #pragma once
 
 #include <chrono>
 #include <filesystem>
+#include <map>
 #include <string>
 
 #include "tests/chaos/nodes.h"
@@ -12,7 +13,7 @@ namespace cmq::chaos {
 
 class FakedClock {
 public:
-    /// Skips the test case if libfaketime is missing, or if this build does not run with it.
+    /// Skips the test case without a C compiler ($CC).
     explicit FakedClock(std::filesystem::path file);
 
     void move(std::chrono::hours from_ours) const;
@@ -20,7 +21,7 @@ public:
 
 private:
     std::filesystem::path file_;
-    std::string library_;
+    std::map<std::string, std::string> environment_;
 };
 
 }  // namespace cmq::chaos

@@ -13,10 +13,18 @@ import time
 from pathlib import Path
 from urllib.parse import urlencode
 
+CLOCK_SOURCE = Path(__file__).resolve().parents[1] / "support/faked_clock_preload.c"
 
-def libfaketime():
-    """Returns the value of LD_PRELOAD that loads it. Only its wrapper knows where each distribution keeps it."""
-    return subprocess.check_output(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True).strip()
+
+def faked_clock(directory, offset):
+    """Returns the variables that move the wall clock of a program by `offset` seconds."""
+    library, link = directory / "clock.so", directory / "clock"
+    if not library.exists():
+        compiler = (os.environ.get("CC") or "cc").split()
+        subprocess.run([*compiler, "-shared", "-fPIC", "-O1", "-o", library, CLOCK_SOURCE, "-ldl"], check=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(str(offset))
+    return {"LD_PRELOAD": str(library), "FAKED_CLOCK": str(link), "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def wait_until(what, holds):
@@ -37,8 +45,9 @@ class Program:
         self.home = Path(home)
         self.offset = offset
         self.environment = {"HOME": str(home), "PATH": os.environ["PATH"]}
+        self.environment.update({name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")})
         if offset:
-            self.environment.update(LD_PRELOAD=libfaketime(), FAKETIME=f"{offset:+d}", DONT_FAKE_MONOTONIC="1")
+            self.environment.update(faked_clock(self.home, offset))
         self.started = []
 
     def __enter__(self):

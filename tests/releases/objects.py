@@ -13,7 +13,7 @@ import struct
 
 from brokers import Endpoint, wait_until
 
-TCP_PORT, PUSH_PORT = 7802, 8000  # in a private network namespace
+TCP_PORT, PUSH_PORT = 7802, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, SHARD_FORMAT = 3, 7, 9, 15
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"

@@ -10,17 +10,17 @@
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
-#include "tests/support/sanitized.h"
 #include "tests/support/temporary.h"
 
 using namespace cmq::support;
 
 namespace {
 
-void check_script(const std::string& name, const std::vector<std::string>& arguments) {
+void check_script(const std::string& name, const std::vector<std::string>& arguments,
+                  const ProcessOptions& options = {}) {
     std::vector<std::string> words{python(), "-B", "tests/releases/" + name};
     words.insert(words.end(), arguments.begin(), arguments.end());
-    const auto outcome = run(words);
+    const auto outcome = run(words, options);
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
 }
 
@@ -54,16 +54,14 @@ TEST_SUITE("releases") {
     }
 
     SCENARIO("what each release stored opens whole") {
-        skip_if(is_sanitized, "libfaketime does not work with a sanitizer; run make test");
         need_tools({"tar", "xz"});
         need_time_zones();
-        libfaketime();
-        in_private_network({});
         std::ifstream releases("tests/releases/releases.txt");
         int count = 0;
         for (std::string release; releases >> release; ++count) {
             CAPTURE(release);
-            check_script("stored.py", {cmq_binary(), release});
+            check_script("stored.py", {cmq_binary(), release},
+                         {.environment = {{"CC", c_compiler()}}});
         }
         CHECK(count >= 2);
     }

@@ -10,14 +10,15 @@ one, and the release's own answers. Every kind of object (objects.py) exists thr
     checkpointed  is in the checkpoint of a clean stop
     logged        is only in the tail of the log
 
-The nodes keep their ports, so all of this runs in a private network namespace. Messages and
-certificates expire, so the clock is set back to when the archive was written.
+The nodes keep their ports, so all of this runs in a private network namespace if the machine allows
+one. Messages and certificates expire, so the wall clock is set to when the archive was written.
 """
 
 import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -241,7 +242,7 @@ def compare_backup(program, expected):
 def check(binary, archive):
     problems = []
     with tempfile.TemporaryDirectory() as home:
-        tar("--extract", "--no-same-owner", "--file", archive, "--directory", home)
+        tar("--extract", "--no-same-owner", "--touch", "--file", archive, "--directory", home)
         expected = json.loads(Path(home, "expected.json").read_text())
         for compare in [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]:
             with Program(binary, home, offset=expected["time"] - int(time.time())) as program:
@@ -252,10 +253,12 @@ def check(binary, archive):
 
 
 def main(arguments):
-    if "CMQ_PRIVATE_NETWORK" not in os.environ:
+    private = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    if "CMQ_PRIVATE_NETWORK" not in os.environ and subprocess.run(["env", *private, "true"]).returncode == 0:
         os.environ["CMQ_PRIVATE_NETWORK"] = "1"
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, "-B", __file__, *arguments])
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        os.execvp("unshare", [*private, sys.executable, "-B", __file__, *arguments])
+    for port in (*range(7800, 7900), objects.PUSH_PORT):
+        socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
     binary, release = arguments[-2:]
     archive = Path(__file__).resolve().with_name(f"{release}.tar.xz")
     return write(binary, archive) if arguments[0] == "--write" else check(binary, archive)

@@ -25,6 +25,7 @@ private:
     void set(std::chrono::milliseconds a_sync, bool full);
 
     TemporaryDirectory directory_;
+    std::map<std::string, std::string> environment_;
 };
 
 }  // namespace cmq::support

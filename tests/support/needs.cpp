@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <sstream>
+#include <stdexcept>
 
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -21,11 +22,10 @@ bool is_program(const fs::path& file) {
 
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
-/// Returns the first line that `probe` prints. If it fails, its error explains the skip.
-std::string need_to_run(const std::vector<std::string>& probe, const std::string& what) {
+/// If `probe` fails, its error explains the skip.
+void need_to_run(const std::vector<std::string>& probe, const std::string& what) {
     const auto outcome = run(probe);
     need(outcome.status == 0, what + " (" + first_line(outcome.err) + ')');
-    return first_line(outcome.out);
 }
 
 std::string python_name() {
@@ -78,10 +78,20 @@ std::string strace() {
     return path;
 }
 
-/// Each distribution keeps the library elsewhere, but its wrapper knows where.
-std::string libfaketime() {
-    return need_to_run({tool("faketime"), "-m", "-f", "+0", "printenv", "LD_PRELOAD"},
-                       "libfaketime");
+std::string c_compiler() {
+    const char* given = std::getenv("CC");
+    std::string compiler = given && *given ? given : "cc";
+    tool(compiler.substr(0, compiler.find(' ')));
+    return compiler;
+}
+
+std::map<std::string, std::string> preloading(const std::string& source,
+                                              const std::string& library) {
+    const auto made = run({"/bin/sh", "-c", c_compiler() + R"( "$@")", "sh", "-shared", "-fPIC",
+                           "-O1", "-o", library, source, "-ldl"});
+    if (made.status != 0) throw std::runtime_error(source + ": " + made.err);
+    // ASan wants to be loaded first.
+    return {{"LD_PRELOAD", library}, {"ASAN_OPTIONS", "verify_asan_link_order=0"}};
 }
 
 std::vector<std::string> in_private_network(const std::vector<std::string>& command) {

@@ -4,6 +4,7 @@
 // name. With TEST_SKIP=never it fails instead. Call them in the case's own thread.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,8 +32,11 @@ void need_tools(const std::vector<std::string>& names);
 std::string python(const std::vector<std::string>& modules = {});
 /// Returns the path of strace, if it may trace here.
 std::string strace();
-/// Returns the value of LD_PRELOAD that loads libfaketime.
-std::string libfaketime();
+/// Returns $CC or the default, which may have several words.
+std::string c_compiler();
+/// Compiles the C file `source` to `library`, and returns the variables that preload it.
+std::map<std::string, std::string> preloading(const std::string& source,
+                                              const std::string& library);
 /// Returns the words that run `command` as root of a new network namespace, where it can use `ip`.
 std::vector<std::string> in_private_network(const std::vector<std::string>& command);
 
