@@ -109,7 +109,7 @@ test demo demo-cluster chaos:
 	@$(MAKE) --no-print-directory run-$@
 package:
 	@$(MAKE) --no-print-directory run-$(if $(filter-out 0,$(OPTIMIZE)),optimized-)$@
-run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous
+run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous $(if $(filter release,$(FLAVOUR)),check-unit-links)
 	+@CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous $(PYTHON) tests/run.py $< $(SUITE)
 .PHONY: test-console test-console-short run-test-console run-test-console-short
 test-console test-console-short: deps

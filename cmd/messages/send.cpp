@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "api/limits.h"
+#include "api/message.h"
 #include "api/trace_context.h"
 #include "base/text.h"
 #include "base/text_input.h"

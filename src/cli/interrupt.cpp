@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::chrono::milliseconds repeat_after{50};
 constexpr std::chrono::milliseconds one_wish{250};
-std::atomic<int> present{-1};  // noted_ of the Interrupt that exists
+std::atomic<int> current_noted{-1};  // noted_ of the Interrupt that exists
 
 sigset_t watched_signals() {
     sigset_t set;
@@ -47,12 +47,12 @@ Interrupt::Interrupt(std::function<void()> on_signal, int output)
     noted_ = eventfd(0, EFD_CLOEXEC);
     ended_ = eventfd(0, EFD_CLOEXEC);
     CMQ_CHECK(signals_ >= 0 && noted_ >= 0 && ended_ >= 0);
-    present = noted_;
+    current_noted = noted_;
     watcher_ = std::thread([this] { watch(); });
 }
 
 Interrupt::~Interrupt() {
-    present = -1;
+    current_noted = -1;
     raise_flag(ended_);
     watcher_.join();
     for (const int descriptor : {signals_, noted_, ended_}) ::close(descriptor);
@@ -97,10 +97,10 @@ bool Interrupt::is_urgent() const {
     return happened_ && std::chrono::steady_clock::now() >= at_.load() + moment;
 }
 
-int Interrupt::noted() { return present; }
+int Interrupt::noted() { return current_noted; }
 
 bool Interrupt::is_noted() {
-    pollfd watched{present, POLLIN, 0};
+    pollfd watched{current_noted, POLLIN, 0};
     return ::poll(&watched, 1, 0) > 0;
 }
 

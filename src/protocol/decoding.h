@@ -59,7 +59,4 @@ Decoded<Stamp> time_of(const Fields& fields, std::string_view name);
 Decoded<std::optional<std::int64_t>> within(const Fields& fields, std::string_view name,
                                             broker::Range range);
 
-/// 1, 0, true, false. errors  10360.
-Decoded<std::optional<bool>> truth(const Fields& fields, std::string_view name);
-
 }  // namespace cmq::protocol

@@ -247,4 +247,12 @@ Decoded<std::vector<std::string_view>> Fields::list(std::string_view name) const
     return values;
 }
 
+Decoded<std::optional<bool>> truth(const Fields& fields, std::string_view name) {
+    const auto text = fields.find(name);
+    if (!text) return std::nullopt;
+    if (*text == "1" || equal_ignoring_case(*text, "true")) return true;
+    if (*text == "0" || equal_ignoring_case(*text, "false")) return false;
+    return refuse(Row::wrong_type, name);
+}
+
 }  // namespace cmq::protocol

@@ -50,4 +50,7 @@ private:
     const auth::Parameters* parameters_;
 };
 
+/// 1, 0, true, false. errors  10360.
+Decoded<std::optional<bool>> truth(const Fields& fields, std::string_view name);
+
 }  // namespace cmq::protocol

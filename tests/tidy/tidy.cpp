@@ -116,6 +116,21 @@ TEST_SUITE("tidy") {
         }
     }
 
+    TEST_CASE("neither wing may include the other") {
+        const auto modules = read_modules();
+        const std::set<std::string> clients{"client", "expect", "cli", "flow"};
+        std::set<std::string> servers{"raft", "log", "broker"};
+        for (std::size_t round = 0; round < modules.size(); ++round)
+            for (const auto& [module, allowed] : modules)
+                for (const auto& other : allowed)
+                    if (servers.contains(other)) servers.insert(module);
+        for (const std::string& module : servers) {
+            if (module == "launch" || module == "load" || module.starts_with("unit.")) continue;
+            for (const auto& client : clients)
+                CHECK_MESSAGE(!modules.at(module).contains(client), module << " sees both wings");
+        }
+    }
+
     TEST_CASE("the folders of a module include only what modules.txt allows") {
         const auto modules = read_modules();
         const std::regex include(R"re(^#include "(([a-z_]+)/.*)")re");
