@@ -1,6 +1,7 @@
 # `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
-PARTS ?= amazon amazon-tools upgrade console simulation analyzer chaos asan tsan
-.PHONY: test-long asan tsan $(PARTS:%=long-%)
+long_parts := amazon amazon-tools upgrade console simulation analyzer chaos asan tsan
+PARTS      ?= $(long_parts)
+.PHONY: test-long asan tsan $(long_parts:%=long-%)
 test-long: deps
 	+@MAKE='$(MAKE)' $(PYTHON) -B tests/long.py build/long $(PARTS)
 

@@ -1,5 +1,4 @@
-// The programs that decide whether a change lands: tests/run.py, tests/long.py and
-// tests/tidy/lint.py.
+// The programs that decide whether tests pass: tests/run.py, tests/long.py and tests/tidy/lint.py.
 #include <doctest/doctest.h>
 
 #include <filesystem>

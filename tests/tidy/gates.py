@@ -117,7 +117,7 @@ class Long(InDirectory):
                          (143, ["good: passed", "stops: interrupted", "bad: did not run"]))
 
     def test_the_workflow_has_a_job_for_every_part(self):
-        parts = re.search(r"(?m)^PARTS \?= (.*)", (ROOT / "tests/long.mk").read_text())[1].split()
+        parts = re.search(r"(?m)^long_parts := (.*)", (ROOT / "tests/long.mk").read_text())[1].split()
         self.assertIn(f"part: [{', '.join(parts)}]", (ROOT / ".github/workflows/long.yml").read_text())
 
 
