@@ -1,6 +1,10 @@
 // The APIs of SQS and SNS, through the real binary and Amazon's own clients.
 #include <doctest/doctest.h>
 
+#include <cstdlib>
+#include <iostream>
+#include <string_view>
+
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"
@@ -20,20 +24,25 @@ std::string passes(const std::vector<std::string>& words) {
 }
 
 void check_cases(const std::string& driver, const std::vector<std::string>& modules = {}) {
-    const auto said =
-        passes({cmq_binary(), "with", "--", python(modules), "tests/amazon/run.py", driver});
+    const char* wanted = std::getenv("AMAZON_CASES");
+    const bool runs_all = driver == "boto3" || (wanted && std::string_view(wanted) == "all");
+    const auto said = passes({cmq_binary(), "with", "--", python(modules), "tests/amazon/run.py",
+                              driver, runs_all ? "" : "--sample"});
     CHECK(said.find(" passed, 0 failed") != std::string::npos);
+    // tests/run.py repeats this line at its end.
+    if (const auto at = said.find("\nskipped: "); at != std::string::npos)
+        std::cout << said.substr(at + 1, said.find('\n', at + 1) - at);
 }
 
 }  // namespace
 
 TEST_SUITE("amazon") {
     SCENARIO("boto3 passes all cases") { check_cases("boto3", {"boto3"}); }
-    SCENARIO("the AWS command line passes all cases") {
+    SCENARIO("the AWS command line passes a sample of the cases, or all") {
         need_tools({"aws"});
         check_cases("cli", {"awscli"});
     }
-    SCENARIO("the SDK for Node.js passes all cases") {
+    SCENARIO("the SDK for Node.js passes a sample of the cases, or all") {
         need_npm_packages();
         check_cases("node");
     }

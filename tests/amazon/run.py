@@ -1,9 +1,11 @@
 """The SQS and SNS APIs as AWS's own clients see them.
 
-    cmq with -- python3 tests/amazon/run.py boto3|cli|node [PATTERN]
+    cmq with -- python3 tests/amazon/run.py boto3|cli|node [PATTERN|--sample]
 
 Every public function in cases/ is a case, and each driver (drivers.py) runs the same ones. PATTERN is a regular
 expression for "file: name of the case", with spaces for underscores. CMQ_BINARY is the path of `cmq`.
+
+--sample runs the cases of sample.txt, and those that boto3 cannot express. It fails unless they call every action.
 """
 
 import importlib
@@ -16,6 +18,7 @@ from pathlib import Path
 
 from client import Client
 from drivers import DRIVERS
+from errors import Refusal
 
 HERE = Path(__file__).resolve().parent
 
@@ -45,20 +48,46 @@ def passes(title, case, client):
     return True
 
 
+def sample():
+    """Returns the titles of its cases."""
+    listed = {line for line in (HERE / "sample.txt").read_text().splitlines() if not line.startswith("#")}
+    if unknown := listed - dict(cases()).keys():
+        sys.exit(f"sample.txt names cases that do not exist: {sorted(unknown)}")
+    return listed | {title for title, case in cases() if "boto3" not in getattr(case, "drivers", DRIVERS)}
+
+
+def actions_of(driver_name):
+    """Returns the actions that the broker has and the client knows. Debian's botocore is older than move tasks."""
+    actions = re.findall(r"(?m)^action S[QN]S: (\w+)$", (HERE.parent / "releases/interface.txt").read_text())
+    return {action for action in actions if driver_name == "node" or "MoveTask" not in action}
+
+
 def main(driver_name, pattern=""):
     driver = DRIVERS[driver_name]()
-    passed = failed = skipped = 0
+    sampled = sample() if pattern == "--sample" else set()
+    uncalled = actions_of(driver_name) if sampled else set()
+    passed = failed = skipped = left = 0
     for title, case in cases():
-        if not re.search(pattern, title):
+        if not sampled and not re.search(pattern, title):
             continue
         if driver_name not in getattr(case, "drivers", DRIVERS):
             print(f"skip  {title}")
             skipped += 1
             continue
-        if passes(title, case, Client(driver)):
+        if sampled and title not in sampled:
+            left += 1
+            continue
+        client = Client(driver)
+        if passes(title, case, client):
             passed += 1
         else:
             failed += 1
+        uncalled -= {action for action, _, result in client.calls if not isinstance(result, Refusal)}
+    if uncalled:
+        print(f"FAIL  the sample has no successful call of {', '.join(sorted(uncalled))}")
+        failed += 1
+    if left:
+        print(f"skipped: {left} cases through {driver_name}: left to make test-long")
     print(f"{driver_name}: {passed} passed, {failed} failed, {skipped} skipped")
     return 1 if failed or not passed else 0
 
