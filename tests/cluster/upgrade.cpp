@@ -259,7 +259,9 @@ TEST_SUITE("cluster") {
             nodes.stop(node);
             CHECK(run({cmq_binary(), "verify", nodes.data(node)}).status == 0);
         }
-        if (before < newest) CHECK(run({release, "verify", nodes.data(0)}).status == 7);
+        // Without a new format, the release can come back at any time.
+        for (const chaos::Number node : {chaos::Number{0}, nodes.count() - 1})
+            CHECK(run({release, "verify", nodes.data(node)}).status == (before < newest ? 7 : 0));
     }
 
     SCENARIO("a newer program joins an older cluster, and speaks its format") {
