@@ -1,6 +1,7 @@
 """Runs the brokers and commands of one binary, and calls the APIs. Works with every release."""
 
 import base64
+import copy
 import hashlib
 import hmac
 import http.client
@@ -119,6 +120,11 @@ class Client:
         self.host = f"127.0.0.1:{port}"
         self.key = key
         self.now = now
+
+    def with_key(self, key):
+        other = copy.copy(self)
+        other.key = key
+        return other
 
     def request(self, method, path, body=None, headers=None):
         """Returns status and body."""

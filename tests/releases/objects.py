@@ -13,9 +13,9 @@ import struct
 
 from brokers import Endpoint, wait_until
 
-TCP_PORT, PUSH_PORT = 7802, 8000
+TCP_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7899, 8000
 HOUR = 3600
-TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, SHARD_FORMAT = 3, 7, 9, 15
+TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
 
 
@@ -64,6 +64,10 @@ def receive(api, queue):
     return api("ReceiveMessage", queueName=queue, pollingWaitSeconds=30)
 
 
+def count_ready(api, queue):
+    return api("GetQueueAttributes", queueName=queue)["activeMsgNum"]
+
+
 def fail_next(api, queue):
     handle = receive(api, queue)["receiptHandle"]
     api("ChangeMessageVisibility", queueName=queue, receiptHandle=handle, visibilityTimeout=0)
@@ -104,7 +108,7 @@ def fill_dead_letters(api, name):
     for body in ("redriven", "dead"):
         api("SendMessage", queueName=jobs, msgBody=body, msgAttributeName=["colour"], msgAttributeValue=["red"])
         fail_next(api, jobs)
-    wait_until("two dead letters", lambda: api("GetQueueAttributes", queueName=failed)["activeMsgNum"] == 2)
+    wait_until("two dead letters", lambda: count_ready(api, failed) == 2)
     api("MoveMessages", queueName=failed, numOfMsg=1)
     for delay in ({}, {"delaySeconds": HOUR - 60}):
         message = api("SendMessage", queueName=jobs, msgBody="cancelled or moved", delaySeconds=HOUR)["msgId"]
@@ -162,7 +166,7 @@ def fill_schedules(api, name):
     api("CreateSchedule", scheduleName=f"{name}-gone", queueName=ticks, msgBody="tick", intervalSeconds=1)
     api("MoveClock", milliseconds=0, standStill="true")
     api("MoveClock", milliseconds=1000, standStill="false")
-    wait_until("a schedule runs", lambda: api("GetQueueAttributes", queueName=ticks)["activeMsgNum"] > 0)
+    wait_until("a schedule runs", lambda: count_ready(api, ticks) > 0)
     api("DeleteSchedule", scheduleName=f"{name}-gone")
 
 
@@ -197,6 +201,85 @@ def fill_amazon(api, name):
     return {"receipt": received["Messages"][0]["ReceiptHandle"]}
 
 
+def fill_jobs(api, name):
+    urgent, fair, rejected = (f"{name}-{queue}" for queue in ("urgent", "fair", "rejected"))
+    api("CreateQueue", queueName=rejected, anyRange="true", msgRetentionSeconds=2 ** 31 - 1, maxMsgHeapNum=100)
+    api("CreateQueue", queueName=urgent, priorities="true", deadLetterQueueName=rejected, maxReceiveCount=5)
+    for body in ("redriven by id", "deleted by id", "rejected"):
+        api("SendMessage", queueName=urgent, msgBody=body, msgPriority=4)
+        api("ChangeMessageVisibility", queueName=urgent, receiptHandle=receive(api, urgent)["receiptHandle"],
+            visibilityTimeout=0, deadLetter="true", reason="exit status 3")
+    wait_until("three dead letters", lambda: count_ready(api, rejected) == 3)
+    for action, message in zip(("RedriveMessagesById", "DeleteMessagesById"),
+                               api("PeekMessage", queueName=rejected, numOfMsg=2)["msgInfoList"]):
+        api(action, queueName=rejected, msgId=[message["msgId"]], sequence=[message["sequence"]])
+    for priority in (0, 9):
+        api("SendMessage", queueName=urgent, msgBody=f"of priority {priority}", msgPriority=priority)
+    api("SendMessage", queueName=rejected, msgBody="next month", deliverTime=api.now() + 30 * 24 * HOUR)
+    api("CreateQueue", queueName=fair, fair="true")
+    for group in "aaab":
+        api("SendMessage", queueName=fair, msgBody=f"of group {group}", msgGroup=group)
+    api("Subscribe", topicName=f"{name}-news", subscriptionName="guarded", protocol="function", filterTag=["never"],
+        endpoint=f"http://127.0.0.1:{PUSH_PORT}/guarded", headers="X-Team: shop", basicAuth="ann:secret",
+        notifyContentFormat="SCF", final4xx="true", deadLetterQueueName=rejected, maxReceiveCount=3)
+
+
+def fill_amazon_policies(api, name):
+    dead, source, topic = f"{name}-sqs-dead", f"{name}-sqs-source", ARN.format("sns", f"{name}-sns")
+    redrive = {"deadLetterTargetArn": ARN.format("sqs", dead)}
+    sqs(api, "CreateQueue", QueueName=dead)
+    sqs(api, "CreateQueue", QueueName=source, Attributes={
+        "RedrivePolicy": json.dumps({**redrive, "maxReceiveCount": 2}), "KmsMasterKeyId": "alias/kept"})
+    sns(api, "Subscribe", TopicArn=topic, Protocol="sqs", Endpoint=ARN.format("sqs", source),
+        Attributes_entry_1_key="RedrivePolicy", Attributes_entry_1_value=json.dumps(redrive))
+    sns(api, "Publish", TopicArn=topic, Message=json.dumps({"kind": "paid"}))  # makes two copies
+    sns(api, "Subscribe", TopicArn=topic, Protocol="http", Endpoint=f"http://127.0.0.1:{UNUSED_PORT}/unconfirmed")
+
+
+def fill_tenants(api, name):
+    def create_key(caller=api, **given):
+        answer = caller("CreateKey", **given)
+        return answer["key"]["keyId"], answer["secretKey"]
+
+    api("CreateNamespace", namespaceName=f"{name}-old", maxQueues=1, maxTopics=2, maxKeys=20, maxBytes=1000)
+    api("SetNamespace", namespace=f"{name}-old", namespaceName=name, messagesPerSecond=500, controlPerSecond=400)
+    api("CreateNamespace", namespaceName=f"{name}-gone")
+    api("DeleteNamespace", namespace=f"{name}-gone")
+    keys = {kind: create_key(namespace=name, description=kind, role="admin")
+            for kind in ("admin", "disabled", "deleted", "rotated")}
+    admin = api.with_key(keys["admin"])
+    admin("CreateQueue", queueName="invoices")
+    admin("SendMessage", queueName="invoices", msgBody="x" * 600)
+    keys["sender"] = create_key(admin, allow=["send:inv*"], expireTime=api.now() + 48 * HOUR)
+    keys["temporary"] = create_key(admin, allow=["inspect:*"], ttlSeconds=12 * HOUR)
+    keys["imported"] = (f"AKID{name}", "known elsewhere")
+    admin("ImportKey", keyId=keys["imported"][0], keySecret=keys["imported"][1], allow=["receive:invoices"])
+    admin("SetKey", keyId=keys["disabled"][0], enabled="false")
+    admin("DeleteKey", keyId=keys["deleted"][0])
+    successor = admin("RotateKey", keyId=keys["rotated"][0], graceSeconds=12 * HOUR)
+    keys["successor"] = successor["key"]["keyId"], successor["secretKey"]
+    api("SetAuditRetention", retentionSeconds=400 * 24 * HOUR, maxRecords=5000)
+    return {"keys": keys, "audited": api("ListAudit", limit=1)["recordList"][0]["number"]}
+
+
+def fill_outboxes(api, name):
+    """The queue NAME-far is in another shard. It is full after the first message, so the others stay in outboxes."""
+    far, near, topic = (f"{name}-{suffix}" for suffix in ("far", "near", "crossing"))
+    api("CreateQueue", queueName=far, anyRange="true", maxMsgHeapNum=1)
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="far", protocol="queue", endpoint=far)
+    api("PublishMessage", topicName=topic, msgBody="delivered")
+    wait_until("a message crosses", lambda: count_ready(api, far) == 1)
+    api("BatchPublishMessage", topicName=topic, msgBody=["published first", "published second"])
+    api("CreateQueue", queueName=near, deadLetterQueueName=far, maxReceiveCount=1)
+    api("BatchSendMessage", queueName=near, msgBody=["dead", "moved"])
+    fail_next(api, near)
+    wait_until("the dead letter leaves", lambda: len(api("PeekMessage", queueName=near)["msgInfoList"]) == 1)
+    api("MoveMessages", queueName=near, targetQueueName=far)
+    api("CreateSchedule", scheduleName=far, queueName=far, msgBody="daily", intervalSeconds=24 * HOUR)
+    return {"in outboxes": 4}
+
+
 def fill(api, other, name, version):
     """`other` is a client of a second namespace; `version` is the release's format."""
     kept = fill_queues(api, name)
@@ -210,11 +293,17 @@ def fill(api, other, name, version):
         kept |= fill_transactions(api, name)
     if version >= SQS_FORMAT:
         kept |= fill_amazon(api, name)
+    if version >= JOBS_FORMAT:
+        fill_jobs(api, name)
+    if version >= TENANT_FORMAT:
+        fill_amazon_policies(api, name)
+        kept |= fill_tenants(api, name)
     return kept
 
 
 def queue_names(api):
-    return [queue["queueName"] for queue in api("ListQueue", limit=50)["queueList"]]
+    return [queue["queueName"] for offset in (0, 50)
+            for queue in api("ListQueue", offset=offset, limit=50)["queueList"]]
 
 
 def subscriptions_of(api):
@@ -257,6 +346,12 @@ def show(api, other, program, kept, version):
                 answers[f"SQS attributes {queue}"] = sqs(api, "GetQueueAttributes", queue, AttributeNames=["All"])
             answers[f"SQS tags {name}"] = sqs(api, "ListQueueTags", f"{name}-sqs")
             answers[f"SNS tags {name}"] = sns(api, "ListTagsForResource", ResourceArn=ARN.format("sns", f"{name}-sns"))
+    if version >= TENANT_FORMAT:
+        answers.ask(api, "ListNamespaces")
+        answers.ask(api, "ListKeys", limit=200)
+        for name, its in kept.items():
+            answers.ask(api, "ListAudit", before=its["audited"], limit=100)
+            answers[f"SQS policy {name}"] = sqs(api, "GetQueueAttributes", f"{name}-sqs-source", AttributeNames=["All"])
     if version >= SHARD_FORMAT:
         answers["scale settings"] = api.signed("DescribeCluster")["settings"]
     return answers
@@ -288,13 +383,31 @@ def drain(api, queue):
     return [{key: value for key, value in one.items() if not re.search("Time|Handle", key)} for one in messages]
 
 
+def use_keys(api, keys):
+    """Returns the codes that each key gets, for lack of a right or for the quotas of its namespace."""
+    requests = [("GetQueueAttributes", {"queueName": "invoices"}),
+                ("SendMessage", {"queueName": "invoices", "msgBody": "within the quota"}),
+                ("SendMessage", {"queueName": "invoices", "msgBody": "x" * 600}),
+                ("PeekMessage", {"queueName": "invoices"}),
+                ("CreateQueue", {"queueName": "second"})]
+    return {kind: [api.with_key(key).signed(action, **given)["code"] for action, given in requests]
+            for kind, key in keys.items()}
+
+
+def drain_outboxes(api, far, count):
+    """Only the messages of one outbox keep their order, so they are sorted by their source."""
+    api("SetQueueAttributes", queueName=far, maxMsgHeapNum=1000000)
+    wait_until("the outboxes are delivered", lambda: count_ready(api, far) > count)
+    return sorted(drain(api, far), key=lambda one: one["msgBody"].split()[0])
+
+
 def use(api, program, kept, version):
     """Goes on where the clients stopped."""
-    answers = Answers()
+    answers, new_ids = Answers(), []
     for name, its in kept.items():
         orders = f"{name}-orders"
         answers.ask(api, "DeleteMessage", queueName=orders, receiptHandle=its["handle"])
-        answers.ask(api, "SendMessage", queueName=orders, msgBody="gets the next id")
+        new_ids.append(answers.ask(api, "SendMessage", queueName=orders, msgBody="gets the next id")["msgId"])
         answers.ask(api, "CreateQueue", queueName=f"{name}-gone")
         answers[f"drained {orders}"] = drain(api, orders)
         api("RewindQueue", queueName=orders, startConsumeTime=api.now() - HOUR)
@@ -309,6 +422,10 @@ def use(api, program, kept, version):
             api("ConfirmTransaction", queueName=f"{name}-payments", msgId=its["transaction"], state=1)
         if version >= SQS_FORMAT:
             sqs(api, "DeleteMessage", f"{name}-sqs.fifo", ReceiptHandle=its["receipt"])
+        if version >= TENANT_FORMAT:
+            answers[f"keys {name}"] = use_keys(api, its["keys"])
+        if "in outboxes" in its:
+            answers[f"crossed {name}"] = drain_outboxes(api, f"{name}-far", its["in outboxes"])
     for queue in queue_names(api):
         answers[f"received {queue}"] = drain(api, queue)
     if version >= TRANSACTION_FORMAT:
@@ -317,4 +434,7 @@ def use(api, program, kept, version):
             wait_until("the waiting messages are pushed", lambda: len(set(endpoint.pushed)) == 2 * len(kept))
             answers["pushed"] = [list(one) for one in sorted(set(endpoint.pushed))]
             endpoint.shutdown()
+    if version >= SHARD_FORMAT:
+        # The next id depends on how often the outboxes were retried. If an older message has it, that shows, too.
+        return json.loads(re.sub("|".join(new_ids), "a new id", json.dumps(answers)))
     return answers

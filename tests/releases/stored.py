@@ -3,12 +3,15 @@
     stored.py BINARY RELEASE          checks BINARY against RELEASE.tar.xz
     stored.py --write BINARY RELEASE  writes that archive; BINARY is the release (build.sh)
 
-An archive holds the directories of three nodes that were killed, a backup if the release could make
+An archive holds the directories of a cluster that was killed, a backup if the release could make
 one, and the release's own answers. Every kind of object (objects.py) exists three times:
 
     archived      its log segment became a body file on the first node; the others got a snapshot
     checkpointed  is in the checkpoint of a clean stop
     logged        is only in the tail of the log
+
+The cluster has three nodes. If the release has shards, it splits after the first generation, and so
+has seven: two shards and a spare. The later generations also leave messages in outboxes.
 
 The nodes keep their ports, so all of this runs in a private network namespace if the machine allows
 one. Messages and certificates expire, so the wall clock is set to when the archive was written.
@@ -29,7 +32,7 @@ from pathlib import Path
 import objects
 from brokers import Broker, Client, Program, wait_until
 
-NODES = ("node1", "node2", "node3")
+NODES = tuple(f"node{number}" for number in range(1, 8))
 KEYS = [("AKIDfirst", "key-of-the-first-namespace"), ("AKIDsecond", "key-of-the-second-namespace")]
 DEFAULT_MAX_QUERIES = 15
 LOSSY_FORMAT = 10  # that of e75e2e40, see `repaired`
@@ -37,7 +40,11 @@ BEGUN = time.monotonic()
 RECORDING = 60  # seconds between the release's answers and the time of the archive, at most
 
 # These keys differ between two runs of one release.
-VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime"}
+VOLATILE = {"requestId", "delay", "failure", "failedAttempts", "nextAttemptTime", "lastUseTimeMs"}
+
+
+def nodes_of(version):
+    return NODES if version >= objects.SHARD_FORMAT else NODES[:3]
 
 
 class Cluster:
@@ -53,7 +60,13 @@ class Cluster:
         for name in names:
             self.nodes[name].ready()
         self.nodes["node1"].use(KEYS[0])
-        wait_until("all nodes are in sync", lambda: self.status().get("copies_in_sync") == len(self.nodes))
+        wait_until("all nodes are in sync", self.is_in_sync)
+
+    def is_in_sync(self):
+        status = self.status()
+        spares = sum(node.get("duty") == "spare" for node in status.get("nodes", []))
+        copies = sum(shard.get("copies_in_sync") or 0 for shard in status.get("shards") or [status])
+        return copies + spares == len(self.nodes)
 
     def stop(self):
         while self.nodes:
@@ -83,17 +96,32 @@ class Cluster:
         return objects.show(self.api, self.other, self.program, kept, version)
 
     def members(self):
-        return [{key: node[key] for key in ("id", "zone", "address", "endpoint")} for node in self.status()["nodes"]]
+        keys = ("id", "zone", "address", "endpoint", "shard", "duty")
+        return [{key: node[key] for key in keys if key in node} for node in self.status()["nodes"]]
 
 
 def archive_first_segment(cluster):
     """Fills the segment with bodies that nobody needs, and waits until it is replaced by a body file."""
     log = cluster.program.home / "node1/log"
     cluster.api("CreateQueue", queueName="filler", maxMsgSize=1 << 20)
+    for _ in range(64):  # A body stays if a live one is in the same stripe of 64 entries.
+        cluster.api("SendMessage", queueName="filler", msgBody="x")
     while not (log / "2.seg").exists():
         cluster.api("SendMessage", queueName="filler", msgBody="x" * (1 << 20))
     cluster.api("DeleteQueue", queueName="filler")
     wait_until("the first segment is gone", lambda: not (log / "1.seg").exists())
+
+
+def split(cluster):
+    """Gives a new shard the second namespace, a queue with messages, and names that are used later."""
+    run = cluster.program.run
+    run("cluster", "set", "--replicas", "3", "--heal-after", "7m", "--split-at-disk", "0")
+    for name in NODES[3:]:
+        cluster.start(name, options=["--join", *cluster.join_options()])
+    departing = ["--namespace=2", *(f"--queue={name}" for name in (
+        "archived-orders", "logged-orders", "checkpointed-far", "logged-far"))]
+    wait_until("the spares have reported", lambda: run("cluster", "split", *departing, "--dry-run", statuses=(0, 7)))
+    run("cluster", "split", *departing)
 
 
 def write_nodes(program):
@@ -106,32 +134,40 @@ def write_nodes(program):
     cluster = Cluster(program)
     cluster.start("node1")
     version = cluster.await_newest_format()
-    kept = {}
+    nodes, kept = nodes_of(version), {}
 
     def fill(name):
         kept[name] = objects.fill(cluster.api, cluster.other, name, version)
+        if len(cluster.nodes) > 3:
+            kept[name] |= objects.fill_outboxes(cluster.api, name)
+
+    def checkpoints():
+        return {file: file.read_bytes() for file in program.home.glob("node*/state/*.db")}
 
     fill("archived")
     archive_first_segment(cluster)
-    for name in NODES[1:]:
+    for name in NODES[1:3]:
         cluster.start(name, options=["--join", *cluster.join_options()])
     wait_until("all nodes vote", lambda: all(node["role"] != "learner" for node in cluster.status()["nodes"]))
     if version >= objects.SHARD_FORMAT:
-        program.run("cluster", "set", "--replicas", "3", "--heal-after", "7m", "--split-at-disk", "0")
+        split(cluster)
+    if version >= objects.TENANT_FORMAT:
+        for step in ("start", "finish"):
+            program.run("cluster", "rotate", step)
     fill("checkpointed")
     cluster.stop()
-    cluster.start(*NODES)
-    checkpoints = [(program.home / name / "state/0001.db").read_bytes() for name in NODES]
+    cluster.start(*nodes)
+    checkpointed = checkpoints()
     fill("logged")
-    program.run("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7830")
-    program.run("cluster", "remove", "4", "--yes")
+    program.run("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
+    program.run("cluster", "remove", len(nodes) + 1, "--yes")
     for node in cluster.nodes.values():
         node.process.kill()
         node.process.wait()
-    if checkpoints != [(program.home / name / "state/0001.db").read_bytes() for name in NODES]:
+    if checkpoints() != checkpointed:
         sys.exit("A checkpoint took the last generation out of the log's tail; try again on a quieter machine.")
-    for name in NODES:
-        shutil.rmtree(program.home / name / "log/pool")  # spare files, see cmq-durability(7)
+    for pool in list(program.home.glob("node*/log/pool")):
+        shutil.rmtree(pool)  # spare files, see cmq-durability(7)
     return version, kept
 
 
@@ -142,7 +178,7 @@ def tar(*words):
 def record(program, version, kept):
     """Returns the release's answers about a copy of the nodes, and makes a backup of that copy."""
     cluster = Cluster(program)
-    cluster.start(*NODES)
+    cluster.start(*nodes_of(version))
     answers = {"repeated": objects.repeat(cluster.api, kept, version), "shown": cluster.show(kept, version),
                "members": cluster.members()}
     if version >= objects.SQS_FORMAT:
@@ -156,7 +192,7 @@ def write(binary, archive):
     with tempfile.TemporaryDirectory() as home, tempfile.TemporaryDirectory() as copy:
         with Program(binary, home) as program:
             version, kept = write_nodes(program)
-        for name in NODES:
+        for name in nodes_of(version):
             shutil.copytree(Path(home, name), Path(copy, name))
         begun = time.time()
         with Program(binary, copy) as program:
@@ -205,31 +241,36 @@ def repaired(shown, lost="0"):
 
 def compare_nodes(program, expected):
     version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
-    for name in NODES:
+    nodes = nodes_of(version)
+    for name in nodes:
         program.run("verify", name)
     cluster = Cluster(program)
-    cluster.start(*NODES[:2])  # The missing node keeps the old format in force.
+    cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the old format in force.
     yield from differences(version, cluster.status()["format_version"], "the format")
     yield from differences(expected["repeated"], objects.repeat(cluster.api, kept, version), "repeated")
     yield from differences(shown, repaired(cluster.show(kept, version)), "in the old format")
-    cluster.start(NODES[2])
+    cluster.start(nodes[2])
     cluster.await_newest_format()
     cluster.await_repair()
     cluster.stop()
-    cluster.start(*NODES)
+    cluster.start(*nodes)
     yield from differences(expected["members"], cluster.members(), "members")
     yield from differences(shown, cluster.show(kept, version), "in the new format")
     yield from differences(expected["used"], objects.use(cluster.api, program, kept, version), "used")
     cluster.stop()
-    for name in NODES:
+    for name in nodes:
         program.run("verify", name)
 
 
 def compare_backup(program, expected):
-    shutil.rmtree(program.home / "node1")
-    program.run("restore", "backups", "--data", "node1")
+    restored = program.home / "restored"
+    program.run("restore", "backups", "--data", restored)
+    shards = sorted(restored.glob("shard-*")) or [restored]
+    for name, shard in zip(NODES, shards):
+        shutil.rmtree(program.home / name)
+        shard.rename(program.home / name)
     cluster = Cluster(program)
-    cluster.start("node1")
+    cluster.start(*NODES[:len(shards)])
     cluster.await_newest_format()
     cluster.await_repair()
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
