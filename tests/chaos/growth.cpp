@@ -221,9 +221,11 @@ void check_disks(const support::Shards& cluster) {
         return true;
     });
     auto shrunk = since;
+    std::uint64_t worst_percent = 0;
     for (auto least = UINT64_MAX; std::chrono::steady_clock::now() < shrunk + 90s;
          std::this_thread::sleep_for(500ms)) {
-        std::uint64_t all = 0, worst_percent = 0;
+        std::uint64_t all = 0;
+        worst_percent = 0;
         for (const auto& [node, bytes] : live) {
             const auto size = bytes_on_disk(cluster.nodes().data(node));
             all += size;
@@ -242,8 +244,8 @@ void check_disks(const support::Shards& cluster) {
                    std::to_string(size / mebibyte) + " MiB on disk for " +
                    std::to_string(bytes / mebibyte) +
                    " MiB of messages: " + std::to_string(size * 100 / bytes) + " %");
-        CHECK(size * 100 / bytes <= aim_percent);
     }
+    CHECK(worst_percent <= aim_percent);
 }
 
 }  // namespace
