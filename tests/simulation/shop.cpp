@@ -196,7 +196,7 @@ void Shop::received(const broker::Answer& answer, check::Span span, std::chrono:
         return checker_.add(check::ReceiveUnknown{span});
     if (!empty_since_) empty_since_ = span.asked;
     // What is due, or was purged, is ready by the cluster's clock, not by ours.
-    if (!kind_.delays && !kind_.rewinds && !kind_.purges)
+    if (!kind_.delays && !kind_.rewinds && !kind_.purges && !has_outbox_)
         checker_.add(check::ReceivedNothing{span, wait});
 }
 

@@ -50,6 +50,7 @@ public:
     const Kind& kind() const { return kind_; }
     void open();
     bool is_open() const { return open_; }
+    void expect_outbox() { has_outbox_ = kind_.is_fed; }
 
     void send(Operation operation);
     void receive();
@@ -105,6 +106,7 @@ private:
     std::optional<std::string> problem_;
     std::optional<Moment> empty_since_;
     bool draining_ = false, asking_ = false;
+    bool has_outbox_ = false;  // A published message may reach the queue after its acknowledgement.
 };
 
 }  // namespace cmq::simulation
