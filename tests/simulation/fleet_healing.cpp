@@ -133,7 +133,7 @@ void heal_with_interruption(std::uint64_t seed, Stage stage, Strike strike) {
 
 TEST_SUITE("simulation") {
     SCENARIO("a fleet restores three replicas, however each stage of that is interrupted") {
-        for_seeds(1, [](std::uint64_t seed) {
+        for_seeds(2, [](std::uint64_t seed) {
             auto each = seed * 101;
             for (const auto stage : {Stage::borrowed, Stage::learning, Stage::leaving,
                                      Stage::released, Stage::renewing})
@@ -232,7 +232,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("a fleet that heals under every trouble keeps its promises to its customers") {
-        for_seeds(1, [](std::uint64_t seed) {
+        for_seeds(4, [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 5, .troubles = true, .forgets = seed % 4 == 0});
             prepare(fleet, 10);

@@ -245,7 +245,7 @@ TEST_SUITE("simulation") {
     }
 
     SCENARIO("a fleet that splits twice under every trouble keeps its promises to its customers") {
-        for_seeds(1, [](std::uint64_t seed) {
+        for_seeds(4, [](std::uint64_t seed) {
             CAPTURE(seed);
             Fleet fleet(seed, {.nodes = 9, .forgets = seed % 2 == 0});
             REQUIRE_MESSAGE(fleet.grow(), fleet.problem().value_or(""));
