@@ -1,16 +1,14 @@
 // Clusters of three and five under every trouble: nothing acknowledged is lost, nothing is
-// invented, all replicas agree, and what was not tested is said.
-//
-// HOURS=300 JOBS=4 lives on until so many virtual hours are done, in so many processes; FROM=4501
-// begins with that seed, after what another run has done; SEED=17 replays one.
+// invented, all replicas agree, and what was not tested is said. hours.h says how long this runs.
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <array>
 #include <iostream>
 
 #include "tests/simulation/cluster.h"
-#include "tests/simulation/settings.h"
-#include "tests/simulation/spread.h"
+#include "tests/simulation/hours.h"
 
 using namespace cmq;
 using namespace cmq::simulation;
@@ -18,13 +16,22 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr auto life = 4min;
-constexpr std::uint64_t lives_an_hour = 60 / 4;
-constexpr std::uint64_t usual_hours = 10;  // some two minutes of one core
-constexpr std::uint64_t usual_jobs = 2;
+constexpr auto life = 60min / seeds_per_hour;
+
+// In ten hours:
 constexpr std::uint64_t least_covered = 3;   // of each operation after each trouble of each part
 constexpr std::uint64_t least_struck = 40;   // times of each trouble
 constexpr std::uint64_t least_commits = 10;  // a second
+
+/// Each of these strikes in more than half of all seeds.
+constexpr std::array frequent_troubles{Trouble::kill,      Trouble::power_cut, Trouble::pause,
+                                       Trouble::cut_off,   Trouble::deaf,      Trouble::mute,
+                                       Trouble::bridge,    Trouble::lost,      Trouble::doubled,
+                                       Trouble::late,      Trouble::overtaken, Trouble::slow_disk,
+                                       Trouble::full_disk, Trouble::io_error,  Trouble::node_joins};
+/// Each of these strikes in a quarter at most, so two hours may pass without it.
+constexpr std::array rare_troubles{Trouble::most_clocks, Trouble::all_clocks, Trouble::hung_disk,
+                                   Trouble::flip_body};
 
 struct Totals {
     std::uint64_t seeds = 0, violations = 0;
@@ -65,38 +72,58 @@ void tell(const Totals& all) {
     MESSAGE(all.coverage.table());
 }
 
+/// Returns the part of a minimum for ten hours that a shorter run must reach.
+std::uint64_t scaled(std::uint64_t least, const Totals& all) {
+    return std::clamp<std::uint64_t>(least * all.seeds / (hours_default * seeds_per_hour), 1,
+                                     least);
+}
+
+void check_counts(const Totals& all, RunLength& run) {
+    const auto& counts = all.counts;
+    const auto commits = least_commits * counts.milliseconds / 1000;
+    if (run.reaches(1, "sends after purges")) CHECK(counts.sent_after_purges > 0);
+    if (run.reaches(1, "half the rate of commits")) CHECK(counts.commits >= commits / 2);
+    if (run.reaches(1, "quotas")) CHECK(counts.over_quota >= scaled(least_struck, all));
+    if (run.reaches(1, "keys served")) CHECK(counts.keys_served >= scaled(least_struck, all));
+    if (run.reaches(1, "nodes that gave up")) CHECK(counts.gave_up >= scaled(least_struck, all));
+    if (run.reaches(2, "snapshots")) CHECK(counts.snapshots >= scaled(least_covered, all));
+    if (run.reaches(2, "bodies fetched"))
+        CHECK(counts.bodies_fetched >= scaled(least_covered, all));
+    if (run.reaches(2, "keys stopped")) CHECK(counts.keys_stopped >= scaled(least_covered, all));
+    if (run.reaches(10, "bodies repaired")) CHECK(counts.bodies_repaired >= least_covered);
+    if (run.reaches(10, "the full rate of commits")) CHECK(counts.commits >= commits);
+}
+
+void check_coverage(const Totals& all, RunLength& run) {
+    const auto& coverage = all.coverage;
+    for (std::size_t at = 0; at < troubles; ++at) {
+        const auto trouble = static_cast<Trouble>(at);
+        const std::string name(name_of(trouble));
+        CAPTURE(name);
+        if (std::ranges::count(frequent_troubles, trouble) == 0) {
+            const bool is_rare = std::ranges::count(rare_troubles, trouble) > 0;
+            if (run.reaches(is_rare ? 10 : 2, name)) CHECK(coverage.times(trouble) > 0);
+            continue;
+        }
+        if (run.reaches(1, name)) CHECK(coverage.times(trouble) >= scaled(least_struck, all));
+        if (run.reaches(2, "each operation after " + name))
+            CHECK(coverage.least_answered(trouble) > 0);
+    }
+    if (run.reaches(10, "each trouble many times")) CHECK(coverage.rare(least_struck) == "");
+    if (run.reaches(10, "each operation after each trouble of each role"))
+        CHECK(coverage.missing(least_covered) == "");
+}
+
 }  // namespace
 
 TEST_SUITE("simulation") {
     SCENARIO("a cluster keeps its promises through every trouble") {
-        const auto only = setting("SEED", 0);
-        const auto hours = setting("HOURS", usual_hours);
-        const auto seeds = setting("SEEDS", hours * lives_an_hour);
-        const auto from = setting("FROM", 1);
-        const auto jobs = only != 0 ? 1u : static_cast<unsigned>(setting("JOBS", usual_jobs));
-        const std::function<Totals(unsigned)> share = [&](unsigned job) {
-            Totals sum;
-            if (only != 0) return live_through(only);
-            for (auto n = job; n < seeds; n += jobs) sum.add(live_through(from + n));
-            return sum;
-        };
-        unsigned ended_early = 0;
-        const auto all = spread(jobs, share, ended_early);
+        const auto all = run_hours(live_through);
         tell(all);
-        CHECK(ended_early == 0);
         CHECK(all.violations == 0);
-        CHECK(all.counts.sent_after_purges > 0);
-        if (all.seeds < usual_hours * lives_an_hour) return;  // too few for everything to happen
-        CHECK(all.coverage.missing(least_covered) == "");
-        CHECK(all.counts.over_quota >= least_struck);
-        CHECK(all.counts.snapshots >= least_covered);
-        CHECK(all.coverage.rare(least_struck) == "");
-        CHECK(all.counts.commits >= least_commits * all.counts.milliseconds / 1000);
-        CHECK(all.counts.bodies_fetched >= least_covered);
-        CHECK(all.counts.bodies_repaired >= least_covered);
-        CHECK(all.counts.keys_served >= least_struck);
-        CHECK(all.counts.keys_stopped >= least_covered);
-        CHECK(all.counts.gave_up >= least_struck);
+        RunLength run(all.seeds);
+        check_counts(all, run);
+        check_coverage(all, run);
     }
 
     SCENARIO("one seed of a cluster tells the same story twice") {

@@ -103,6 +103,14 @@ std::uint64_t Coverage::times(Trouble trouble) const {
     return sum;
 }
 
+std::uint64_t Coverage::least_answered(Trouble trouble) const {
+    std::array<std::uint64_t, operations> sums{};
+    for (std::size_t part = 0; part < parts; ++part)
+        for (std::size_t each = 0; each < operations; ++each)
+            sums[each] += cells_[at(trouble, static_cast<Part>(part))].answered[each];
+    return std::ranges::min(sums);
+}
+
 std::string Coverage::rare(std::uint64_t least) const {
     std::string all;
     for (std::size_t trouble = 0; trouble < troubles; ++trouble) {

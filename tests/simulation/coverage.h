@@ -86,6 +86,8 @@ public:
     void add(const Coverage& other);
 
     std::uint64_t times(Trouble trouble) const;
+    /// Returns how often the rarest operation was answered after `trouble`, whomever that struck.
+    std::uint64_t least_answered(Trouble trouble) const;
     /// Troubles that happened less often than this, or nothing.
     std::string rare(std::uint64_t least) const;
     /// For people: how often each struck whom, and the operation that followed it least often.
