@@ -36,7 +36,7 @@ COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests
 
 # These files take longest, so they start first.
 LONGEST = [
-    "tests/simulation/clusters.cpp"
+    "tests/simulation/clusters.cpp",
     "tests/simulation/fleet_random.cpp",
     "tests/amazon/*",
     "tests/api/*",

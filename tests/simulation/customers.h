@@ -26,9 +26,8 @@ public:
     void spare() { spares_ = true; }  // what is there: nothing is purged from here on
     /// Clocks are wrong meanwhile, and step at both ends: nobody names a time.
     void distrust_clocks(Steady from, Steady to) { wrong_from_ = from, wrong_to_ = to; }
-    /// From here on a topic and its queue may be in different shards.
-    void expect_outboxes() {
-        for (auto& shop : shops_) shop.expect_outbox();
+    void note_owners(const broker::Owners& owners) {
+        for (auto& shop : shops_) shop.note_owners(owners);
     }
     bool drain();  // True: every queue is empty
     std::optional<std::string> verdict(bool drained) const;

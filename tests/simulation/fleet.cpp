@@ -272,7 +272,6 @@ void Fleet::act() {
     next_act_ = Steady::max();
     if (!options_.customers) return;
     next_act_ = now() + std::chrono::microseconds(1 + draw(80'000));
-    if (!layout().shards.empty()) customers_->expect_outboxes();
     customers_->give_up();
     customers_->act();
 }

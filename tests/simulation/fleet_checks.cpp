@@ -26,6 +26,7 @@ void Fleet::note_claim(Node& noted) {
         return;
     claim.is_recovering = shard.is_recovering();
     claim.owners = shard.owners();
+    if (customers_) customers_->note_owners(claim.owners);
     check_owners(false);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "broker/shards/owners.h"
 
 namespace cmq::simulation {
 namespace {
@@ -179,6 +180,14 @@ void Shop::receive() {
             checker_.add(check::ReceiveUnknown{{asked, counter_.now()}});
             asking_ = false;
         });
+}
+
+void Shop::note_owners(const broker::Owners& owners) {
+    const auto owner = [&](broker::Kind kind) {
+        return broker::owner_of(owners,
+                                {space_of(broker::Namespace{1}, kind), std::string(kind_.queue)});
+    };
+    has_outbox_ |= kind_.is_fed && owner(broker::Kind::topic) != owner(broker::Kind::queue);
 }
 
 void Shop::received(const broker::Answer& answer, check::Span span, std::chrono::seconds wait,

@@ -50,7 +50,8 @@ public:
     const Kind& kind() const { return kind_; }
     void open();
     bool is_open() const { return open_; }
-    void expect_outbox() { has_outbox_ = kind_.is_fed; }
+    /// Once its topic and its queue are in different shards, messages arrive after their answer.
+    void note_owners(const broker::Owners& owners);
 
     void send(Operation operation);
     void receive();
