@@ -78,12 +78,14 @@ _cmq() {
                 --copies) COMPREPLY=(); return;;
                 --queue) COMPREPLY=(); return;;
                 --seed) _cmq_files -f; return;;
+                --election-timeout) COMPREPLY=(); return;;
+                --timer-speedup) COMPREPLY=(); return;;
                 --port-file) _cmq_files -f; return;;
                 --ready-fd) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --remote-queue-metrics --no-console --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
+                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --remote-queue-metrics --no-console --election-timeout --timer-speedup --background --if-not-running --port-file --ready-fd --print-env --verbose --color --help -h'
             fi;;
         'stop')
             case "$before" in

@@ -153,6 +153,8 @@ complete -c cmq -n '__cmq_begins serve' -l queue -x -d 'create this queue if it 
 complete -c cmq -n '__cmq_begins serve' -l seed -rF -d 'apply this file at each start, as `cmq apply` does'
 complete -c cmq -n '__cmq_begins serve' -l remote-queue-metrics -d 'show queue names and depths in /metrics to other machines; the page needs no key'
 complete -c cmq -n '__cmq_begins serve' -l no-console -d 'do not serve the web console'
+complete -c cmq -n '__cmq_begins serve' -l election-timeout -x -d 'how long followers wait for a silent leader before they elect another, 100ms to 5s (default: 300ms, unless set in the configuration)'
+complete -c cmq -n '__cmq_begins serve' -l timer-speedup -x -d 'for test clusters only: divide the waits for bootstrap, reports and automatic splits by this number, 1 to 10 (default: 1, unless set in the configuration)'
 complete -c cmq -n '__cmq_begins serve' -l background -d 'run in the background and return once the broker is ready; the log goes to cmq.log in the data directory'
 complete -c cmq -n '__cmq_begins serve' -l if-not-running -d 'with --dev --background: if this broker already runs, use it instead of failing; --queue, --seed and --print-env apply to it'
 complete -c cmq -n '__cmq_begins serve' -l port-file -rF -d 'once ready, write the ports and key to this JSON file instead of creating a context'
