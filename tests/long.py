@@ -42,21 +42,27 @@ def run(part, records):
         return "passed earlier"
     print(f"test-long: running {part}", flush=True)
     records.mkdir(parents=True, exist_ok=True)
+    incomplete = records / "incomplete"  # tests/run.py makes it
+    incomplete.unlink(missing_ok=True)
     started = time.monotonic()
-    if passes(part, records):
+    if not passes(part, records):
+        verdict = "FAILED"
+    elif incomplete.exists():
+        verdict = "passed without the cases that lack root or a tool"
+    else:
+        verdict = "passed"
         passed.touch()
-    return f"{'passed' if passed.exists() else 'FAILED'} in {(time.monotonic() - started) / 60:.0f} min"
+    return f"{verdict} in {(time.monotonic() - started) / 60:.0f} min"
 
 
 def main(directory, *parts):
-    records = Path(directory, digest_of_sources()).absolute()
     verdicts = dict.fromkeys(parts, "did not run")
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     try:
         for part in verdicts:
             verdicts[part] = "interrupted"
-            verdicts[part] = run(part, records / part)
+            verdicts[part] = run(part, Path(directory, digest_of_sources(), part).absolute())
     finally:
         print(*(f"test-long: {part}: {verdict}" for part, verdict in verdicts.items()), sep="\n")
     return 0 if all(verdict.startswith("passed") for verdict in verdicts.values()) else 1

@@ -152,8 +152,9 @@ class Run:
             print("\n".join(output.splitlines()[-FAILURE_LINES_MAX:]), flush=True)
             names = reported("failed", output) or [f"exit status {status}"]
             self.failures += [f"failed: {file.name}: {name} (see {file.log})" for name in names]
-        elif not skipped and record_of(file.name):
-            record_of(file.name).touch()
+        elif record_of(file.name):
+            lacks_something = any(": needs " in case for case in reported("skipped", output))
+            record_of("incomplete" if lacks_something else file.name).touch()
 
     def stop(self):
         for file in self.running.values():

@@ -1,4 +1,4 @@
-// unit/net/peers.h: a cluster's certificates, servers and links that write down what they are told,
+// support/peers.h: a cluster's certificates, servers and links that write down what they are told,
 // and a peer of our own making that keeps no rules.
 #pragma once
 

@@ -81,6 +81,7 @@ class Runner(InDirectory):
             self.assertEqual(done.returncode, 1)
         self.assertIn("passed earlier: tests/good.cpp", done.stdout)
         self.assertEqual(sorted(re.findall(r"/2\] \w+ tests/(\w+)", done.stdout)), ["lacks", "leaks"])
+        self.assertTrue((self.home / "incomplete").exists())
 
     def test_an_excluded_file_is_named_and_does_not_run(self):
         done = self.run_files("tests/good.cpp tests/unit/fails.cpp", TEST_EXCLUDE="other tests/unit/*")
@@ -93,6 +94,7 @@ class Long(InDirectory):
         super().setUp()
         self.write(".gitignore", "records\n")
         self.write("Makefile", "long-good: ; test -d $$TEST_RESUME\nlong-bad: ; false\n"
+                               "long-lacks: ; touch $$TEST_RESUME/incomplete\n"
                                "long-stops: ; kill $$(cat ../pid); exec sleep 600\n")
         self.assertEqual(self.execute("git", "init").returncode, 0)
 
@@ -105,6 +107,10 @@ class Long(InDirectory):
     def test_a_failure_stops_no_other_part_and_is_repeated(self):
         self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed"]))
         self.assertEqual(self.run_parts("bad", "good"), (1, ["bad: FAILED", "good: passed earlier"]))
+
+    def test_a_part_with_skipped_cases_says_so_and_is_repeated(self):
+        for _ in range(2):
+            self.assertEqual(self.run_parts("lacks"), (0, ["lacks: passed without the cases that lack root or a tool"]))
 
     def test_a_pass_holds_until_a_file_changes(self):
         for text in ("one", "two"):
