@@ -123,7 +123,8 @@ Status Node::Parts::start_neighbours() {
     links.port = *options.peer_port;
     links.peer = peer_address_of(options.peer);
     links.seeds = CMQ_TRY(seed_options());
-    links.idle_time = engine::leader_patience_for(options.election_timeout);
+    links.idle_time = std::max(
+        links.idle_time, std::chrono::ceil<std::chrono::seconds>(3 * options.election_timeout));
     links.remember = [this](const broker::DirectoryView& directory) {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
@@ -343,8 +344,7 @@ cluster::Router::Options Node::Parts::router_options() {
             },
             [this](const engine::ClusterRequest& request, const engine::Continuation& done) {
                 return chores.sharding && chores.sharding->serve(request, done);
-            },
-            engine::leader_patience_for(options.election_timeout)};
+            }};
 }
 
 /// Clients must not use up the file descriptors that the store needs.

@@ -75,8 +75,7 @@ struct Options {
     std::function<void()> on_released{};
     bool console = true;  // the HTTP and HTTPS listeners serve /console/
     std::chrono::milliseconds election_timeout = raft::Options{}.election;
-    /// For tests: divides the waits that man/cluster.md lists, but no timeout that detects a
-    /// failure.
+    /// For tests: divides the waits that man/cluster.md lists.
     int timer_speedup = 1;
 };
 

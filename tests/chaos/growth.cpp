@@ -270,7 +270,7 @@ TEST_SUITE("chaos") {
 
     SCENARIO("a cluster grows to ten nodes, loses one, and then a zone") {
         chaos::only_in_long_form();
-        support::Shards cluster(3, {"--heal-after", "10s"}, chaos::Place{});
+        support::Shards cluster(3, {"--heal-after", "10s"});
         auto& nodes = cluster.nodes();
         std::deque<Traffic> traffic;
         start_traffic(cluster, traffic);

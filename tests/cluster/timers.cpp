@@ -12,15 +12,14 @@ using namespace cmq;
 using namespace std::chrono_literals;
 
 TEST_SUITE("cluster") {
-    SCENARIO("a long election timeout outlasts a pause, and a request outlasts the failover") {
+    SCENARIO("a long election timeout outlasts a pause, and a client outlasts the failover") {
         chaos::Place place;
         place.options = {"--election-timeout", "4s", "--timer-speedup", "10"};
         chaos::Nodes nodes(std::vector(3, place));
         const auto leader = nodes.await_leader();
         const auto term = nodes.term();
         auto options = nodes.broker({nodes.other(leader)});
-        options.connect_time = options.answer_time = 1min;
-        options.patience = 0s;  // the client does not ask again
+        options.connect_time = options.answer_time = options.patience = 1min;
         auto user = client::Client::open(options).value();
 
         nodes.pause(leader);

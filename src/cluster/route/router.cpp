@@ -9,6 +9,7 @@
 #include "cluster/route/call_codec.h"
 #include "cluster/route/fan_out.h"
 #include "cluster/rpc/notices.h"
+#include "engine/serve/held_requests.h"
 
 namespace cmq::cluster {
 namespace {
@@ -125,8 +126,7 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
     if (errand->is_forwarded()) return submit(errand, {});
     const auto call = errand->call();
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
-    errand->routing_ = {twice(*call), call->deadline.value_or(errand->asked_at + wait + patience),
-                        options_.leader_patience};
+    errand->routing_ = {twice(*call), call->deadline.value_or(errand->asked_at + wait + patience)};
     if (const auto refusal = objection_to(*call))
         return end(errand, {tl::unexpected(*refusal), {}});
     errand->is_permitted_ = true;
@@ -378,7 +378,7 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
     const bool leads_lane = place.connection && lanes_.goes_alone(place);
     if (const auto* reason = std::get_if<broker::Reason>(&next)) {
         // Otherwise those behind it would wait for a leader one after the other, for seconds each.
-        if (leads_lane) lanes_.give_up(place, clock_.steady() - options_.leader_patience);
+        if (leads_lane) lanes_.give_up(place, clock_.steady() - engine::leader_patience);
         return end(errand, refused(*reason));
     }
     if (place.connection && !leads_lane) {

@@ -54,7 +54,6 @@ public:
         /// true if it will call `done`.
         std::function<bool(const engine::ClusterRequest& request, const engine::Continuation& done)>
             on_cluster{};
-        std::chrono::seconds leader_patience = engine::leader_patience;
     };
     Router(Options options, const Clock& clock, const Keyring& keyring, engine::Engine& engine)
         : options_(std::move(options)),

@@ -3,9 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/serve/held_requests.h"
+
 namespace cmq::cluster {
 namespace {
 
+/// There is a pause between failed attempts, unless the leader changes
+/// (engine/serve/held_requests.h).
+constexpr unsigned attempts_max = 30;
 /// A node that held a request this long was the leader. So a later failure belongs to another
 /// change of leader, and attempts are counted anew.
 constexpr std::chrono::seconds held_well{1};
@@ -29,8 +34,6 @@ bool is_certain(const broker::Answer& answer) {
 }  // namespace
 
 Routing::Next Routing::refused_here(raft::NodeId leader, Steady now) {
-    // There is a pause between failed attempts, unless the leader changes.
-    const auto attempts_max = patience() / engine::retry_pause;
     if (leader == raft::NodeId{} || attempts_ > attempts_max) return without_leader();
     asked_ = leader;
     asked_at_ = now;
@@ -71,17 +74,18 @@ void Routing::go_to(ShardId shard, raft::NodeId node, Steady now) {
     asked_at_ = now;
 }
 
-/// A node that knows no leader has held the request for `patience()` before it says so. The
+/// A node that knows no leader has held the request for `leader_patience` before it says so. The
 /// first one may just be cut off, so the search is timed from its refusal.
 Routing::Next Routing::missed(Miss miss, Steady now) {
     using std::chrono::milliseconds;
     const auto held = std::chrono::floor<milliseconds>(now - asked_at_);
-    if (held >= (miss == Miss::no_leader ? patience() + held_well : held_well)) attempts_ = 0;
+    if (held >= (miss == Miss::no_leader ? engine::leader_patience + held_well : held_well))
+        attempts_ = 0;
     const auto pause =
         miss == Miss::hint && attempts_ < quick_hints_max ? milliseconds{0} : search_pause;
     const auto searched = attempts_ == 0 ? pause : milliseconds{searched_ms_} + held + pause;
-    if (searched >= patience() || now >= end_) return without_leader();
-    if (attempts_ < UINT8_MAX) ++attempts_;
+    if (searched >= engine::leader_patience || now >= end_) return without_leader();
+    ++attempts_;
     searched_ms_ = static_cast<std::uint16_t>(searched.count());
     return Again{pause, asked_};
 }

@@ -20,7 +20,6 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "broker/reply.h"
-#include "engine/serve/held_requests.h"
 #include "raft/types.h"
 
 namespace cmq::cluster {
@@ -28,11 +27,8 @@ namespace cmq::cluster {
 class Routing {
 public:
     using Twice = broker::Repetition;
-    /// `end`: when the client stops waiting. `patience`: for a leader, at most 20 s.
-    Routing(Twice twice, Steady end, std::chrono::seconds patience = engine::leader_patience)
-        : end_(end),
-          patience_seconds_(static_cast<std::uint8_t>(patience.count())),
-          twice_(twice) {}
+    /// `end`: when the client stops waiting.
+    Routing(Twice twice, Steady end) : end_(end), twice_(twice) {}
 
     /// Ask this node's engine. It holds the request until it knows a leader, and then serves it or
     /// names that leader.
@@ -86,14 +82,12 @@ private:
     Next try_again(Steady now);
     Next begin_again(std::chrono::milliseconds pause, Steady now);
     broker::Reason without_leader() const;
-    std::chrono::seconds patience() const { return std::chrono::seconds{patience_seconds_}; }
 
     Steady end_;
     raft::NodeId asked_;  // 0: this node
     Steady asked_at_;
     // These are small because every waiting receive has them.
-    std::uint8_t patience_seconds_;
-    std::uint8_t attempts_ = 0;      // since a node last held the request for a while
+    std::uint16_t attempts_ = 0;     // since a node last held the request for a while
     std::uint16_t searched_ms_ = 0;  // for the leader of another shard, since then
     std::uint16_t other_shard_ = 0;
     Twice twice_;

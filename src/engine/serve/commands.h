@@ -21,10 +21,7 @@ namespace cmq::engine {
 class Commands {
 public:
     Commands(GroupContext& group, Consensus& consensus, Bodies& bodies)
-        : group_(group),
-          consensus_(consensus),
-          bodies_(bodies),
-          held_(leader_patience_for(group.options.raft.election)) {}
+        : group_(group), consensus_(consensus), bodies_(bodies) {}
 
     /// Whether clients may be served: this node leads, the state knows what time it is, and the
     /// replicas have had time to acknowledge a new leader.

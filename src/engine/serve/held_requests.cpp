@@ -6,7 +6,7 @@
 namespace cmq::engine {
 
 Steady HeldRequests::ready_at(const Held& held) const {
-    if (leader_ == raft::NodeId{}) return held.since + patience_;
+    if (leader_ == raft::NodeId{}) return held.since + leader_patience;
     return leader_ == held.request.tried ? held.since + retry_pause : held.since;
 }
 

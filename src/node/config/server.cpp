@@ -561,7 +561,7 @@ Result<raft::Copies> parse_copies(std::string_view text) {
 
 Result<std::chrono::milliseconds> parse_election_timeout(const std::string& text) {
     const auto timeout = CMQ_TRY(parse_duration(text));
-    // A request may wait three timeouts for a leader, and clients wait 20 s for an answer.
+    // A failover takes up to two timeouts, and our clients retry for 10 s.
     if (timeout < std::chrono::milliseconds{100} || timeout > std::chrono::seconds{5})
         return fail(Code::invalid, "an election timeout of " + text + " is not within 100ms to 5s");
     return timeout;

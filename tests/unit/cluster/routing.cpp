@@ -62,10 +62,7 @@ TEST_SUITE("unit/cluster") {
     }
 
     SCENARIO("a leader that cannot be reached is asked for some seconds, then it is given up") {
-        auto patience = engine::leader_patience_for(300ms);
-        SUBCASE("with the default election timeout") { CHECK(patience == 3s); }
-        SUBCASE("with the longest") { patience = engine::leader_patience_for(5s); }
-        Routing routing(harmless, t0 + 60s, patience);
+        Routing routing(harmless, t0 + 60s);
         auto now = t0;
         auto next = routing.refused_here(first, now);
         for (; !std::holds_alternative<Reason>(next); next = routing.refused_here(first, now)) {
@@ -73,8 +70,8 @@ TEST_SUITE("unit/cluster") {
             now += 100ms;  // the pause of engine/serve/held_requests.h
         }
         CHECK(text_of(next) == refused(Reason::not_leader));
-        CHECK(now - t0 >= patience - 1s);
-        CHECK(now - t0 <= patience + 2s);
+        CHECK(now - t0 >= 2s);
+        CHECK(now - t0 <= 5s);
     }
 
     SCENARIO("a receive that waits outlives any number of leaders") {
