@@ -257,6 +257,12 @@ const std::vector<Row>& general_rows() {
         {{"loops", "1 to 64", "2", "number of event loop threads that handle connections"},
          whole(
              [](Options & o) -> auto& { return o.loops; }, 1, 64)},
+    };
+    return table;
+}
+
+const std::vector<Row>& test_rows() {
+    static const std::vector<Row> table{
         {{"timer_speedup", "1 to 10", "1",
           "for test clusters only: divides the waits for bootstrap, reports and automatic splits"},
          [](Draft& draft, const std::string& text) -> Status {
@@ -455,8 +461,8 @@ const std::vector<Row>& listener_limit_rows() {
 const std::vector<Row>& rows() {
     static const auto all = [] {
         auto table = general_rows();
-        for (const auto* more :
-             {&page_rows(), &cluster_rows(), &push_rows(), &limit_rows(), &listener_limit_rows()})
+        for (const auto* more : {&test_rows(), &page_rows(), &cluster_rows(), &push_rows(),
+                                 &limit_rows(), &listener_limit_rows()})
             table.insert(table.end(), more->begin(), more->end());
         return table;
     }();
