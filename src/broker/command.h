@@ -21,10 +21,10 @@
 #include "api/node_id.h"
 #include "api/traits.h"
 #include "base/ids.h"
+#include "base/large_variant.h"
 #include "broker/rotation.h"
 #include "broker/shards.h"
 #include "broker/tenant_commands.h"
-#include "base/large_variant.h"
 
 namespace cmq::broker {
 

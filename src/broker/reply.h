@@ -13,9 +13,9 @@
 #include "api/cluster.h"
 #include "api/refusal.h"
 #include "base/bytes.h"
+#include "base/large_variant.h"
 #include "broker/command.h"
 #include "broker/track.h"
-#include "base/large_variant.h"
 
 namespace cmq::broker {
 

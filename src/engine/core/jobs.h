@@ -11,13 +11,13 @@
 #include <variant>
 #include <vector>
 
+#include "base/large_variant.h"
 #include "broker/state.h"
 #include "engine/core/bulk.h"
 #include "engine/core/journal_watch.h"
 #include "engine/core/request.h"
 #include "log/archive.h"
 #include "raft/core.h"
-#include "base/large_variant.h"
 
 namespace cmq::engine {
 
@@ -284,10 +284,10 @@ struct Answered {
 struct StateTaken {};
 struct Stop {};
 using AnyEvent = std::variant<Submit, Cancel, LookBack, LookAtQueues, GiveBack, FromPeer, MetFormat,
-                           HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
-                           raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed, MissingFound,
-                           Copied, CopyRead, SnapshotCame, Asked, Answered, StateTaken, Stop,
-                           Recheck, LookAtSecrets, LookAtShard, FoundShard>;
+                              HandOver, Leave, SetSelf, Reached, Written, SegmentSealed, EntryRead,
+                              raft::Loaded, Damaged, Room, LogWaits, Flushed, NotFlushed,
+                              MissingFound, Copied, CopyRead, SnapshotCame, Asked, Answered,
+                              StateTaken, Stop, Recheck, LookAtSecrets, LookAtShard, FoundShard>;
 struct Event : LargeVariant<AnyEvent> {
     using LargeVariant::LargeVariant;
 };
