@@ -143,7 +143,8 @@ TEST_SUITE("cli") {
             commands.insert(words.front());
             if (words.size() > 1) commands.insert(words[0] + ' ' + words[1]);
         }
-        for (const auto& entry : std::filesystem::directory_iterator("cmd")) {
+        for (const auto& entry : std::filesystem::recursive_directory_iterator("cmd")) {
+            if (entry.is_directory()) continue;
             CAPTURE(entry.path().string());
             const auto texts = texts_in(read_file(entry.path()));
             for (const auto& option : found_in(texts, R"([ `;(]--([a-z][a-z-]+))"))
