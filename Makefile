@@ -48,7 +48,7 @@ help:
 	  'make            build/release/cmq' \
 	  'make demo       set up, then send and receive through a broker, and say what happens' \
 	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
-	  'make test       set up, then all tests; SUITE=unit/broker picks one' \
+	  'make test       set up, then the first tier of tests; SUITE=unit/broker picks one' \
 	  'make test-long  the checks that take hours; goes on where it stopped; PARTS="asan tsan" picks some' \
 	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
