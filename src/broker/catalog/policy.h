@@ -15,6 +15,8 @@
 #include <span>
 #include <string_view>
 
+#include "api/format_version.h"
+#include "api/limits.h"
 #include "api/message.h"
 #include "base/result.h"
 #include "broker/catalog/routes.h"
