@@ -45,6 +45,13 @@ tl::unexpected<Error> not_a_condition(std::string_view text, const std::string& 
     return fail(Code::invalid, '"' + std::string(text) + "\" is not a condition: " + why);
 }
 
+/// An empty variable of a shell leaves such a condition, and it would select everything or nothing.
+tl::unexpected<Error> without_operand(std::string_view text) {
+    return not_a_condition(text,
+                           "the pattern or value after the operator is empty; to match any value, "
+                           "write /POINTER exists");
+}
+
 /// Whether `text` is in quotes as a whole. `"a":"b"` is not.
 bool is_quoted(std::string_view text) {
     if (!text.starts_with('"')) return false;
@@ -131,6 +138,7 @@ Result<Condition> Condition::parse(std::string_view text) {
         condition.value_ = trimmed(rest.substr(sign.size()));
         CMQ_TRY(condition.parse_subject(text.substr(0, blank)));
         if (is_presence) return condition;
+        if (condition.value_.empty()) return without_operand(text);
         CMQ_TRY(test == Test::matches ? condition.parse_pattern() : condition.parse_value());
         return condition;
     }
@@ -158,6 +166,7 @@ Status Condition::parse_pattern() {
                                "a pattern has double quotes or none; to search for single "
                                "quotes, put double ones around it");
     if (!is_about_body() && is_quoted(value_)) value_ = CMQ_TRY(unquoted(text_, value_));
+    if (value_.empty()) return without_operand(text_);
     pattern_ = std::make_shared<const re2::RE2>(value_, RE2::Quiet);
     if (!pattern_->ok()) return not_a_condition(text_, pattern_->error());
     return {};

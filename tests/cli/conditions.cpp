@@ -9,6 +9,20 @@
 using namespace cmq::support;
 
 TEST_SUITE("cli") {
+    SCENARIO("a condition that an empty variable left without its operand is refused") {
+        good({"queue", "create", "kept"});
+        good({"send", "kept", R"({"customer":"ann"})", "--attribute", "zone=eu"});
+        for (const auto* condition : {"/customer ~ ", R"(/customer ~ "")", "attributes.zone ~",
+                                      "~ ", "!= ", "==", "/customer != "}) {
+            CAPTURE(condition);
+            const auto deleted = broker().cmq({"delete", "kept", "--match", condition});
+            CHECK(deleted.status == 2);
+            CHECK_MESSAGE(has(deleted.err, "after the operator is empty"), deleted.err);
+            CHECK(broker().cmq({"expect", "kept", "--none", "--match", condition}).status == 2);
+        }
+        good({"expect", "kept", "--match", R"(/customer != "")"});
+    }
+
     SCENARIO("peek, tail, export and expect select by order, presence and attributes") {
         const std::string small = R"({"id":9007199254740992})";
         const std::string large = R"({"id":9007199254740993,"coupon":null})";
