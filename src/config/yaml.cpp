@@ -86,12 +86,24 @@ std::string unmasked(std::string_view scalar, char first_in_file) {
     return text += scalar;
 }
 
+/// Returns the offset of the quote that closes the one with which `source` begins, or npos.
+std::size_t closing_quote(std::string_view source) {
+    const char quote = source[0];
+    for (std::size_t at = 1; at < source.size(); ++at) {
+        const bool escapes_next = quote == '"' ? source[at] == '\\' : source.substr(at, 2) == "''";
+        if (escapes_next) {
+            ++at;
+        } else if (source[at] == quote) {
+            return at;
+        }
+    }
+    return source.npos;
+}
+
 /// yaml-cpp keeps at most one line feed at the end of a scalar in single quotes, which is how
 /// PyYAML writes a text that ends with several. `source` begins at the opening quote.
 void restore_final_line_feeds(std::string& scalar, std::string_view source) {
-    auto end = source.find('\'', 1);
-    while (end != source.npos && source.substr(end, 2) == "''") end = source.find('\'', end + 2);
-    const auto opened = source.substr(0, end);
+    const auto opened = source.substr(0, closing_quote(source));
     const auto blank = opened.substr(opened.find_last_not_of(" \t\n") + 1);
     const auto breaks = static_cast<std::size_t>(std::ranges::count(blank, '\n'));
     if (breaks < 2) return;
@@ -129,6 +141,10 @@ public:
         refuse_tag(mark, tag);
         const auto source =
             source_.substr(std::min(static_cast<std::size_t>(mark.pos), source_.size()));
+        // The parser has taken the rest of the file for such a text.
+        const bool is_quoted = source.starts_with('"') || source.starts_with('\'');
+        if (is_quoted && closing_quote(source) == source.npos)
+            stop(place_of(mark), "this quote is never closed");
         auto text = is_masked_ && !source.empty() ? unmasked(value, source[0]) : value;
         if (source.starts_with('\'')) restore_final_line_feeds(text, source);
         add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}});

@@ -72,6 +72,8 @@ TEST_SUITE("cli") {
         for (const auto& [text, said, status] : std::vector<Case>{
                  {"queues:\n  q:\n    messages: [ok, gr\xfc\xdf]\n  later:\n",
                   ":3:22: the text is not UTF-8"},
+                 {"queues:\n  q:\n    messages:\n      - \"a\n  later:\n",
+                  ":4:9: this quote is never closed"},
                  {"queues:\n  q:\n\tretention: 1d\n", ":3:1: this line is indented with a tab"},
                  {std::string(4'000'000, '['), ":1:65: lists and maps are nested more than 64"},
                  {"queues:\n  fresh: {}\n  q: {retention: 1m, delay: 10m, messages: [a]}\n",

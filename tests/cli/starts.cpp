@@ -378,6 +378,11 @@ TEST_SUITE("cli") {
         std::ofstream(file) << before << "\nlops: 3\n";
         broker.signal(SIGHUP);
         home.await_log("broker", "\\\"lops\\\" is not a known key");
+        std::ofstream(file) << before;
+        std::ofstream(home.place("broker/keys.yaml"))
+            << "keys:\n  - id: a\n    secret_key: \"b\n    namespace: 2\n";
+        broker.signal(SIGHUP);
+        home.await_log("broker", "keys.yaml:3:17: this quote is never closed");
         auto changed = before;
         const std::string limit = "messages_per_second: ";
         changed.replace(changed.find(limit), limit.size() + 1, limit + "7");

@@ -27,6 +27,19 @@ TEST_SUITE("unit/config") {
         CHECK(yaml->find("d") == nullptr);
     }
 
+    TEST_CASE("a quote that is never closed does not swallow the rest of the file") {
+        CHECK(complaint("a: 1\nb: \"x\nc: 2\n") == "f:2:4: this quote is never closed");
+        CHECK(complaint("a: 'it''s\r\nc: 2\r\n") == "f:1:4: this quote is never closed");
+        CHECK(complaint("a: \"C:\\\"\nc: 2\n") == "f:1:4: this quote is never closed");
+        CHECK(complaint("a: 1\n\"b: 2\n") != "none");
+        for (const auto* closed :
+             {"a: \"C:\\\\\"\n", "a: ''\n", "a: 'it'''", "a: \"x\n  y\"\n", "a: it's\n",
+              "a: so\n  'tis\n", "a: |\n  \"x\n", "a: 1 # \"x\n", "a: 'x\\'\n"}) {
+            CAPTURE(closed);
+            CHECK(complaint(closed) == "none");
+        }
+    }
+
     TEST_CASE("every value knows its line and column") {
         const auto yaml = parse_yaml("a:\n  b: [x, {y: z}]\n", "f");
         REQUIRE(yaml);
