@@ -811,13 +811,25 @@ void warn_of_missing_target(Context& context, const client::QueueDetails& queue,
                 << in_quotes(target) << ", which does not exist; add it to the file\n";
 }
 
-void warn_of_sns_settings(Context& context, const std::string& name,
-                          const broker::SubscriptionAttributes& attributes) {
-    if (attributes.confirmation.empty() && attributes.redrive_queue.empty()) return;
-    context.err << "cmq: warning: subscription " << in_quotes(name) << " has "
-                << (attributes.confirmation.empty() ? "a RedrivePolicy"
-                                                    : "the confirmation and envelopes")
-                << " of SNS, which a file cannot set\n";
+/// Names something that the export lacks, for its user and for whoever reads the file later.
+void note_omission(Context& context, std::size_t depth, const std::string& text) {
+    context.err << "cmq: warning: " << text << '\n';
+    context.out << std::string(depth, ' ') << "# " << text << '\n';
+}
+
+void note_omissions(Context& context, const std::string& name,
+                    const client::SubscriptionDetails& details) {
+    const auto note = [&](bool has, const std::string& what) {
+        if (has) note_omission(context, 6, "subscription " + in_quotes(name) + " has " + what);
+    };
+    const std::string add = ", which an export leaves out; add ";
+    note(!details.secret.empty() || details.to.starts_with("cmq+"),
+         "a secret" + add + "secret_file");
+    note(!details.headers_digest.empty(), "a list of headers" + add + "header_file");
+    note(!details.basic_auth_digest.empty(), "a password" + add + "basic_auth_file");
+    const std::string of_sns = " of SNS, which a file cannot set";
+    note(!details.attributes.confirmation.empty(), "the confirmation and envelopes" + of_sns);
+    note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);
 }
 
 Status write_all(Context& context, client::Client& client) {
@@ -840,14 +852,16 @@ Status write_all(Context& context, client::Client& client) {
         std::ranges::sort(subscriptions, {}, &client::SubscriptionName::name);
         const auto its = CMQ_TRY(client.topics().find(topic.name));
         if (its.attributes.retention != broker::topic_retention)
-            context.err << "cmq: warning: topic " << in_quotes(topic.name) << " has a retention of "
-                        << config::format_duration(std::chrono::seconds{its.attributes.retention})
-                        << ", which a file cannot set\n";
+            note_omission(
+                context, 2,
+                "topic " + in_quotes(topic.name) + " has a retention of " +
+                    config::format_duration(std::chrono::seconds{its.attributes.retention}) +
+                    ", which a file cannot set");
         write(out, 2, topic.name, in_full(topic.name, its), !subscriptions.empty());
         if (!subscriptions.empty()) out << "    subscriptions:\n";
         for (const auto& one : subscriptions) {
             const auto details = CMQ_TRY(client.topics().subscription(topic.name, one.name));
-            warn_of_sns_settings(context, topic.name + '.' + one.name, details.attributes);
+            note_omissions(context, topic.name + '.' + one.name, details);
             write(out, 6, one.name, in_full(details));
         }
     }

@@ -108,7 +108,19 @@ TEST_SUITE("cli") {
         const auto exported = good(own.cmq({"apply", "--export"}));
         check_hides_secrets(exported);
         CHECK(has(exported.out, "application/json; charset=utf-8"));
+        for (const std::string key : {"header_file", "basic_auth_file"}) {
+            CHECK_MESSAGE(has(exported.err, "an export leaves out; add " + key), exported.err);
+            CHECK_MESSAGE(has(exported.out, "an export leaves out; add " + key), exported.out);
+        }
+        CHECK_FALSE(has(exported.err, "secret_file"));
         good(own.cmq({"apply", "--diff", files.write("all.yaml", exported.out)}));
+        good(own.cmq(
+            {"subscription", "set", "t.s", "--secret-file", files.write("key", "hunter5")}));
+        const auto with_secret = good(own.cmq({"apply", "--export"}));
+        check_hides_secrets(with_secret);
+        CHECK(has(with_secret.out,
+                  "      # subscription \"t.s\" has a secret, which an export leaves out; add "
+                  "secret_file\n"));
 
         RawServer echo;
         good(own.cmq({"subscription", "set", "t.s", "--to", echo.url()}));
