@@ -41,7 +41,7 @@ TEST_SUITE("unit/net") {
 
     SCENARIO("frames of all lengths arrive whole and in order") {
         Fixture here;
-        Linked two(here.loops, here.certificates, 2, here.one.port());
+        Linked two(here.loops, here.certificates, 2, here.one.port(), here.calm);
         CHECK(two.diary.next() == "up");
         std::vector<std::string> sent;
         for (const std::size_t size :
