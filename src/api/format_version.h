@@ -37,6 +37,7 @@
 //         rotation; the sizes of stored messages
 //     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h);
 //         topics count what is published
+//     16  ledger_format: queues count how their messages end (api/ledger.h)
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -60,7 +61,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{15};
+inline constexpr FormatVersion latest_format{16};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -80,6 +81,7 @@ inline constexpr FormatVersion jobs_format{12};
 inline constexpr FormatVersion amazon_format{13};
 inline constexpr FormatVersion tenant_format{14};
 inline constexpr FormatVersion shard_format{15};
+inline constexpr FormatVersion ledger_format{16};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).
