@@ -27,8 +27,9 @@ struct Event {
 using Events = std::vector<Event>;
 
 struct Inventory {
-    std::map<std::string, client::QueueName> queues;  // by name
-    std::map<std::string, std::string> topics;        // ids by name
+    std::map<std::string, client::QueueName> queues;                // by name
+    std::map<std::string, std::string> topics;                      // ids by name
+    std::map<std::string, client::SubscriptionName> subscriptions;  // by id
     client::ClusterDetails cluster;
     std::string refuses;  // why no messages are taken; empty: they are
 };
@@ -38,6 +39,14 @@ Result<Inventory> look(client::Client& client) {
     for (auto& queue : CMQ_TRY(client.all_queues("", client::Client::Counts::wanted)))
         view.queues[queue.name] = std::move(queue);
     for (auto& topic : CMQ_TRY(client.topics().all(""))) view.topics[topic.name] = topic.id;
+    if (!view.topics.empty()) {
+        const auto listed = client.topics().all_subscriptions("");
+        if (listed) {
+            for (const auto& each : *listed) view.subscriptions[each.id] = each;
+        } else if (listed.error().code != Code::invalid) {  // An older broker has no such list.
+            return tl::unexpected(listed.error());
+        }
+    }
     if (auto cluster = client.admin().cluster()) {
         view.cluster = *std::move(cluster);
     } else if (cluster.error().code != Code::forbidden) {  // Only operators see the nodes.
@@ -72,6 +81,15 @@ Result<Event> dead_letters(client::Client& client, const client::QueueName& queu
     return event;
 }
 
+void add_drops(Events& events, const std::string& subject, const broker::DropCounts& before,
+               const broker::DropCounts& now) {
+    std::map<std::string, std::uint64_t> known(before.begin(), before.end());
+    for (const auto& [reason, count] : now)
+        if (count > known[reason])
+            events.push_back(
+                {"dropped", subject, counted(count - known[reason], "message") + ": " + reason});
+}
+
 Events compare_queues(client::Client& client, const Inventory& before, const Inventory& now) {
     Events events;
     for (const auto& [name, queue] : before.queues)
@@ -89,6 +107,7 @@ Events compare_queues(client::Client& client, const Inventory& before, const Inv
         const auto moved = counts.created - last.created;
         if (!is_new && counts.modified != last.modified + moved)
             events.push_back({"queue-changed", name, {}, counts.modified});
+        add_drops(events, name, last.drops, counts.drops);
         if (!counts.takes_dead_letters || counts.sent == last.sent) continue;
         // If there is no answer, the next poll reports why.
         if (const auto dead = dead_letters(client, queue, last.sent, counts.sent);
@@ -108,6 +127,13 @@ Events compare_topics(const Inventory& before, const Inventory& now) {
         if (lacks(now, topic)) events.push_back({"topic-deleted", topic.first});
     for (const auto& topic : now.topics)
         if (lacks(before, topic)) events.push_back({"topic-created", topic.first});
+    for (const auto& [id, subscription] : now.subscriptions) {
+        const auto known = before.subscriptions.find(id);
+        const auto last = known == before.subscriptions.end() ? broker::SubscriptionCounts{}
+                                                              : known->second.counts;
+        if (last && subscription.counts)
+            add_drops(events, subscription.name, last->drops, subscription.counts->drops);
+    }
     return events;
 }
 
@@ -202,7 +228,8 @@ struct EventsCommand final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "The events are queue-created, -changed and -deleted; topic-created and -deleted; "
-            "dead-letter (with the source queue); node-joined, -left, -down, -up, -behind and "
+            "dead-letter (with the source queue); dropped (with the number and the reason); "
+            "node-joined, -left, -down, -up, -behind and "
             "-in-sync; leader-elected (also after a restart); format-raised (all nodes run the new "
             "release); not-ready (with the reason why sends are refused); ready; broker-lost and "
             "broker-back. Events of nodes need an operator's key, and dead-letter needs the right "

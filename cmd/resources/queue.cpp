@@ -235,6 +235,8 @@ Record queue_record(const client::QueueDetails& queue) {
     add("active", "", queue.ready);
     add("inactive", "", queue.in_flight);
     add("rewindable", "", queue.rewindable);
+    add("dropped", "dropped", queue.drops ? Value{broker::total_of(*queue.drops)} : Value{});
+    add("dropped_by_reason", "dropped because of", queue.drops ? or_none(*queue.drops) : Value{});
     return record;
 }
 

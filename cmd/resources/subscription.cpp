@@ -26,6 +26,7 @@ Record subscription_record(const client::SubscriptionDetails& subscription) {
         {{"delivered", "delivered"}, counts ? Value{counts->delivered} : Value{}},
         {{"dead_lettered", "dead-lettered"}, counts ? Value{counts->dead_lettered} : Value{}},
         {{"dropped", "dropped"}, subscription.dropped},
+        {{"dropped_by_reason", "dropped because of"}, counts ? or_none(counts->drops) : Value{}},
         {{"retry", "retry"}, subscription.retry},
         {{"content", "content"}, subscription.content},
         {{"secret", "secret"}, or_none(subscription.secret)},

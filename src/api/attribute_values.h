@@ -130,10 +130,19 @@ struct TransactionPolicy {
     std::int64_t max_queries = 0;
 };
 
+/// How many messages the broker has dropped, by the name of the reason. No count is 0.
+using DropCounts = std::vector<std::pair<std::string, std::uint64_t>>;
+inline std::uint64_t total_of(const DropCounts& drops) {
+    std::uint64_t total = 0;
+    for (const auto& [reason, count] : drops) total += count;
+    return total;
+}
+
 /// What became of the messages of a subscription; a part of SubscriptionView.
 struct SubscriptionCounts {
     std::uint64_t waiting = 0, delivered = 0, dead_lettered = 0, dropped = 0;
     std::string failure{};
+    DropCounts drops{};  // those of `dropped` since ledger_format
 };
 
 }  // namespace cmq::broker

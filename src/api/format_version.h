@@ -37,7 +37,7 @@
 //         rotation; the sizes of stored messages
 //     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h);
 //         topics count what is published
-//     16  ledger_format: queues count how their messages end (api/ledger.h)
+//     16  ledger_format: queues count how their messages end (broker/ledger.h)
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -61,10 +61,10 @@ void write_line(Level level, std::string_view text) {
     (void)std::fwrite(line.data(), 1, line.size(), stderr);  // a failure could be reported nowhere
 }
 
-/// Fields that only tell one request from another: who sent it, and by how much its clock is off.
-/// Lines that differ in nothing else count as equal.
+/// Fields that only tell one request from another: who sent it, by how much its clock is off, and
+/// how many messages it dropped. Lines that differ in nothing else count as equal.
 bool is_of_one_request(const Field& field) {
-    constexpr std::array<std::string_view, 3> keys{"request", "remote", "clock_off"};
+    constexpr std::array<std::string_view, 4> keys{"request", "remote", "clock_off", "dropped"};
     return std::ranges::find(keys, field.key) != keys.end();
 }
 

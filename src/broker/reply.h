@@ -71,6 +71,7 @@ struct QueueView {
     /// Those of `delayed` that wait for a retry. Nothing: a leader of an earlier release answered.
     std::optional<std::uint64_t> retrying{};
     std::optional<std::uint64_t> sent{};  // as in QueueCounts; nothing: likewise
+    std::optional<DropCounts> drops{};    // nothing: the queue has no ledger yet
 };
 struct QueueList {
     std::uint64_t total = 0;  // before paging
@@ -88,6 +89,7 @@ struct QueueCounts {
     Stamp created, modified;
     std::string dead_letters{};       // the queue that gets them; empty: none
     std::uint64_t subscriptions = 0;  // of a topic
+    DropCounts drops{};
 };
 struct QueuesCounted {
     std::uint64_t total = 0;  // before paging

@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,7 @@
 #include "base/result.h"
 #include "broker/command.h"
 #include "broker/digest.h"
+#include "broker/ledger.h"
 #include "broker/options.h"
 #include "broker/reply.h"
 #include "broker/timeline.h"
@@ -135,8 +137,12 @@ public:
     /// What the last entry did to messages of queues and topics that keep a track (broker/track.h).
     std::vector<TrackEvent> take_track();
 
-    /// The records that the last entry added to the audit log.
-    std::vector<AuditRecord> take_audit();
+    /// What the last entry did that belongs in the node's log.
+    struct Notices {
+        std::vector<AuditRecord> audit{};
+        std::map<QueueId, QueueLedger> drops{};
+    };
+    Notices take_notices();
 
     /// Has `take_changes` report the messages from sequence `from` on that leave `queue`; nothing:
     /// none. This is no part of the replicated state (broker/watch.h).
@@ -215,6 +221,8 @@ public:
     struct Overview {
         std::vector<BusyQueue> queues{};
         std::vector<NamespaceView> namespaces{};  // all, with their usage
+        std::vector<QueueLedger> ledgers{};  // of the `most` queues of any kind that dropped most
+        Ledger dropped{};                    // by all queues, since this state was loaded
     };
     /// Has the `most` queues with the most messages, as of `now`. Looks at every queue, so do not
     /// call it for each command.

@@ -36,6 +36,11 @@ struct ToText {
             all += (all.empty() ? "" : ", ") + printable(name + '=' + value);
         return all;
     }
+    std::string operator()(const NamedCounts& counts) const {
+        Pairs pairs;
+        for (const auto& [name, count] : counts) pairs.emplace_back(name, std::to_string(count));
+        return (*this)(pairs);
+    }
 };
 
 struct ToJson {
@@ -50,6 +55,11 @@ struct ToJson {
         auto list = Json::array();
         for (const auto& text : texts) list.push_back(to_utf8_lossy(text));
         return list;
+    }
+    Json operator()(const NamedCounts& counts) const {
+        auto object = Json::object();
+        for (const auto& [name, count] : counts) object[name] = count;
+        return object;
     }
     Json operator()(const Pairs& pairs) const {
         auto object = Json::object();

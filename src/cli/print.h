@@ -22,9 +22,11 @@ namespace cmq::cmd {
 
 inline constexpr int output_version = 1;
 
+using NamedCounts = std::vector<std::pair<std::string, std::uint64_t>>;
+
 /// std::monostate is null in JSON and a dash in a table. Durations are whole seconds in JSON.
 using Value = std::variant<std::monostate, std::string, std::uint64_t, std::int64_t, bool, Stamp,
-                           std::chrono::seconds, std::vector<std::string>, Pairs>;
+                           std::chrono::seconds, std::vector<std::string>, Pairs, NamedCounts>;
 
 /// Returns std::monostate for an empty text or list, and for a time that is missing.
 template <class Known>

@@ -237,6 +237,12 @@ Result<Moved> moved_in(const Json& fields) {
 
 Result<std::string> message_id_of(const Json& fields) { return text(fields, "msgId"); }
 
+Result<broker::DropCounts::value_type> drop_of(const Json& fields) {
+    auto reason = CMQ_TRY(text(fields, "reason"));
+    const auto messages = CMQ_TRY(count(fields, "msgNum"));
+    return std::pair(std::move(reason), messages);
+}
+
 Result<QueueName> queue_name_of(const Json& fields) {
     auto id = CMQ_TRY(text(fields, "queueId"));
     auto name = CMQ_TRY(text(fields, "queueName"));
@@ -252,6 +258,7 @@ Result<QueueName> queue_name_of(const Json& fields) {
     counts.takes_dead_letters = CMQ_TRY(truth(fields, "takesDeadLetters"));
     counts.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
     counts.modified = stamp_of(CMQ_TRY(number(fields, "lastModifyTimeMs")));
+    if (has(fields, "dropList")) counts.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
     return queue;
 }
 
@@ -281,6 +288,7 @@ Result<SubscriptionName> subscription_name_of(const Json& fields) {
     counts.delivered = CMQ_TRY(count(fields, "deliveredMsgNum"));
     counts.dead_lettered = CMQ_TRY(count(fields, "deadLetterMsgNum"));
     counts.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
+    if (has(fields, "dropList")) counts.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
     if (has(fields, "failure")) counts.failure = CMQ_TRY(free_text(fields, "failure"));
     return subscription;
 }
@@ -562,6 +570,7 @@ Result<QueueDetails> decode_queue_details(std::string_view answer) {
     queue.delayed = CMQ_TRY(count(fields, "delayMsgNum"));
     queue.rewindable = CMQ_TRY(count(fields, "rewindMsgNum"));
     if (has(fields, "retryMsgNum")) queue.retrying = CMQ_TRY(count(fields, "retryMsgNum"));
+    if (has(fields, "dropList")) queue.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
     if (has(fields, "undecidedMsgNum")) queue.undecided = CMQ_TRY(count(fields, "undecidedMsgNum"));
     if (const auto* policy = member(fields, "transactionPolicy")) {
         auto& its = queue.transactions.emplace();

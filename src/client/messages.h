@@ -57,6 +57,7 @@ struct QueueCounts {
     std::uint64_t parked = 0;  // receives that wait for a message
     bool takes_dead_letters = false;
     Stamp created, modified;
+    broker::DropCounts drops{};
 };
 struct QueueName {
     std::string id;
@@ -84,6 +85,7 @@ struct QueueDetails {
     std::optional<broker::TransactionPolicy> transactions{};  // nothing: neither set nor used
     /// Those of `delayed` that wait for a retry. Nothing: the broker does not count them.
     std::optional<std::uint64_t> retrying{};
+    std::optional<broker::DropCounts> drops{};  // nothing: likewise
     std::uint64_t undeleted() const { return ready + in_flight + delayed; }
 };
 

@@ -26,6 +26,15 @@ void log_audit(const broker::AuditRecord& record) {
                           {"detail", record.detail}});
 }
 
+void log_drops(const broker::QueueLedger& drops) {
+    for (const auto& [reason, count] : drops.ledger.drops())
+        log::warn("messages_dropped",
+                  {{"namespace", space_of(drops.space, broker::Kind::queue).value},
+                   {"queue", drops.queue},
+                   {"reason", reason},
+                   {"dropped", count}});
+}
+
 /// How long a leader that stops waits for others to have what it proposed.
 constexpr std::chrono::seconds stop_patience{2};
 
@@ -327,7 +336,9 @@ void Group::apply(const raft::Entry& entry) {
     administration_.entry_applied();
     splits_.entry_applied();
     give_track(entry.index);
-    for (const auto& record : state.take_audit()) log_audit(record);
+    const auto notices = state.take_notices();
+    for (const auto& record : notices.audit) log_audit(record);
+    for (const auto& [id, drops] : notices.drops) log_drops(drops);
     watches_.applied();
     receives_.wake();
 }

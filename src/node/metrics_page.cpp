@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 
 #include "store/files.h"
 
@@ -116,11 +117,44 @@ BusyQueues::BusyQueues(Registry& registry, const Clock& clock) : clock_(clock) {
     registry.gauge("cmq_queue_oldest_seconds",
                    "Age of the oldest message in each of the largest queues; 0 if it is empty",
                    [this] { return ages(); });
+    registry.counted("cmq_messages_dropped_total", "Messages that the broker dropped, by reason",
+                     [this] { return drops(); });
+    registry.counted(
+        "cmq_queue_dropped_total",
+        "Dropped messages of the queues and subscriptions that dropped most, by reason",
+        [this] { return drops_by_queue(); });
 }
 
-void BusyQueues::set(std::vector<broker::State::BusyQueue> queues) {
+void BusyQueues::set(const broker::State::Overview& overview) {
     const std::lock_guard lock(mutex_);
-    queues_ = std::move(queues);
+    queues_ = overview.queues;
+    ledgers_ = overview.ledgers;
+    dropped_ = overview.dropped;
+}
+
+/// Includes zeros, or Prometheus would not see the first drop as an increase.
+Samples BusyQueues::drops() const {
+    const std::lock_guard lock(mutex_);
+    Samples samples;
+    for (std::size_t at = 0; at < broker::ending_count; ++at)
+        if (const auto ending = static_cast<broker::Ending>(at); is_drop(ending))
+            samples.push_back({{{"reason", std::string(broker::to_string(ending))}},
+                               static_cast<double>(dropped_.ended.at(at))});
+    return samples;
+}
+
+Samples BusyQueues::drops_by_queue() const {
+    const std::lock_guard lock(mutex_);
+    std::map<Labels, double> sums;  // Undecided transactions have the name of their queue.
+    for (const auto& each : ledgers_) {
+        const auto space = std::to_string(space_of(each.space, broker::Kind::queue).value);
+        for (const auto& [reason, count] : each.ledger.drops())
+            sums[{{"namespace", space}, {"queue", each.queue}, {"reason", reason}}] +=
+                static_cast<double>(count);
+    }
+    Samples samples;
+    for (const auto& [labels, sum] : sums) samples.push_back({labels, sum});
+    return samples;
 }
 
 Samples BusyQueues::messages() const {

@@ -15,22 +15,26 @@
 
 namespace cmq::node {
 
-/// Metrics of single queues, for the `most` queues with the most messages. Any thread.
+/// Metrics of single queues, for the `most` queues with the most messages or drops. Any thread.
 class BusyQueues {
 public:
     static constexpr std::size_t most = 100;
 
     BusyQueues(metrics::Registry& registry, const Clock& clock);
-    void set(std::vector<broker::State::BusyQueue> queues);
+    void set(const broker::State::Overview& overview);
 
 private:
     using Sample = metrics::Registry::Sample;
     std::vector<Sample> messages() const;
+    std::vector<Sample> drops() const;
+    std::vector<Sample> drops_by_queue() const;
     std::vector<Sample> ages() const;
 
     const Clock& clock_;
     mutable std::mutex mutex_;
     std::vector<broker::State::BusyQueue> queues_;
+    std::vector<broker::QueueLedger> ledgers_;
+    broker::Ledger dropped_;
 };
 
 /// The shard of this node, and on the first shard's leader the figures of all shards. Any thread.

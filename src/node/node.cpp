@@ -476,7 +476,7 @@ void Node::Parts::show_metrics(const net::Request& request, const net::Responder
     // No detour over another loop: meanwhile every pipelined request would find the page due.
     engine->look_at_queues(
         BusyQueues::most, [this, answer, respond](broker::State::Overview overview) {
-            overview_metrics.queues.set(std::move(overview.queues));
+            overview_metrics.queues.set(overview);
             answer.send_made([this, respond, namespaces = std::move(overview.namespaces)] {
                 overview_metrics.namespaces.set(namespaces, router->rate_usage());
                 return respond();

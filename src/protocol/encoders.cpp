@@ -15,6 +15,13 @@ namespace {
 
 std::int64_t seconds_of(Stamp stamp) { return milliseconds_of(stamp) / 1'000; }
 
+void write_drops(JsonWriter& json, const broker::DropCounts& drops) {
+    json.begin_list("dropList");
+    for (const auto& [reason, count] : drops)
+        json.begin_object().text("reason", reason).count("msgNum", count).end_object();
+    json.end_list();
+}
+
 }  // namespace
 
 /// `kind` and 8 lower-case letters or digits: a bijection of the id modulo 36^8, so that neighbours
@@ -234,6 +241,7 @@ void attributes(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
         .number("transaction", view.transactions ? 1 : 0);
     if (view.retrying) json.count("retryMsgNum", *view.retrying);
     if (view.sent) json.count("sentMsgNum", *view.sent);
+    if (view.drops) write_drops(json, *view.drops);
     if (const auto& policy = view.transactions)
         json.count("undecidedMsgNum", view.undecided)
             .begin_object("transactionPolicy")
@@ -268,6 +276,7 @@ void queue_list(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
                 .number("createTimeMs", milliseconds_of(queue.created))
                 .number("lastModifyTimeMs", milliseconds_of(queue.modified));
             if (!queue.dead_letters.empty()) json.text("deadLetterQueueName", queue.dead_letters);
+            if (!queue.drops.empty()) write_drops(json, queue.drops);
             json.end_object();
         }
         json.end_list();
@@ -376,6 +385,7 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     write_texts_and_booleans(json, broker::subscription_table, view.attributes);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
     json.count("deliveredMsgNum", view.delivered).count("deadLetterMsgNum", view.dead_lettered);
+    if (waiting.drops) write_drops(json, *waiting.drops);
     write_webhook_secrets(json, id_text("subsc-", waiting.id), view.attributes);
     if (!view.policy.empty()) json.text("filterPolicy", view.policy);
     if (view.policy_of_body) json.truth("filterBody", true);
@@ -414,6 +424,7 @@ void subscription_list(JsonWriter& json, const broker::Answer& answer, const Enc
                 .count("deadLetterMsgNum", counts->dead_lettered)
                 .count("droppedMsgNum", counts->dropped);
             if (!counts->failure.empty()) json.text("failure", counts->failure);
+            if (!counts->drops.empty()) write_drops(json, counts->drops);
         }
         if (each.route) write_route(json, *each.route);
         json.end_object();

@@ -16,12 +16,12 @@ using std::chrono::seconds;
 
 constexpr std::size_t secret_bytes = 32;
 
-void clear(Core& core, Queue& queue, Stamp now) {
+void clear(Core& core, Queue& queue, Stamp now, Ending ending = Ending::purged) {
     if (auto* undecided = core.undecided(queue)) {
         clear(core, *undecided, now);
         if (core.format >= digest_format) core.reschedule(*undecided);  // as a restart would
     }
-    raise_floor(core.store, queue, queue.next, now);
+    raise_floor(core.store, queue, queue.next, now, ending);
     core.store.flush.touch(queue);
     queue.due.retention = never;
     queue.due.rewind = never;
@@ -43,8 +43,8 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
             continue;
         core.track(waiting, {}, Happening::dropped, "all ", count, ": queue ", queue.name,
                    " was deleted");
-        core.topics.count_dropped(*subscription, count);
-        clear(core, waiting, now);
+        count_dropped(core, *subscription, count);
+        clear(core, waiting, now, Ending::missing_target);
         core.reschedule(waiting);
     }
 }

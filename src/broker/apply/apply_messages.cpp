@@ -146,7 +146,7 @@ Outcome on(Core& core, const Context& context, const DeleteMessages& command) {
             deleted.failed.push_back(handle);
         } else {
             core.track(queue, held->stored.id, Happening::deleted);
-            finish(core.store, queue, *held);
+            finish(core.store, queue, *held, Ending::deleted, Fate::deleted);
             count_delivered(core, queue);
         }
     }

@@ -54,7 +54,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         core.track(queue, held.stored.id, Happening::dropped,
                    "its transaction was never committed or rolled back");
         free_dedup_id(core, queue, held.stored.id.value);
-        finish(core.store, queue, held, Fate::gone);
+        finish(core.store, queue, held, Ending::undecided_transaction);
         return true;
     }
     const auto& target = queue.attributes.dead_letters;
@@ -206,7 +206,7 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
          std::move(origin),
          block.extent(sequence)->copy,
          {&size, sizes}});
-    finish(store, from, held, Fate::gone);
+    finish(store, from, held, Ending::moved);
     auto* subscription = topics.subscription(to.id());
     if (!subscription || subscription->protocol != Protocol::queue) return;
     topics.move_at(*subscription, now);  // A dead letter has come back, and goes on to the queue.
@@ -290,7 +290,7 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
     if (!command.delay) {
         const bool was_full = !has_room(queue, 1);
         core.track(queue, command.id, Happening::cancelled);
-        finish(core.store, queue, *held, Fate::gone);
+        finish(core.store, queue, *held, Ending::deleted);
         if (queue.attributes.fifo) core.wake(queue);  // it may have held up others
         if (was_full) core.feed(queue);
         core.reschedule(queue);
@@ -360,7 +360,7 @@ Outcome on(Core& core, const Context& context, const EndTransactions& command) {
         if (is_committed)
             core.move(*waiting, *held, **reached, context.now);
         else
-            finish(core.store, *waiting, *held, Fate::gone);
+            finish(core.store, *waiting, *held, Ending::deleted);
         if (!is_committed) free_dedup_id(core, *waiting, id);
     };
     for (const auto id : command.committed) end(id, true);
@@ -401,8 +401,8 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         }
         // A message stays while earlier ones of its group are left.
         const bool waits =
-            queue.attributes.fifo &&
-            (queue.regroup_from != Group::none || !queue.groups->is_first(sequence, group.group));
+            queue.attributes.fifo && (queue.swept.regroup_from != Group::none ||
+                                      !queue.groups->is_first(sequence, group.group));
         auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
         if (!to) ++moved.left_alone;
         if (!held) continue;
@@ -427,7 +427,7 @@ Outcome on(Core& core, const Context& context, const DeleteSelected& command) {
     for (const auto& selected : command.messages) {
         if (!is_there(core.store, queue, selected)) continue;
         core.track(queue, selected.id, Happening::deleted, "by its id");
-        finish(core.store, queue, take_selected(core.store, queue, selected), Fate::gone);
+        finish(core.store, queue, take_selected(core.store, queue, selected), Ending::deleted);
         ++deleted.count;
     }
     after_removal(core, queue, was_full);

@@ -71,7 +71,13 @@ void raise_format(Core& core, FormatVersion to) {
         core.store.unsalted_ids = core.next_message - 1;
     if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
     core.format = std::max(core.format, to);
-    for (auto& [id, queue] : core.queues) core.reschedule(queue);  // some may have more to do now
+    for (auto& [id, queue] : core.queues) {
+        if (core.format >= ledger_format && !queue.ledger) {
+            core.store.flush.touch(queue);
+            queue.ledger = Ledger{.entered = queue.tally.undeleted};
+        }
+        core.reschedule(queue);  // some may have more to do now
+    }
 }
 
 Outcome on(Core& core, const Context& context, const AddNode& command) {

@@ -226,17 +226,18 @@ public:
         const bool was_empty = outbox_.tally.undeleted == 0;
         while (has_first() && first_position() < command_.next) remove_delivered();
         if (!command_.refusal.empty() && has_first() && first_position() == command_.next)
-            give_up(command_.refusal);
+            give_up(command_.refusal.ends_with("retention") ? Ending::retention : Ending::size,
+                    command_.refusal);
         while (command_.is_target_missing && has_first() &&
                first_position() <= command_.last_read && !waits_for_missing_target())
-            give_up("there is no queue " + std::string(name_.target));
+            give_up(Ending::missing_target, "there is no queue " + std::string(name_.target));
         note_obstacle();
         move_waiting_soon(core_, feeder_.subscription);
         core_.reschedule(outbox_);
         if (outbox_.tally.undeleted > 0) return;
         core_.shards.outboxes.note_change();
         if (!command_.is_target_missing && !(was_empty && feeder_.is_gone())) return;
-        raise_floor(core_.store, outbox_, outbox_.next, core_.clock);
+        raise_floor(core_.store, outbox_, outbox_.next, core_.clock, Ending::purged);
         core_.end(outbox_, core_.clock);
     }
 
@@ -258,7 +259,7 @@ private:
 
     void remove_delivered() {
         if (feeder_.subscribes(name_.target)) core_.topics.count_delivered(*feeder_.subscription);
-        finish(core_.store, outbox_, take_first(), Fate::gone);
+        finish(core_.store, outbox_, take_first(), Ending::moved);
     }
 
     /// Within a shard, the message would wait in its source until that lets it expire.
@@ -277,18 +278,24 @@ private:
     }
 
     /// The first message will never reach the target.
-    void give_up(const std::string& why) {
+    void give_up(Ending reason, const std::string& why) {
         auto origin = first_block().origin(first_);
         auto& held = take_first();
-        if (feeder_.subscription) return give_up_published(held, origin != nullptr, why);
+        if (feeder_.subscription) return give_up_published(held, origin != nullptr, reason, why);
         if (feeder_.queue && !died_in(origin, name_))
             return core_.move(outbox_, held, *feeder_.queue, core_.clock, std::move(origin));
         if (feeder_.queue) core_.track(*feeder_.queue, held.stored.id, Happening::dropped, why);
         if (feeder_.schedule) count_missed_run(why);
-        finish(core_.store, outbox_, held, Fate::gone);
+        drop(held, reason);
     }
 
-    void give_up_published(Held& held, bool is_dead_letter, const std::string& why) {
+    /// The drop counts with the source, which outlives the outbox.
+    void drop(Held& held, Ending reason) {
+        if (feeder_.queue) count_ended_outside(core_.store, *feeder_.queue, reason);
+        finish(core_.store, outbox_, held, feeder_.queue ? Ending::moved : reason);
+    }
+
+    void give_up_published(Held& held, bool is_dead_letter, Ending reason, const std::string& why) {
         auto& subscription = *feeder_.subscription;
         const auto& waiting = *feeder_.queue;
         const auto& redrive_queue = subscription.attributes.redrive_queue;
@@ -298,8 +305,8 @@ private:
                 : way_to(core_, waiting, space_of(waiting.space, Kind::queue), redrive_queue);
         if (to == nullptr || !takes(*to, {Group::none})) {
             core_.track(waiting, held.stored.id, Happening::dropped, why);
-            core_.topics.count_dropped(subscription, 1);
-            return finish(core_.store, outbox_, held, Fate::gone);
+            count_dropped(core_, subscription, 1);
+            return drop(held, reason);
         }
         ++core_.dead_letters;
         core_.topics.count_dead_letter(subscription);
@@ -369,7 +376,7 @@ std::uint64_t count_under_way(Core& core, const Subscription& subscription) {
 void purge_under_way(Core& core, const Subscription& subscription) {
     auto* outbox = outbox_of(core, subscription);
     if (outbox == nullptr) return;
-    raise_floor(core.store, *outbox, outbox->next, core.clock);
+    raise_floor(core.store, *outbox, outbox->next, core.clock, Ending::purged);
     core.reschedule(*outbox);
     core.shards.outboxes.note_change();
 }

@@ -345,15 +345,24 @@ std::optional<Refusal> check(const Properties& properties, FilterType type) {
     return std::nullopt;
 }
 
+/// Why a queue will never take a message.
+struct Undeliverable {
+    Ending reason = Ending::size;
+    std::string why{};  // for people; empty: the queue may take it
+};
+
 /// A message cannot be delivered to the subscribed queue. It becomes a dead letter if the
 /// subscription has a redrive policy whose queue has room, and is dropped otherwise.
-void give_up_on(Core& core, Subscription& subscription, Arrival message, const std::string& why) {
-    const auto& waiting = core.waiting_for(subscription);
+void give_up_on(Core& core, Subscription& subscription, Arrival message,
+                const Undeliverable& cause) {
+    const auto& [reason, why] = cause;
+    auto& waiting = core.waiting_for(subscription);
     const auto& redrive_queue = subscription.attributes.redrive_queue;
     auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), redrive_queue);
     if (!to || !takes(*to, message.grouping)) {
         core.track(waiting, message.first.id, Happening::dropped, why);
-        return core.topics.count_dropped(subscription, 1);
+        count_ended_outside(core.store, waiting, reason);
+        return count_dropped(core, subscription, 1);
     }
     ++core.dead_letters;
     core.topics.count_dead_letter(subscription);
@@ -375,21 +384,22 @@ bool exceeds_sqs_attributes(const Subscription& subscription, const Publish& pub
 
 /// Returns why `target` will never take a message of `bytes`; empty: it may. `target` is null if
 /// the subscribed queue does not exist.
-std::string why_undeliverable(const Core& core, const Subscription& subscription,
-                              const Queue* target, const Publish& publish, std::size_t bytes) {
+Undeliverable why_undeliverable(const Core& core, const Subscription& subscription,
+                                const Queue* target, const Publish& publish, std::size_t bytes) {
     if (!target) {
         const auto& its = subscription.attributes;
         const bool waits = !its.sns_rules && its.redrive_queue.empty();
-        return waits ? "" : "there is no queue " + subscription.address;
+        return {Ending::missing_target, waits ? "" : "there is no queue " + subscription.address};
     }
     const auto most = size_limit_of(*target, publish);
     if (bytes > static_cast<std::size_t>(most))
-        return std::to_string(bytes) + " bytes, queue " + target->name + " takes " +
-               std::to_string(most);
+        return {Ending::size, std::to_string(bytes) + " bytes, queue " + target->name + " takes " +
+                                  std::to_string(most)};
     if (expires_first(core, *target, target->attributes.delay))
-        return "the delay of queue " + target->name + " is not shorter than its retention";
+        return {Ending::retention,
+                "the delay of queue " + target->name + " is not shorter than its retention"};
     if (exceeds_sqs_attributes(subscription, publish))
-        return "raw delivery takes at most 10 attributes";
+        return {Ending::size, "raw delivery takes at most 10 attributes"};
     return {};
 }
 
@@ -404,9 +414,9 @@ void deliver(Core& core, Subscription& subscription, const Publish& publish, con
     }
     auto* target =
         way_to(core, waiting, space_of(waiting.space, Kind::queue), subscription.address);
-    if (const auto why = why_undeliverable(core, subscription, target, publish, bytes);
-        !why.empty())
-        return give_up_on(core, subscription, message, why);
+    if (const auto cause = why_undeliverable(core, subscription, target, publish, bytes);
+        !cause.why.empty())
+        return give_up_on(core, subscription, message, cause);
     const auto now = message.first.born;
     if (target && waiting.tally.undeleted == 0 && takes(*target, message.grouping)) {
         if (target->attributes.trace)

@@ -48,7 +48,7 @@ void trim_foreign(Core& core, Stamp now) {
         for (auto& [id, queue] : core.queues) {
             if (!queue.is_foreign() || (kind_of(queue.space) == Kind::topic) != takes_topics)
                 continue;
-            raise_floor(core.store, queue, queue.next, now);
+            raise_floor(core.store, queue, queue.next, now, Ending::moved);
             core.end(queue, now);
         }
     std::vector<std::uint64_t> schedules;

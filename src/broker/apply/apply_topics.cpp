@@ -261,8 +261,8 @@ void fail_push(Core& core, Subscription& subscription, Held& held, const Settle&
     core.track(waiting, held.stored.id, is_dropped ? Happening::given_up : Happening::not_taken,
                subscription.address, ": ", settle.failure);
     if (is_dropped) {
-        finish(core.store, waiting, held);
-        return core.topics.count_dropped(subscription, 1);
+        finish(core.store, waiting, held, Ending::final_answer, Fate::deleted);
+        return count_dropped(core, subscription, 1);
     }
     note_failure(core, waiting, held, settle.reason.empty() ? settle.failure : settle.reason);
     if (is_final || is_spent(waiting, held)) {
@@ -289,6 +289,10 @@ void count_delivered(Core& core, const Queue& waiting) {
     if (core.format < jobs_format || kind_of(waiting.space) != Kind::subscription) return;
     if (auto* subscription = core.topics.subscription(waiting.id()))
         core.topics.count_delivered(*subscription);
+}
+
+void count_dropped(Core& core, Subscription& subscription, std::uint64_t messages) {
+    if (core.format < ledger_format) core.topics.count_dropped(subscription, messages);
 }
 
 Queue& Core::waiting_for(const Subscription& subscription) {
@@ -453,7 +457,7 @@ Outcome on(Core& core, const Context& context, const Settle& settle) {
     for (const auto handle : settle.delivered)
         if (auto* held = find_leased(waiting, handle, context.now)) {
             core.track(waiting, held->stored.id, Happening::taken, "by ", address);
-            finish(core.store, waiting, *held);
+            finish(core.store, waiting, *held, Ending::deleted, Fate::deleted);
             count_delivered(core, waiting);
         }
     if (auto* held = find_leased(waiting, settle.failed, context.now))
@@ -480,7 +484,7 @@ void Core::feed(const Queue& queue) {
 std::int64_t Core::attend(Queue& waiting, Stamp now, std::int64_t budget) {
     auto& subscription = *topics.subscription(waiting.id());
     if (end_of(*this, subscription) <= now) {
-        raise_floor(store, waiting, waiting.next, now);
+        raise_floor(store, waiting, waiting.next, now, Ending::subscription_expired);
         end(waiting, now);
         return budget - 1;
     }

@@ -66,7 +66,7 @@ Stamp due_of(const Queue& queue, FormatVersion format) {
     auto due = std::max(house, queue.due.sweep);
     if (const auto waking = queue.held.first_waking()) due = std::min(due, waking->first);
     if (!queue.ended) due = std::min(due, queue.due.attend);
-    if (queue.regroup_from != Group::none) due = std::min(due, queue.due.sweep);
+    if (queue.swept.regroup_from != Group::none) due = std::min(due, queue.due.sweep);
     return due;
 }
 
@@ -198,6 +198,7 @@ Queue& Core::create(Namespace space, std::string_view name) {
     auto& queue = queues.try_emplace(key.major, key, store.totals).first->second;
     queue.space = space;
     queue.name = name;
+    if (format >= ledger_format) queue.ledger.emplace();
     store.flush.add(queue);
     link(queue);
     return queue;
@@ -360,7 +361,7 @@ std::uint64_t Core::ready(QueueId id) {
     if (queue == nullptr || queue->is_foreign()) return 0;
     if (is_reordering(*queue)) return 0;
     if (queue->attributes.fifo)
-        return queue->regroup_from == Group::none
+        return queue->swept.regroup_from == Group::none
                    ? queue->groups->count_free(queue->floors.retention)
                    : 0;
     const auto waking = queue->held.first_waking();

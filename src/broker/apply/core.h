@@ -254,6 +254,8 @@ Outcome on(Core& core, const Context& context, const RunSchedule& command);
 void adapt(Queue& waiting, const Subscription& subscription);
 /// Counts a message as delivered, if `waiting` is the queue of a subscription.
 void count_delivered(Core& core, const Queue& waiting);
+/// Counts drops in the formats that have no ledger.
+void count_dropped(Core& core, Subscription& subscription, std::uint64_t messages);
 /// Checks the delay that a command names, in seconds. Nothing: the format in force allows it.
 std::optional<Refusal> check_delay(const Core& core, std::int64_t wait);
 bool has_room(const Queue& queue, std::size_t messages);

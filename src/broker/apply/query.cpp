@@ -114,6 +114,18 @@ Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
     return core.store.blocks.get(queue.id(), *fresh / block_messages).stored(*fresh).born;
 }
 
+/// Includes the queue's undecided transactions, and what has expired since the last tick.
+DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now) {
+    if (!queue.ledger) return {};
+    auto ledger = *queue.ledger;
+    ledger[Ending::retention] += queue.tally.undeleted - view.tally.undeleted;
+    if (auto* waiting = core.undecided(queue); waiting && waiting->ledger)
+        ledger[Ending::undecided_transaction] += waiting->ledger->dropped() +
+                                                 waiting->tally.undeleted -
+                                                 view_at(core.store, *waiting, now).tally.undeleted;
+    return ledger.drops();
+}
+
 Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
            const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
@@ -128,6 +140,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
                                  view.tally.delayed, oldest_born(core, queue, view, now),
                                  queue.next, 0, !core.dead_letter_sources.of(queue).empty(),
                                  queue.created, queue.modified, queue.attributes.dead_letters});
+        answer.queues.back().drops = drops_of(core, queue, view, now);
         if (const auto* topic = core.topics.find(queue.id())) {
             answer.queues.back().sent = topic->published;
             answer.queues.back().subscriptions = topic->subscriptions.size();
@@ -149,6 +162,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.delayed = view.tally.delayed;
     answer.retrying = view.tally.retrying;
     answer.sent = queue.next;
+    if (queue.ledger) answer.drops = drops_of(core, queue, view, now);
     answer.rewindable = view.tally.done;
     answer.oldest = oldest_born(core, queue, view, now);
     for (const auto id : core.dead_letter_sources.of(queue))
@@ -218,7 +232,9 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
                           subscription.filter.policy_of_body,
                           subscription.delivered,
                           subscription.dead_lettered};
-    if (core.format >= push_format)  // Messages may have expired since the last tick.
+    if (view.queue.drops)
+        view.dropped += total_of(*view.queue.drops);
+    else if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
     view.queue.ready += count_under_way(core, subscription);
     if (view.protocol == Protocol::queue && view.failure.empty() &&
@@ -284,9 +300,13 @@ SubscriptionList list_of_all_topics(Core& core, Namespace space, const ListSubsc
 void add_details(Core& core, SubscriptionList& list, Stamp now) {
     for (auto& item : list.subscriptions) {
         auto view = look_at(core, *core.topics.subscription(item.id), now);
-        item.counts = SubscriptionCounts{
-            view.queue.ready + view.queue.in_flight + view.queue.delayed, view.delivered,
-            view.dead_lettered, view.dropped, std::move(view.failure)};
+        item.counts =
+            SubscriptionCounts{view.queue.ready + view.queue.in_flight + view.queue.delayed,
+                               view.delivered,
+                               view.dead_lettered,
+                               view.dropped,
+                               std::move(view.failure),
+                               view.queue.drops.value_or(DropCounts{})};
         item.route =
             SubscriptionRoute{std::move(view.tags), std::move(view.bindings), !view.policy.empty(),
                               std::move(view.attributes.dead_letters)};

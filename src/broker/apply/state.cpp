@@ -1,6 +1,7 @@
 #include "broker/state.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/hash.h"
@@ -117,6 +118,20 @@ PushTarget push_target(Core& core, QueueId id) {
     return target;
 }
 
+std::vector<QueueLedger> ledgers_with_most_drops(const Core& core, std::size_t most) {
+    std::vector<const Queue*> found;
+    for (const auto& [id, queue] : core.queues)
+        if (queue.ledger && !queue.ended && !queue.is_foreign()) found.push_back(&queue);
+    const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
+    std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
+        return a->ledger->dropped() > b->ledger->dropped();
+    });
+    std::vector<QueueLedger> ledgers;
+    for (const auto* queue : std::span(found.begin(), end))
+        ledgers.push_back({queue->space, queue->name, *queue->ledger, queue->tally.undeleted});
+    return ledgers;
+}
+
 }  // namespace
 
 /// The number of customers' queues. It is asked for after every commit, so the namespaces are
@@ -158,7 +173,7 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     if (index > core.applied || core.format < budget_format) core.due_budget = core.due_at_once();
     if (index > core.applied) {  // nobody took them
         core.tracing.events.clear();
-        core.audit_log.take_announced();
+        take_notices();
     }
     core.tracing.caller = command.caller;
     core.clock = std::max(core.clock, stamp);
@@ -200,7 +215,8 @@ State::Overview State::overview(std::size_t most, Stamp now) {
     }
     auto namespaces = core.tenants.namespaces();
     for (auto& view : namespaces) view.usage = usage_of(core, view.number);
-    return {std::move(busy), std::move(namespaces)};
+    return {std::move(busy), std::move(namespaces), ledgers_with_most_drops(core, most),
+            core.store.dropped};
 }
 
 std::optional<QueueId> State::find(Namespace space, std::string_view queue) const {
@@ -258,7 +274,10 @@ std::vector<QueueId> State::take_woken() {
 std::vector<TrackEvent> State::take_track() {
     return std::exchange(parts_->core.tracing.events, {});
 }
-std::vector<AuditRecord> State::take_audit() { return parts_->core.audit_log.take_announced(); }
+State::Notices State::take_notices() {
+    auto& core = parts_->core;
+    return {core.audit_log.take_announced(), std::exchange(core.store.new_drops, {})};
+}
 
 void State::watch(QueueId queue, std::optional<std::uint64_t> from) {
     auto& watched = parts_->core.store.watched;

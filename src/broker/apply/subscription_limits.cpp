@@ -9,7 +9,7 @@ namespace {
 
 void drop_through(Core& core, Queue& waiting, std::uint64_t last) {
     const auto born = born_from(core.store, waiting, last).value_or(waiting.floor_born);
-    raise_floor(core.store, waiting, last + 1, born);
+    raise_floor(core.store, waiting, last + 1, born, Ending::backlog_limit);
 }
 
 /// Drops a bounded number at once: there may be many after the limit was lowered.
@@ -72,7 +72,7 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     const auto dropped = before - waiting.tally.undeleted;
     if (dropped > 0)
         core.track(waiting, {}, Happening::dropped, "the oldest ", dropped, ": too many waited");
-    core.topics.count_dropped(subscription, dropped);
+    count_dropped(core, subscription, dropped);
     const auto size = static_cast<std::uint32_t>(bytes);
     auto sized = message;
     if (has_sizes) sized.sizes = {&size, 1};
@@ -87,7 +87,7 @@ void expire_messages(Core& core, Queue& queue, Stamp now) {
     auto* subscription = core.topics.subscription(queue.id());
     if (!subscription) return;
     core.track(queue, {}, Happening::dropped, "the oldest ", expired, ": they waited too long");
-    core.topics.count_dropped(*subscription, expired);
+    count_dropped(core, *subscription, expired);
 }
 
 }  // namespace cmq::broker

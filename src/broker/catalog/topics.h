@@ -48,7 +48,7 @@ public:
     Stamp renewed;
     Stamp move_at = Stamp::max();  // next attempt to move what waits for its queue; max: none
     Backlog backlog;
-    std::uint64_t dropped = 0;  // messages dropped without being delivered
+    std::uint64_t dropped = 0;  // messages dropped before its queue had a ledger
     std::string failure;        // what the endpoint answered last; empty: it took the message
     Stamp failed_at;            // when it first failed after its last success
     std::uint64_t delivered = 0, dead_lettered = 0;  // messages; since version 12

@@ -63,7 +63,7 @@ bool counts_for_group(Store& store, Queue& queue, const Held& held) {
     return (block.gone & block.bit(sequence)) == 0;
 }
 
-void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born) {
+void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, Ending ending) {
     if (target <= queue.floors.retention) return;
     if (!store.watched.empty()) report_floor(store, queue, target);
     store.flush.touch(queue);
@@ -72,7 +72,10 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born) {
         for (const auto& [number, chunk] : queue.chunks) queue.due.clearing_bytes += chunk.bytes;
     }
     for_each_part(store, queue, queue.floors.retention, target,
-                  [&](Chunk& chunk, const Tally part) { queue.recount(chunk, part, {}); });
+                  [&](Chunk& chunk, const Tally part) {
+                      queue.recount(chunk, part, {});
+                      count_ended(store, queue, ending, part.undeleted);
+                  });
     queue.floors.retention = target;
     queue.held.raise_floor(target);
     queue.floors.rewind = std::max(queue.floors.rewind, target);
@@ -103,7 +106,9 @@ void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
 void advance_floors(Store& store, Queue& queue, Stamp now) {
     if (now >= queue.due.retention) {
         const auto cut = retention_cut(store, queue, now);
-        raise_floor(store, queue, first_born_after(store, queue, cut), cut);
+        const bool is_undecided = kind_of(queue.space) == Kind::transaction;
+        raise_floor(store, queue, first_born_after(store, queue, cut), cut,
+                    is_undecided ? Ending::undecided_transaction : Ending::retention);
         store.flush.touch(queue);
         queue.due.retention =
             due_after(store, queue, queue.floors.retention, queue.attributes.retention);
@@ -132,11 +137,12 @@ std::uint64_t rewind_to(Store& store, Queue& queue, std::uint64_t from) {
     });
     if (revived == 0) return 0;
     store.flush.touch(queue);
+    if (queue.ledger) queue.ledger->restored += revived;
     queue.rewinds.add(from, store.options.planted);
     if (!store.watched.empty()) report_rewind(store, queue, from);
     queue.cursor = std::min(queue.cursor, from);
     queue.swept.settled = std::min(queue.swept.settled, from);
-    if (queue.groups) queue.regroup_from = std::min(queue.regroup_from, from);
+    if (queue.groups) queue.swept.regroup_from = std::min(queue.swept.regroup_from, from);
     return revived;
 }
 

@@ -11,7 +11,7 @@
 namespace cmq::broker {
 
 /// Removes all messages before `target`. `born`: none of them was born later.
-void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born);
+void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, Ending ending);
 /// From now on no rewind brings back messages before `target`.
 void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target);
 /// Lowers the rewind floor after the queue's attribute was raised, so that messages deleted from

@@ -194,7 +194,7 @@ void Groups::end(Store& store, Queue& queue, std::uint64_t sequence, bool for_go
 }
 
 std::optional<Ranking::Offer> Groups::offer(const Queue& queue) {
-    if (queue.regroup_from != Group::none) return std::nullopt;
+    if (queue.swept.regroup_from != Group::none) return std::nullopt;
     const auto best = ranking_->best(queue.floors.retention);
     return best && best->oldest() >= queue.floors.retention ? best : std::nullopt;
 }
@@ -249,11 +249,11 @@ void Groups::look_again(Store& store, Queue& queue, std::uint64_t sequence) {
 }
 
 std::int64_t Groups::catch_up(Store& store, Queue& queue, std::int64_t budget) {
-    while (queue.regroup_from != Group::none && budget > 0) {
-        const auto start = std::max(queue.regroup_from, queue.floors.retention);
+    while (queue.swept.regroup_from != Group::none && budget > 0) {
+        const auto start = std::max(queue.swept.regroup_from, queue.floors.retention);
         const auto number = next_block(queue, start / block_messages);
         if (!number) {
-            queue.regroup_from = Group::none;
+            queue.swept.regroup_from = Group::none;
             break;
         }
         auto& block = store.blocks.get(queue.id(), *number);
@@ -270,7 +270,7 @@ std::int64_t Groups::catch_up(Store& store, Queue& queue, std::int64_t budget) {
             group.first = sequence;
             place(queue, group);
         }
-        queue.regroup_from = block.end();
+        queue.swept.regroup_from = block.end();
         budget -= static_cast<std::int64_t>(block_messages);
     }
     return std::max<std::int64_t>(budget, 0);

@@ -220,8 +220,8 @@ std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive
 
 std::optional<std::uint64_t> first_ready(Store& store, Queue& queue) {
     if (queue.attributes.fifo)
-        return queue.regroup_from == Group::none ? queue.groups->next(queue.floors.retention)
-                                                 : std::nullopt;
+        return queue.swept.regroup_from == Group::none ? queue.groups->next(queue.floors.retention)
+                                                       : std::nullopt;
     const auto fresh = advance_cursor(store, queue);
     const auto returned = queue.held.first_ready();
     if (!returned) return fresh;

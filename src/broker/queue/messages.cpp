@@ -126,6 +126,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
     const auto& [count, first, earlier, grouping, origin, copy, sizes] = arrival;
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
+    if (queue.ledger) queue.ledger->entered += count;
     store.stripes.add(first.body.index, count);
     queue.due.arrivals.add(count, first.born);
     for (std::uint32_t placed = 0; placed < count;) {
@@ -201,7 +202,26 @@ void drop_if_over(Store& store, Queue& queue, Block& block) {
     queue.chunks.erase(number);
 }
 
-void finish(Store& store, Queue& queue, Held& held, Fate fate) {
+void count_ended(Store& store, Queue& queue, Ending ending, std::uint64_t count) {
+    if (count == 0) return;
+    if (queue.ledger) {
+        store.flush.touch(queue);
+        (*queue.ledger)[ending] += count;
+    }
+    if (!is_drop(ending)) return;
+    store.dropped[ending] += count;
+    const auto [news, is_first] = store.new_drops.try_emplace(queue.id());
+    if (is_first) news->second = {queue.space, queue.name};
+    news->second.ledger[ending] += count;
+}
+
+void count_ended_outside(Store& store, Queue& queue, Ending ending) {
+    count_ended(store, queue, ending, 1);
+    if (queue.ledger) ++queue.ledger->entered;
+}
+
+void finish(Store& store, Queue& queue, Held& held, Ending ending, Fate fate) {
+    count_ended(store, queue, ending, 1);
     const auto sequence = held.sequence();
     auto& block = store.blocks.get(queue.id(), sequence / block_messages);
     settle(store, queue, block);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <unordered_map>
@@ -36,6 +37,9 @@ struct Store {
     /// The sum of Chunk::bytes, by the number of the namespace. It has no row: a start adds it up.
     std::unordered_map<std::uint64_t, std::uint64_t> stored_bytes;
     ForeignSums foreign;
+    // These two are for metrics and the log, and no part of the state.
+    Ledger dropped;                            // since this state was loaded
+    std::map<QueueId, QueueLedger> new_drops;  // by the last entry
 
     std::uint64_t& stored_bytes_of(const Queue& queue) {
         return stored_bytes[space_of(queue.space, Kind::queue).value];
@@ -69,10 +73,15 @@ void settle(Store& store, Queue& queue, Block& block);
 /// Removes the block when none of its messages is left and none can come.
 void drop_if_over(Store& store, Queue& queue, Block& block);
 
+/// Counts messages that leave `queue`.
+void count_ended(Store& store, Queue& queue, Ending ending, std::uint64_t count);
+/// Counts a message of `queue` that ends without lying in it: on arrival, or in an outbox.
+void count_ended_outside(Store& store, Queue& queue, Ending ending);
+
 /// Ends a held message. `deleted`: by a consumer; a rewind can bring it back if the queue allows
 /// that. `gone`: it was moved or dropped; no rewind brings it back.
 enum class Fate { deleted, gone };
-void finish(Store& store, Queue& queue, Held& held, Fate fate = Fate::deleted);
+void finish(Store& store, Queue& queue, Held& held, Ending ending, Fate fate = Fate::gone);
 
 /// Returns the sequence of message `id`; nothing: it is gone, or was never here. Does not find
 /// messages that were moved here from another queue.

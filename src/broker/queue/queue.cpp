@@ -45,10 +45,11 @@ void Queue::make_groups() {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const auto version = std::max(version_of(attributes), limit_needs_repair ? digest_format
-                                                          : is_new()         ? topic_format
-                                                          : dedup.first > 0  ? with_first_dedup
-                                                                             : oldest_format);
+    const auto version = std::max(version_of(attributes), ledger               ? ledger_format
+                                                          : limit_needs_repair ? digest_format
+                                                          : is_new()           ? topic_format
+                                                          : dedup.first > 0    ? with_first_dedup
+                                                                               : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
     encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -61,17 +62,18 @@ std::string Queue::encoded() const {
     if (version < topic_format) return bytes;
     out.u8(in_order ? 1 : 0);
     encode_fixed(attributes, topic_format, topic_format, out);
-    out.varint(regroup_from + 1).varint(swept.settled).varint(young.from + 1);
+    out.varint(swept.regroup_from + 1).varint(swept.settled).varint(young.from + 1);
     out.zigzag(milliseconds_of(young.since)).zigzag(milliseconds_of(due.age));
     if (version >= sqs_format) encode_fixed(attributes, sqs_format, sqs_format, out);
     if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
     encode_tagged(queue_table, attributes, version, out);
+    if (version >= ledger_format) ledger.value_or(Ledger{}).encode(out);
     return bytes;
 }
 
 bool Queue::is_new() const {
     const bool has_ages = young.from != Group::none || young.since != Stamp{} || due.age != never;
-    return in_order || swept.settled > 0 || regroup_from != Group::none || has_ages ||
+    return in_order || swept.settled > 0 || swept.regroup_from != Group::none || has_ages ||
            version_of(attributes) >= topic_format;
 }
 
@@ -102,7 +104,7 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= topic_format.value) {
         in_order = in.u8() != 0;
         decode_fixed(attributes, topic_format, topic_format, in);
-        regroup_from = in.varint() - 1;
+        swept.regroup_from = in.varint() - 1;
         swept.settled = in.varint();
         young.from = in.varint() - 1;
         young.since = stamp_of(in.zigzag());
@@ -111,8 +113,9 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= sqs_format.value) decode_fixed(attributes, sqs_format, sqs_format, in);
     if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
     decode_tagged(queue_table, attributes, FormatVersion{version}, in);
+    if (version >= ledger_format.value && !ledger.emplace().decode(in)) return false;
     make_groups();
-    return can_read_row(version, std::max(digest_format, queue_table.newest())) && in.done();
+    return can_read_row(version, std::max(ledger_format, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

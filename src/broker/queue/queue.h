@@ -3,9 +3,11 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "api/attributes.h"
+#include "broker/ledger.h"
 #include "broker/queue/chunk.h"
 #include "broker/queue/dedup.h"
 #include "broker/queue/groups.h"
@@ -21,6 +23,8 @@ struct Swept {
     std::uint64_t retention = 0;  // below, blocks agree with the retention floor
     std::uint64_t rewind = 0;     // and with the rewind floor
     std::uint64_t settled = 0;    // below, blocks agree with the rewinds; 0: those are few
+
+    std::uint64_t regroup_from = Group::none;  // revived messages still to be put in groups
 };
 
 /// Counts the messages of the last five to ten minutes, to tell which queues are busy.
@@ -105,7 +109,7 @@ public:
     /// Replicas may disagree about `max_receives` until RepairQueryLimits; since version 11.
     bool limit_needs_repair = false;
 
-    std::uint64_t regroup_from = Group::none;  // revived messages still to be put in groups
+    std::optional<Ledger> ledger;  // from ledger_format on, every queue has one
     Young young;
 
     std::uint64_t next = 0;  // sequence of the next message to be sent

@@ -36,7 +36,9 @@ private:
         for (const auto& [number, chunk] : queue.chunks) CMQ_TRY(check(queue, chunk));
         for (const auto& [sequence, held] : queue.held.by_sequence())
             if (sequence >= queue.floors.retention) CMQ_TRY(check(queue, held));
-        if (queue.groups && queue.regroup_from == Group::none) return check_groups(queue);
+        if (queue.ledger && queue.ledger->balance() != queue.tally.undeleted)
+            return corrupt(name_of(queue) + ": its ledger does not account for its messages");
+        if (queue.groups && queue.swept.regroup_from == Group::none) return check_groups(queue);
         return {};
     }
 

@@ -727,7 +727,17 @@ private:
         }
         for (const auto& [digest, group] : groups)
             rows_.put(Row{Table::group, group.key, group.encoded()});
-        found.queue.regroup_from = Group::none;
+        found.queue.swept.regroup_from = Group::none;
+    }
+
+    /// Counts the messages that the repair has lost, or has brought back.
+    static void balance_ledger(Queue& queue, const std::map<std::uint64_t, Chunk>& chunks) {
+        auto& ledger = queue.ledger ? *queue.ledger : queue.ledger.emplace();
+        std::uint64_t present = 0;
+        for (const auto& [number, chunk] : chunks) present += chunk.tally.undeleted;
+        const auto expected = ledger.balance();
+        ledger[Ending::damage] += expected - std::min(expected, present);
+        ledger.restored += present - std::min(expected, present);
     }
 
     void write(Found& found, Stripes& stripes) {
@@ -742,6 +752,7 @@ private:
             }
             rows_.put(Row{Table::block, block.key, block.encoded()});
         }
+        if (queue.ledger || core_.format >= ledger_format) balance_ledger(queue, chunks);
         skip_lost(queue.next_lease, evidence_);
         skip_lost(queue.dedup.next, evidence_);
         rows_.put(Row{Table::queue, queue.key, queue.encoded()});

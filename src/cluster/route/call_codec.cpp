@@ -215,11 +215,13 @@ public:
         if (version_ >= undecided_answers) put(view.undecided);
         if (version_ >= tagged_answers) put(view.retrying);
         if (version_ >= console_answers) put(view.sent);
+        if (version_ >= ledger_answers) put(view.drops);
     }
     void put(const broker::QueueCounts& counts) {
         put_members(counts);
         if (version_ >= console_answers)
             put_each(std::tie(counts.dead_letters, counts.subscriptions));
+        if (version_ >= ledger_answers) put(counts.drops);
     }
     void put(const broker::Origin& origin) {
         put_members(origin);
@@ -290,6 +292,7 @@ public:
         put_members(item);
         if (version_ >= tagged_answers) put(item.counts);
         if (version_ >= console_answers) put(item.route);
+        if (version_ >= ledger_answers && item.counts) put(item.counts->drops);
     }
     template <class T>
     requires std::is_class_v<T>
@@ -376,11 +379,13 @@ public:
         if (version_ >= undecided_answers) get(view.undecided);
         if (version_ >= tagged_answers) get(view.retrying);
         if (version_ >= console_answers) get(view.sent);
+        if (version_ >= ledger_answers) get(view.drops);
     }
     void get(broker::QueueCounts& counts) {
         get_members(counts);
         if (version_ >= console_answers)
             get_each(std::tie(counts.dead_letters, counts.subscriptions));
+        if (version_ >= ledger_answers) get(counts.drops);
     }
     void get(broker::Origin& origin) {
         get_members(origin);
@@ -460,6 +465,7 @@ public:
         get_members(item);
         if (version_ >= tagged_answers) get(item.counts);
         if (version_ >= console_answers) get(item.route);
+        if (version_ >= ledger_answers && item.counts) get(item.counts->drops);
     }
     template <class T>
     requires std::is_class_v<T>

@@ -78,7 +78,7 @@ TEST_SUITE("unit/broker") {
         CHECK(records[1] == AuditRecord{2, site.now, default_namespace, "default",
                                         std::string(owner_key_id), "192.0.2.1:5000", "DeleteQueue",
                                         "q", ""});
-        CHECK(site.state->take_audit() == std::vector{records[1]});
+        CHECK(site.state->take_notices().audit == std::vector{records[1]});
     }
 
     TEST_CASE("audit log: an older format records nothing") {

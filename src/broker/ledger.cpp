@@ -1,0 +1,48 @@
+#include "broker/ledger.h"
+
+#include <numeric>
+
+namespace cmq::broker {
+
+std::string_view to_string(Ending ending) {
+    constexpr auto names = std::to_array<std::string_view>(
+        {"deleted", "moved", "purged", "retention", "backlog_limit", "final_answer", "size",
+         "missing_target", "undecided_transaction", "subscription_expired", "damage"});
+    static_assert(names.size() == ending_count);
+    return names.at(static_cast<std::size_t>(ending));
+}
+
+std::uint64_t Ledger::balance() const {
+    return entered + restored - std::reduce(ended.begin(), ended.end());
+}
+
+std::uint64_t Ledger::dropped() const {
+    return std::reduce(ended.begin() + static_cast<int>(Ending::retention), ended.end());
+}
+
+DropCounts Ledger::drops() const {
+    DropCounts counts;
+    for (std::size_t at = 0; at < ending_count; ++at)
+        if (const auto ending = static_cast<Ending>(at); is_drop(ending) && ended.at(at) > 0)
+            counts.emplace_back(to_string(ending), ended.at(at));
+    return counts;
+}
+
+/// Leaves out trailing zeros, so a new Ending does not change the rows and digests of others.
+void Ledger::encode(Encoder& out) const {
+    auto used = ending_count;
+    while (used > 0 && ended.at(used - 1) == 0) --used;
+    out.varint(entered).varint(restored).varint(used);
+    for (std::size_t at = 0; at < used; ++at) out.varint(ended.at(at));
+}
+
+bool Ledger::decode(Decoder& in) {
+    entered = in.varint();
+    restored = in.varint();
+    const auto used = in.varint();
+    if (used > ending_count) return false;
+    for (std::size_t at = 0; at < used; ++at) ended.at(at) = in.varint();
+    return in.ok();
+}
+
+}  // namespace cmq::broker
