@@ -62,6 +62,10 @@ groups:
         expr: increase(cmq_dead_letters_total[10m]) > 0
         annotations:
           summary: Messages were moved to a dead-letter queue. See cmq queue redrive.
+      - alert: CmqMessagesDropped
+        expr: increase(cmq_messages_dropped_total[10m]) > 0
+        annotations:
+          summary: Messages were dropped because of {{ $labels.reason }}. The log names the queues.
       - alert: CmqClockOff
         expr: abs(cmq_clock_error_seconds) > 1
         for: 5m

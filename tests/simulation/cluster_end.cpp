@@ -89,6 +89,7 @@ void Cluster::check_hashes() {
         const auto at = node->machine->figures().applied;
         const auto hash = node->machine->state_hash();
         if (!hash) continue;
+        if (const auto problem = node->machine->ledger_problem()) wrong(*problem);
         const auto [known, is_new] = seen.emplace(at, std::pair(*hash, node->id));
         if (!is_new && known->second.first != *hash)
             wrong("nodes " + std::to_string(node->id.value >> 16) + " and " +

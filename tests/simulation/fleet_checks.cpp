@@ -61,6 +61,7 @@ void Fleet::check_hashes() {
                   " reports replicas whose digests differ");
         const auto hash = each->machine->state_hash();
         if (!hash || figures.applied == 0) continue;
+        if (const auto problem = each->machine->ledger_problem()) wrong(*problem);
         const auto shard = view(each->number);
         const auto [known, is_new] = seen.emplace(Place(shard.id(), shard.epoch(), figures.applied),
                                                   std::pair(*hash, each->number));

@@ -3,6 +3,8 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "broker/shards/shard_view.h"
+
 namespace cmq::simulation {
 namespace {
 
@@ -145,6 +147,17 @@ std::optional<std::uint64_t> Machine::state_hash() {
     std::optional<std::uint64_t> hash;
     guarded([&] { hash = host_->state().hash(); });
     return hash;
+}
+
+std::optional<std::string> Machine::ledger_problem() const {
+    const auto ledgers = state().shard().ledgers(SIZE_MAX);
+    if (state().format() >= broker::ledger_format && ledgers.size() < state().counts().queues)
+        return "a queue has no ledger";
+    for (const auto& [space, queue, ledger, present] : ledgers)
+        if (ledger.balance() != present)
+            return "queue " + queue + " has " + std::to_string(present) +
+                   " messages, but its ledger says " + std::to_string(ledger.balance());
+    return std::nullopt;
 }
 
 std::optional<Steady> Machine::wake_at() {

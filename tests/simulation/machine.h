@@ -67,6 +67,8 @@ public:
     std::optional<Steady> wake_at();
     const broker::State& state() const { return host_->state(); }
     std::optional<std::uint64_t> state_hash();  // none: it could not be read, and has failed
+    /// Names a queue whose ledger does not account for its messages.
+    std::optional<std::string> ledger_problem() const;
     raft::NodeId self() const { return settings_.self; }
     const broker::TenantsView& tenants() const { return tenants_; }  // as the engine last told them
     bool votes_alone() const { return host_ && host_->votes_alone(); }

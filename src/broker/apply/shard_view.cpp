@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "broker/apply/apply_outboxes.h"
@@ -46,6 +47,21 @@ DirectoryCopy ShardView::directory() const {
              core.audit_log.limits()},
             owners(),
             core.tenants.view()};
+}
+
+std::vector<QueueLedger> ShardView::ledgers(std::size_t most) const {
+    std::vector<const Queue*> found;
+    for (const auto& [id, queue] : core_->queues)
+        if (!queue.ended && !queue.is_foreign()) found.push_back(&queue);
+    const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
+    std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
+        return a->ledger.value_or(Ledger{}).dropped() > b->ledger.value_or(Ledger{}).dropped();
+    });
+    std::vector<QueueLedger> ledgers;
+    for (const auto* queue : std::span(found.begin(), end))
+        if (queue->ledger)
+            ledgers.push_back({queue->space, queue->name, *queue->ledger, queue->tally.undeleted});
+    return ledgers;
 }
 
 std::vector<NameLoad> ShardView::loads() const {

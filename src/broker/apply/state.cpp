@@ -1,7 +1,6 @@
 #include "broker/state.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "base/hash.h"
@@ -118,20 +117,6 @@ PushTarget push_target(Core& core, QueueId id) {
     return target;
 }
 
-std::vector<QueueLedger> ledgers_with_most_drops(const Core& core, std::size_t most) {
-    std::vector<const Queue*> found;
-    for (const auto& [id, queue] : core.queues)
-        if (queue.ledger && !queue.ended && !queue.is_foreign()) found.push_back(&queue);
-    const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
-    std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
-        return a->ledger->dropped() > b->ledger->dropped();
-    });
-    std::vector<QueueLedger> ledgers;
-    for (const auto* queue : std::span(found.begin(), end))
-        ledgers.push_back({queue->space, queue->name, *queue->ledger, queue->tally.undeleted});
-    return ledgers;
-}
-
 }  // namespace
 
 /// The number of customers' queues. It is asked for after every commit, so the namespaces are
@@ -215,8 +200,7 @@ State::Overview State::overview(std::size_t most, Stamp now) {
     }
     auto namespaces = core.tenants.namespaces();
     for (auto& view : namespaces) view.usage = usage_of(core, view.number);
-    return {std::move(busy), std::move(namespaces), ledgers_with_most_drops(core, most),
-            core.store.dropped};
+    return {std::move(busy), std::move(namespaces), shard().ledgers(most), core.store.dropped};
 }
 
 std::optional<QueueId> State::find(Namespace space, std::string_view queue) const {

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/ledger.h"
 #include "broker/reply.h"
 #include "broker/shards.h"
 
@@ -36,7 +37,8 @@ public:
     // These look at every key or every queue.
     DirectoryCopy directory() const;
     std::vector<NameLoad> loads() const;
-    void add_to(ShardReport& report) const;  // all that the state knows
+    std::vector<QueueLedger> ledgers(std::size_t most) const;  // the most drops first
+    void add_to(ShardReport& report) const;                    // all that the state knows
 
 private:
     Core* core_;

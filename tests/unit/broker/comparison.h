@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "broker/repair/audit.h"
+#include "broker/shards/shard_view.h"
 #include "broker_in_memory.h"
 #include "model.h"
 
@@ -390,6 +391,15 @@ private:
         while (handles_.size() > 60) handles_.pop_front();
     }
 
+    void compare_ledger(const ModelQueue& queue, const Action& action) {
+        if (queue.ledger.balance() != queue.present()) note("the model miscounts", action);
+        if (state_->format() < ledger_format) return;
+        const auto all = state_->shard().ledgers(SIZE_MAX);
+        const auto its = std::ranges::find(all, queue.name, &QueueLedger::queue);
+        if (its == all.end() || its->ledger != queue.ledger || its->present != queue.present())
+            note("the ledger differs", action);
+    }
+
     void compare_queue(std::string_view name, const Action& action) {
         const auto found = model_.queues().find(std::string(name));
         // A create of what exists does not touch it, so that nothing that is due happens there.
@@ -398,6 +408,7 @@ private:
         (void)queue.pass(now_);
         compare("ready", std::to_string(state_->ready(queue.id)), std::to_string(queue.ready()),
                 action);
+        compare_ledger(found->second, action);
         // What comes back to this one may wait or go elsewhere, when its time has come.
         const auto ahead = name == retried ? 0 : random_.below(20'000);
         const auto later = now_ + std::chrono::milliseconds(ahead);

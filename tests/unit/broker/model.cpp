@@ -169,9 +169,11 @@ void ModelQueue::come_back(ModelMessage& message, Stamp at, std::optional<std::i
 
 std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
     std::vector<ModelMessage> dead;
+    const auto before = present();
     std::erase_if(messages, [&](const auto& message) {
         return message.born + seconds(attributes.retention) <= now;
     });
+    ledger[Ending::retention] += before - present();
     while (true) {
         ModelMessage* first = nullptr;
         for (auto& message : messages) {
@@ -291,6 +293,7 @@ void ModelQueue::add(const ModelMessage& message) {
     if (attributes.fair && std::ranges::none_of(messages, is_alike))
         turns[lane_of(message)] = leases;
     messages.push_back(message);
+    ++ledger.entered;
 }
 
 void ModelQueue::add_moved(const ModelMessage& message, const std::string& origin, Stamp now) {
@@ -367,6 +370,8 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     if (std::holds_alternative<FoundCluster>(action) || std::holds_alternative<Tick>(action))
         return Done{};
     if (const auto* raise = std::get_if<RaiseFormat>(&action)) {
+        if (format_ < ledger_format)
+            for (auto& [name, queue] : queues_) queue.ledger = {.entered = queue.present()};
         format_ = raise->to;
         return Done{};
     }
@@ -399,6 +404,7 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     if (const auto* back = std::get_if<Unreceive>(&action)) return on(queue, *back);
     if (const auto* rewind_ = std::get_if<RewindQueue>(&action)) return on(queue, *rewind_, now);
     if (std::holds_alternative<ClearQueue>(action)) {
+        queue.ledger[Ending::purged] += queue.present();
         queue.messages.clear();
         if (format_ >= FormatVersion{2}) queue.dedup.clear();
     }
@@ -529,6 +535,7 @@ Outcome Model::on(ModelQueue& queue, const DeleteMessages& command, Stamp now) {
             queue.messages.erase(queue.messages.begin() + (message - queue.messages.data()));
         }
     }
+    queue.ledger[Ending::deleted] += command.handles.size() - deleted.failed.size();
     return deleted;
 }
 
@@ -592,6 +599,7 @@ void Model::bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now) {
         auto& target = queues_.at(queue.attributes.dead_letters);
         ++next_message_;
         target.add_moved(message, queue.name, now);
+        ++queue.ledger[Ending::moved];
     }
 }
 
@@ -610,6 +618,7 @@ Outcome Model::on(ModelQueue& queue, const CancelMessage& command, Stamp now) {
     const auto due = now + seconds(command.delay.value_or(0));
     if (!command.delay) {
         queue.messages.erase(found);
+        ++queue.ledger[Ending::deleted];
         return Done{};
     }
     if (format_ >= content_format && due >= found->born + seconds(queue.attributes.retention))
@@ -629,6 +638,7 @@ Outcome Model::on(ModelQueue& queue, const MoveMessages& command, Stamp now) {
         auto& target = queues_.at(at->origin);
         ++next_message_;
         ++moved;
+        ++queue.ledger[Ending::moved];
         target.add_moved(*at, {}, now);
         at = queue.messages.erase(at);
     }
@@ -642,6 +652,7 @@ Outcome Model::on(ModelQueue& queue, const DeleteSelected& command) {
         if (found == queue.messages.end()) continue;
         queue.messages.erase(found);
         ++deleted.count;
+        ++queue.ledger[Ending::deleted];
     }
     return deleted;
 }
@@ -653,6 +664,7 @@ Outcome Model::on(ModelQueue& queue, const RedriveSelected& command, Stamp now) 
         if (found == queue.messages.end() || found->origin.empty()) continue;
         ++next_message_;
         ++moved.count;
+        ++queue.ledger[Ending::moved];
         queues_.at(found->origin).add_moved(*found, {}, now);
         queue.messages.erase(found);
     }
@@ -668,6 +680,7 @@ Outcome Model::on(ModelQueue& queue, const RewindQueue& command, Stamp now) {
         if (message.phase != ModelMessage::Phase::done || message.born < command.to) continue;
         message.phase = ModelMessage::Phase::fresh;
         message.eligible = message.born;
+        ++queue.ledger.restored;
         message.first_received.reset();
         queue.is_regrouping = queue.attributes.fifo || is_ranked(queue.attributes);
     }

@@ -61,6 +61,7 @@ struct ModelQueue {
     using Lane = std::pair<int, std::string>;  // a priority and a group, as far as they count here
     std::map<Lane, std::uint64_t> turns;       // of a fair queue: the lowest goes first
     std::uint64_t leases = 0;
+    Ledger ledger;
 
     Lane lane_of(const ModelMessage& message) const;
     void add(const ModelMessage& message);
@@ -68,6 +69,7 @@ struct ModelQueue {
     std::optional<Lane> next_lane() const;
     std::size_t count(Phase phase) const;
     std::size_t ready() const;
+    std::size_t present() const { return messages.size() - count(Phase::done); }
     /// Time. Returns dead letters, in the order in which they became that.
     std::vector<ModelMessage> pass(Stamp now);
     void come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait = {});

@@ -1,0 +1,121 @@
+// Whatever the broker drops by itself is counted, and shows wherever a user may look.
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/support/await.h"
+#include "tests/support/broker.h"
+#include "tests/support/good.h"
+#include "tests/support/needs.h"
+#include "tests/support/raw_server.h"
+#include "tests/support/temporary.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+using Json = nlohmann::json;
+using Words = std::vector<std::string>;
+
+namespace {
+
+struct Site {
+    Broker broker;
+
+    std::string cmq(const Words& words, const std::string& input = {}) const {
+        return good(broker.cmq(words, input)).out;
+    }
+    Json show(const std::string& name) const {
+        const auto* noun = has(name, ".") ? "subscription" : "queue";
+        return Json::parse(cmq({noun, "show", name, "-o", "json"}));
+    }
+    std::string metrics() const {
+        return good(run({tool("curl"), "-sf", broker.http() + "/metrics"})).out;
+    }
+
+    void expect_drops(const std::string& name, const std::string& reason, int count) const {
+        const auto sample = "cmq_queue_dropped_total{namespace=\"1\",queue=\"" + name +
+                            "\",reason=\"" + reason + "\"} " + std::to_string(count) + '\n';
+        await(sample, [&] { return has(metrics(), sample); });
+        const auto shown = show(name);
+        CHECK(shown["dropped"] == count);
+        CHECK(shown["dropped_by_reason"] == Json{{reason, count}});
+        CHECK(
+            has(broker.log(), "messages_dropped namespace=1 queue=" + name + " reason=" + reason));
+    }
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("expired messages are counted, but deleted and purged ones are no drops") {
+        Site site;
+        site.cmq({"queue", "create", "jobs", "--retention", "1h"});
+        site.cmq({"send", "jobs", "purged"});
+        site.cmq({"queue", "purge", "jobs", "--yes"});
+        site.cmq({"send", "jobs", "--lines"}, "deleted\na\nb\n");
+        site.cmq({"receive", "jobs"});
+        site.cmq({"topic", "create", "news"});
+        site.cmq({"subscribe", "news", "idle"});
+        site.cmq({"publish", "news", "unread"});
+        CHECK(site.show("jobs")["dropped"] == 0);
+        CHECK(has(site.metrics(), "cmq_messages_dropped_total{reason=\"retention\"} 0\n"));
+
+        auto options = site.broker.options();
+        const auto notes = site.broker.directory() / "events.err";
+        options.error_file = notes;
+        Process events({cmq_binary(), "events", "--interval", "100ms", "-o", "ndjson"}, options);
+        await("the first poll", [&] { return has(read_file(notes), "watching"); });
+        site.cmq({"clock", "advance", "25h"});
+        std::set<std::string> seen;
+        while (seen.size() < 2)
+            if (const auto event = Json::parse(events.read_line()); event["event"] == "dropped")
+                seen.insert(event.value("subject", "") + ' ' + event.value("detail", ""));
+        CHECK(seen == std::set<std::string>{"jobs 2 messages: retention",
+                                            "news.idle 1 message: retention"});
+        site.expect_drops("jobs", "retention", 2);
+        site.expect_drops("news.idle", "retention", 1);
+        CHECK(has(site.metrics(), "cmq_messages_dropped_total{reason=\"retention\"} 3\n"));
+
+        site.broker.stop();
+        site.broker.restart();
+        CHECK(site.show("jobs")["dropped_by_reason"] == Json{{"retention", 2}});
+    }
+
+    SCENARIO("each drop has its reason") {
+        const Site site;
+        RawServer server;
+        site.cmq({"queue", "create", "small", "--max-size", "1024"});
+        site.cmq({"topic", "create", "shop"});
+        site.cmq({"subscribe", "shop", "small", "--to", "queue:small"});
+        site.cmq({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx"});
+        site.cmq({"publish", "shop", std::string(2'000, 'x')});
+        auto connection = server.accept();
+        CHECK(has(connection.read_request(), "xxx"));
+        connection.write("HTTP/1.1 422 X\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+        site.expect_drops("shop.small", "size", 1);
+        site.expect_drops("shop.web", "final_answer", 1);
+
+        site.cmq({"send", "small", "undecided", "--transaction"});
+        site.cmq({"clock", "advance", "8d"});
+        site.cmq({"clock", "advance", "8d"});
+        site.expect_drops("small", "undecided_transaction", 1);
+    }
+
+    SCENARIO("a stream of drops does not flood the log") {
+        const Site site;
+        site.cmq({"topic", "create", "ticks"});
+        site.cmq({"subscribe", "ticks", "slow", "--max-messages", "1"});
+        std::string lines;
+        for (int batch = 1; batch <= 16; ++batch)
+            site.cmq({"publish", "ticks", "--lines"}, lines += "tick\n");
+        site.expect_drops("ticks.slow", "backlog_limit", 135);
+        const auto log = site.broker.log();
+        int written = 0;
+        for (auto at = log.find(" dropped="); at != std::string::npos;
+             at = log.find(" dropped=", at + 1))
+            ++written;
+        CHECK(written <= 10);  // five a minute
+    }
+}
