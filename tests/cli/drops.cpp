@@ -86,7 +86,7 @@ TEST_SUITE("cli") {
     SCENARIO("each drop has its reason") {
         const Site site;
         RawServer server;
-        site.cmq({"queue", "create", "small", "--max-size", "1024"});
+        site.cmq({"queue", "create", "small", "--max-message-size", "1024"});
         site.cmq({"topic", "create", "shop"});
         site.cmq({"subscribe", "shop", "small", "--to", "queue:small"});
         site.cmq({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx"});
