@@ -280,6 +280,9 @@ struct Cancel final : Command {
             "Deletes the message or, with --delay, changes the delivery time of a delayed message. "
             "A message that has already been received cannot be cancelled (exit status 7). Nor can "
             "a dead letter or a redriven message; receive those instead.");
+        arguments.about(
+            "A key that may only send can cancel only delayed messages (exit status 6). The audit "
+            "log records each change.");
         arguments.queue(queue);
         arguments.required("id", id, "message id, as printed by cmq send");
         arguments.option("--delay", delay,

@@ -284,7 +284,7 @@ struct Subscribe final : Taking {
             "temporary subscription is deleted on exit, or after five minutes without contact.");
         arguments.about(
             "With NAME, creates a durable subscription. --to delivers its messages to a queue, or "
-            "pushes them to an HTTP endpoint. Without --to, they are kept for up to a day for `cmq "
+            "pushes them to an HTTP endpoint. Without --to, they are kept for `cmq "
             "receive TOPIC.NAME`. If the subscription already exists with these options, nothing "
             "changes; if its options differ, the exit status is 7.");
         arguments.required("topic", topic, "topic name");

@@ -78,7 +78,8 @@ struct SubscriptionChanges {
     std::optional<std::string_view> redrive_queue{};
     /// It follows Amazon's rules: no message waits for a queue that does not exist.
     std::optional<bool> sns_rules{};
-    std::optional<std::string_view> kept{};  // amazon/kept.h
+    std::optional<std::string_view> kept{};   // amazon/kept.h
+    std::optional<std::int64_t> retention{};  // s. Since version 16
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -122,6 +123,8 @@ struct SubscriptionAttributes {
     std::string confirmation{}, links{}, redrive_policy{}, redrive_queue{};
     bool sns_rules = false;
     std::string kept{};
+    /// In seconds, as last set. Until then the subscription's queue has the retention of the topic.
+    std::int64_t retention = backlog_retention.usual;
 };
 
 /// How producers are asked about transactions that they have not decided.

@@ -48,7 +48,11 @@ std::optional<Refusal> change_dead_letters(Attributes& attributes,
         return Refusal{Reason::dead_letters, "deadLetterQueueName is missing"};
     if (!attributes.dead_letters.empty() && !has_numbers)
         return Refusal{Reason::dead_letters, "maxReceiveCount or maxTimeToLive is missing"};
-    if (attributes.max_age >= attributes.retention)
+    if (changes.any_range && attributes.max_age > attributes.retention)
+        return Refusal{Reason::dead_letters,
+                       "maxTimeToLive cannot be greater than msgRetentionSeconds"};
+    if (!changes.any_range && (changes.max_age || changes.retention) &&
+        attributes.max_age >= attributes.retention)
         return Refusal{Reason::dead_letters, "maxTimeToLive is not below msgRetentionSeconds"};
     return std::nullopt;
 }
@@ -142,6 +146,8 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
     if (changes.dead_letters == "") attributes.max_receives = 0;
     if (auto refusal = change(subscription_table, attributes, changes))
         return tl::unexpected(std::move(*refusal));
+    if (attributes.retention > finite_retention_max && attributes.retention != forever)
+        return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (attributes.dead_letters.empty() && attributes.max_receives > 0)
         return tl::unexpected(Refusal{Reason::dead_letters, "deadLetterQueueName is missing"});
     if (!attributes.dead_letters.empty() && attributes.max_receives == 0)

@@ -59,9 +59,10 @@ inline constexpr std::array queue_numbers{
         "--retry-delay keeps a short outage from using up all attempts",
         Unit::count, max_receives, &AttributeChanges::max_receives, &Attributes::max_receives,
         topic_format, 8},
-    QueueNumber{"maxTimeToLive", "--max-age", "maximum age",
-                "a message not deleted within this time becomes a dead letter", Unit::seconds,
-                max_age, &AttributeChanges::max_age, &Attributes::max_age, topic_format, 9},
+    QueueNumber{
+        "maxTimeToLive", "--max-age", "maximum age",
+        "a message not deleted within this time, at most the retention, becomes a dead letter",
+        Unit::seconds, max_age, &AttributeChanges::max_age, &Attributes::max_age, topic_format, 9},
     QueueNumber{"delaySeconds", "--delay", "delay", "delay of messages that are sent without one",
                 Unit::seconds, delay, &AttributeChanges::delay, &Attributes::delay, sqs_format, 10},
     QueueNumber{"retryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
@@ -107,6 +108,7 @@ inline constexpr auto cmq_queue_numbers = [] {
         if (row.value == &Attributes::max_messages) row.range = cmq_max_messages;
         if (row.value == &Attributes::retention) row.range = cmq_retention;
         if (row.value == &Attributes::delay) row.range = cmq_delay;
+        if (row.value == &Attributes::max_age) row.range = cmq_max_age;
     }
     return rows;
 }();
@@ -146,6 +148,11 @@ inline constexpr std::array subscription_numbers{
                        "becomes a dead letter; replaces the number of attempts of --retry",
                        Unit::count, max_receives, &SubscriptionChanges::max_receives,
                        &SubscriptionAttributes::max_receives, jobs_format, 3},
+    SubscriptionNumber{"msgRetentionSeconds", "--retention", "retention",
+                       "how long a message waits, by default a day; then it becomes a dead letter, "
+                       "or is dropped without --dead-letter",
+                       Unit::seconds, backlog_retention, &SubscriptionChanges::retention,
+                       &SubscriptionAttributes::retention, ledger_format, 6},
 };
 inline constexpr std::array subscription_texts{
     SubscriptionText{"deadLetterQueueName", "--dead-letter", "dead letters go to",
@@ -184,8 +191,8 @@ inline constexpr std::array subscription_texts{
 };
 inline constexpr std::array subscription_booleans{
     SubscriptionBoolean{"final4xx", "--final-4xx", "4xx is final",
-                        "do not retry a push that gets a 4xx status other than 408 or 429: the "
-                        "message becomes a dead letter, or is dropped without --dead-letter",
+                        "do not retry a push that gets a 4xx status other than 407, 408 or 429: "
+                        "the message becomes a dead letter, or is dropped without --dead-letter",
                         &SubscriptionChanges::final_4xx, &SubscriptionAttributes::final_4xx,
                         jobs_format, 5},
     SubscriptionBoolean{"snsRules", "", "", "", &SubscriptionChanges::sns_rules,

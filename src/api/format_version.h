@@ -38,6 +38,8 @@
 //     15  shard_format: spares, shards that split, and outboxes between them (broker/shards.h);
 //         topics count what is published
 //     16  ledger_format: queues count how their messages end (broker/ledger.h)
+//         a subscription has its own retention; expired messages become dead letters; the rules of
+//         a queue hold for messages that waited or are moved (Admission); cancels are audited
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

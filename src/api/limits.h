@@ -30,13 +30,14 @@ inline constexpr std::int64_t usual_rewind = 3'600;   // s; of queues made by `c
 inline constexpr Range delay{0, year, 0};             // s
 inline constexpr Range retry_delay{1, 43'200, 0};     // s
 inline constexpr Range max_receives{1, 1'000, 0};     // receives before a message is a dead letter
-inline constexpr Range max_age{300, 43'200, 0};       // s before it is one; below the retention
 inline constexpr Range query_interval{1, 3'600, 10};  // s, between questions to a producer
 inline constexpr Range max_queries{1, 1'000, 15};     // about one transaction
 inline constexpr Range redrive{1, 1'000, 100};        // messages a request
 inline constexpr Range batch{1, 16, 1};               // messages or handles a request
 inline constexpr Range peek{1, 100, 10};
 inline constexpr Range track_page{1, 1'000, 100};  // events of a track
+/// Seconds before a message is a dead letter; at most the retention.
+inline constexpr Range max_age{300, finite_retention_max, 0};
 
 // The narrower limits of the CMQ API. They hold for requests without `anyRange`, and for all
 // commands before format 12.
@@ -44,6 +45,8 @@ inline constexpr Range cmq_max_messages{1'000'000, max_messages.most, max_messag
 inline constexpr Range cmq_retention{retention.least, 1'296'000, retention.usual};  // s
 inline constexpr Range cmq_delay{0, 3'600, 0};                                      // s
 inline constexpr std::size_t cmq_dead_letter_sources_max = 6;                       // of one queue
+/// Seconds, and below the retention. It holds for all commands before format 16.
+inline constexpr Range cmq_max_age{max_age.least, 43'200, 0};
 
 inline constexpr std::int64_t transaction_retention = 1'296'000;  // s; of undecided messages
 
@@ -72,7 +75,8 @@ inline constexpr std::int64_t subscription_page_max = 100;
 // Limits on the messages that wait for a subscriber. Beyond them the oldest are dropped.
 inline constexpr Range backlog_messages{1, 1'000'000'000, 1'000'000};
 inline constexpr Range backlog_bytes{1'048'576, std::int64_t{1} << 50, std::int64_t{10} << 30};
-inline constexpr Range subscription_lifetime{60, 86'400, 300};  // s
+inline constexpr Range backlog_retention{retention.least, forever, topic_retention};  // s
+inline constexpr Range subscription_lifetime{60, 86'400, 300};                        // s
 inline constexpr std::int64_t confirmation_lifetime =
     172'800;                                                 // s; see broker/catalog/confirmation.h
 inline constexpr std::size_t sns_setting_bytes_max = 2'048;  // of a subscription

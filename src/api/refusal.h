@@ -19,11 +19,11 @@ enum class Reason : std::uint8_t {
     rewind_beyond_retention,
     body_empty,
     body_too_large,
-    batch_size,       // field names the parameter: 1 .. 16
-    batch_too_large,  // sum of bodies
-    delay_out_of_range,
-    queue_full,     // heap limit
-    too_many_held,  // in flight, or delayed
+    batch_size,          // field names the parameter: 1 .. 16
+    batch_too_large,     // sum of bodies
+    delay_out_of_range,  // field: the cause, or how many messages a new retention would cut off
+    queue_full,          // heap limit
+    too_many_held,       // in flight, or delayed
     no_message,
     handle_invalid,
     cannot_rewind,  // rewindSeconds is 0

@@ -18,7 +18,8 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
     add_given(parameters, "firstQueryInterval", changes.query_interval);
     add_given(parameters, "maxQueryCount", changes.max_queries);
     add_texts_and_booleans(parameters, broker::queue_table, changes);
-    if (changes.dead_letters || broker::exceeds_cmq_ranges(changes))
+    if (changes.dead_letters || changes.max_age || changes.retention ||
+        broker::exceeds_cmq_ranges(changes))
         add_choice(parameters, "anyRange", true);
     return parameters;
 }

@@ -112,7 +112,7 @@ export const deadLetterLimits = [
     "--max-age",
     "Maximum age",
     or(duration, "", 0),
-    "Then it is a dead letter; 5m to 12h",
+    "Then it is a dead letter; 5m up to the retention",
   ),
 ];
 

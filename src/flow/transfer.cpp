@@ -217,8 +217,11 @@ Status Moving::run(client::Moved& all) const {
         const auto left = target - std::min(target, all.count + all.left_alone);
         const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(at_once, left));
         if (count == 0) return {};
-        const auto moved = CMQ_TRY(explain(client, "move messages from", queue,
-                                           client.move_messages(queue, to, *from, count)));
+        auto answer = explain(client, "move messages from", queue,
+                              client.move_messages(queue, to, *from, count));
+        if (!answer && answer.error().code == Code::invalid && all.count > 0)
+            answer.error().code = Code::partial;
+        const auto moved = CMQ_TRY(std::move(answer));
         all.count += moved.count;
         all.left_alone += moved.left_alone;
         if (!moved.full.empty())

@@ -380,8 +380,9 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     list("filterTags", view.tags);
     list("bindingKey", view.bindings);
     list("bindindKey", view.bindings);  // the PHP SDK reads this spelling
-    for (const auto& row : broker::subscription_numbers)
-        json.number(row.name, view.attributes.*row.value);
+    auto in_force = view.attributes;
+    in_force.retention = waiting.attributes.retention;
+    for (const auto& row : broker::subscription_numbers) json.number(row.name, in_force.*row.value);
     write_texts_and_booleans(json, broker::subscription_table, view.attributes);
     json.number("lifetimeSeconds", view.lifetime).count("droppedMsgNum", view.dropped);
     json.count("deliveredMsgNum", view.delivered).count("deadLetterMsgNum", view.dead_lettered);

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "api/quotas.h"
+#include "base/text.h"
 
 namespace cmq::protocol {
 namespace {
@@ -275,6 +276,12 @@ WireError wire_error(const broker::Refusal& refusal) {
         text +=
             ": messages would expire before they are delivered; shorten the delay, or raise the "
             "queue's retention (msgRetentionSeconds; cmq queue set --retention)";
+    if (refusal.reason == delay_out_of_range && parse_digits(refusal.field))
+        text = "msgRetentionSeconds is too short: " + refusal.field +
+               (refusal.field == "1" ? " delayed message" : " delayed messages") +
+               " would expire before delivery; cancel or reschedule them first";
+    if (refusal.reason == body_too_large && refusal.field.starts_with("message "))
+        text += ": " + refusal.field;
     if (refusal.field == broker::quota_field)
         text.append(": the namespace has reached its quota of ")
             .append(quota_behind(refusal.reason));

@@ -128,7 +128,7 @@ TEST_SUITE("cli") {
         CHECK(
             has(refusal({"queue", "set", "last", "--max-receives", "3", "--dead-letter", "middle"}),
                 "no cycles"));
-        CHECK(has(refusal({"queue", "set", "middle", "--retention", "5m"}), "--max-age"));
+        CHECK(has(refusal({"queue", "set", "middle", "--retention", "4m"}), "--max-age"));
         for (int number = 1; number <= 7; ++number)
             good({"queue", "create", "source" + std::to_string(number), "--max-receives", "3",
                   "--dead-letter", "last"});

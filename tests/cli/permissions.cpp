@@ -79,6 +79,35 @@ TEST_SUITE("cli") {
         CHECK(mentions(outcome.out, "ok    all"));
     }
 
+    SCENARIO("a key that only sends cancels only delayed messages, and the audit log has it") {
+        good({"queue", "create", "orders"});
+        const WithGrants one({"send:orders"}), other({"send:orders"});
+        const WithGrants worker({"send:orders", "receive:orders"});
+        const auto send = [&](Words words) {
+            words.insert(words.begin(), {"send", "orders", "x"});
+            const auto out = good(one.cmq(words)).out;
+            return out.substr(0, out.find('\n'));
+        };
+        const auto records_of = [](const WithGrants& key) {
+            return good({"audit", "--key", key.id, "-o", "template={action} {detail}"}).out;
+        };
+        const auto ready = send({}), delayed = send({"--delay", "1h"});
+        const auto own = send({"--transaction"}), foreign = send({"--transaction"});
+        const auto refused = other.cmq({"cancel", "orders", ready});
+        CHECK(refused.status == 6);
+        CHECK_MESSAGE(mentions(refused.err, "lacks the right receive:orders"), refused.err);
+        good(worker.cmq({"cancel", "orders", ready}));
+        good(other.cmq({"cancel", "orders", delayed, "--delay", "2h"}));
+        good(other.cmq({"cancel", "orders", delayed}));
+        good(one.cmq({"transaction", "commit", "orders", own}));
+        good(other.cmq({"transaction", "rollback", "orders", foreign}));
+        CHECK(records_of(one).empty());
+        CHECK(records_of(worker) == "CancelMessage msgId=" + ready + '\n');
+        CHECK(records_of(other) == "CancelMessage msgId=" + delayed +
+                                       " delaySeconds=7200\nCancelMessage msgId=" + delayed +
+                                       "\nConfirmTransaction msgId=" + foreign + " state=2\n");
+    }
+
     SCENARIO("a producer and a consumer need only their own verb") {
         for (const auto* queue : {"jobs", "secrets"}) good({"queue", "create", queue});
         const WithGrants producer({"send:jobs"}), consumer({"receive:jobs"});

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "net/tls/certificates.h"
+#include "tests/support/await.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/raw_server.h"
@@ -106,6 +107,27 @@ TEST_SUITE("cli") {
         CHECK(has(test_with("407 Who are you").err, "check the proxy credentials"));
         CHECK_FALSE(has(broker.log(), "hunter"));
         CHECK_FALSE(has(broker.log(), cmq::base64_encode(proxy_login)));
+    }
+
+    SCENARIO("proxy: a status that may be its own refusal is not final") {
+        RawServer proxy;
+        const RawServer server;
+        ProxiedBroker broker;
+        broker.start("proxy: '" + proxy.url() + "', private_networks: true");
+        for (const std::string status : {"401", "403", "407", "422"}) {
+            const auto name = "s" + status;
+            const Words show{"subscription", "show", "t", name, "-o", "json"};
+            good(broker.cmq({"subscribe", "t", name, "--to", server.url(), "--final-4xx", "on",
+                             "--retry", "backoff"}));
+            good(broker.cmq({"publish", "t", "x"}));
+            auto connection = proxy.accept();
+            connection.read_request();
+            connection.write("HTTP/1.1 " + status +
+                             " No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+            await(name, [&] { return Json::parse(broker.cmq(show).out)["failure"].is_string(); });
+            CHECK(Json::parse(broker.cmq(show).out)["waiting"] == (status == "422" ? 0 : 1));
+            good(broker.cmq({"subscription", "delete", "t", name, "--yes"}));
+        }
     }
 
     SCENARIO("proxy: HTTPS goes through a tunnel, and the server's certificate is verified") {

@@ -34,5 +34,15 @@ TEST_SUITE("cluster") {
                      "jobs " + id);
         CHECK(out({"queue", "redrive", "failed", "-o", "template={moved}"}) == "1\n");
         await_output({"queue", "peek", "jobs", "-o", "template={id}"}, id);
+
+        out({"queue", "set", "inbox", "--delay", "1h"});
+        out({"subscribe", "events", "slow", "--retention", "1m", "--dead-letter", "failed",
+             "--max-receives", "9"});
+        const auto late = out({"publish", "events", "late"});
+        await_output({"queue", "show", "inbox", "-o", "template={delayed}"}, "1\n");
+        out({"clock", "advance", "1h"});
+        await_output({"queue", "peek", "failed", "-o", "template={dead_letter_reason} {id}"},
+                     "retention " + late);
+        await_output({"receive", "inbox", "-o", "template={id}"}, late);
     }
 }

@@ -104,6 +104,24 @@ bool delays_beyond_retention(const Core& core, const Attributes& attributes,
            attributes.delay >= attributes.retention;
 }
 
+/// Returns whether the maximum age is beyond what the format in force allows.
+bool has_too_new_age(const Core& core, const Attributes& attributes) {
+    return core.format < ledger_format &&
+           (attributes.max_age > cmq_max_age.most || attributes.max_age == attributes.retention);
+}
+
+/// Counts the delayed messages that would expire before their delivery if the retention were
+/// lowered to `kept_for`.
+std::ptrdiff_t count_cut_off(const Core& core, const Queue& queue, std::int64_t kept_for) {
+    if (core.format < ledger_format || kept_for >= queue.attributes.retention) return 0;
+    const auto& all = queue.held.by_sequence();
+    return std::count_if(
+        all.lower_bound(queue.floors.retention), all.end(), [&](const auto& entry) {
+            const auto& held = entry.second;
+            return held.is_postponed() && expires_by(core, held, kept_for, held.until);
+        });
+}
+
 /// Returns `changes`, with the rules of SQS for a redrive policy that they set through SQS. The
 /// request does not name these rules itself, so that it also works during an upgrade.
 AttributeChanges with_redrive_rules(const Core& core, AttributeChanges changes) {
@@ -151,6 +169,7 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     const auto usual = usual_attributes(command.queue, command.attributes);
     const auto attributes = changed(usual, with_redrive_rules(core, command.attributes));
     if (!attributes) return tl::unexpected(attributes.error());
+    if (has_too_new_age(core, *attributes)) return refuse(Reason::format_too_old);
     if (delays_beyond_retention(core, *attributes, command.attributes))
         return refuse(Reason::delay_out_of_range, "retention");
     if (auto refusal = check_dead_letters(core, nullptr, context.space, command.queue, *attributes,
@@ -173,8 +192,11 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     auto& queue = **reached;
     const auto attributes = changed(queue.attributes, with_redrive_rules(core, command.attributes));
     if (!attributes) return tl::unexpected(attributes.error());
+    if (has_too_new_age(core, *attributes)) return refuse(Reason::format_too_old);
     if (delays_beyond_retention(core, *attributes, command.attributes))
         return refuse(Reason::delay_out_of_range, "retention");
+    if (const auto count = count_cut_off(core, queue, attributes->retention); count > 0)
+        return refuse(Reason::delay_out_of_range, std::to_string(count));
     if (auto refusal = check_dead_letters(core, &queue, queue.space, queue.name, *attributes,
                                           command.attributes))
         return tl::unexpected(std::move(*refusal));

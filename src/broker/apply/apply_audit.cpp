@@ -115,6 +115,14 @@ Outcome on(Core& core, const Context&, const RecordCall&) {
     return Done{};
 }
 
+void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
+                    std::string detail) {
+    if (core.format < ledger_format || context.key.empty()) return;
+    const std::string_view caller = core.tracing.caller;
+    add_audit_record(core, context, caller.substr(0, caller.find(' ')),
+                     {space_of(queue.space, Kind::queue), action, queue.name, std::move(detail)});
+}
+
 Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question) {
     const auto who = CMQ_TRY(audit_authority(core, key, now, Role::admin));
     const auto space = CMQ_TRY(audited_namespace(core, who, question.space));

@@ -4,6 +4,7 @@
 // on every replica.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +14,11 @@ namespace cmq::broker {
 
 Outcome on(Core& core, const Context& context, const SetAuditRetention& command);
 Outcome on(Core& core, const Context& context, const RecordCall& command);
+
+/// Records what the caller did to messages, where only the state tells whether that needs a record.
+/// Does nothing before ledger_format.
+void audit_messages(Core& core, const Context& context, const char* action, const Queue& queue,
+                    std::string detail);
 
 /// `key` is the caller's.
 Outcome list_audit(Core& core, std::string_view key, Stamp now, const ListAudit& question);

@@ -74,6 +74,17 @@ Held* find_changeable(Queue& queue, std::uint64_t handle, Stamp now) {
     return held && held->sqs_lease ? held : find_leased(queue, handle, now);
 }
 
+/// Returns whether the delay of a release would let the message be dropped before it comes back.
+bool outlasts_retention(const Core& core, const Queue& queue, const Held& held,
+                        const ChangeVisibility& change) {
+    const auto wait = seconds(change.delay.value_or(0));
+    const bool is_dead =
+        change.dead_letter || (is_spent(queue, held) && !queue.attributes.sqs_redrive);
+    return core.format >= ledger_format && wait.count() > 0 && !is_dead &&
+           !queue.due.keeps_expired &&
+           expires_by(core, held, queue.attributes.retention, core.clock + wait);
+}
+
 }  // namespace
 
 std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
@@ -173,6 +184,8 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (change.dead_letter && change.timeout > 0) return refuse(Reason::out_of_range, "deadLetter");
     if (change.dead_letter && queue.attributes.dead_letters.empty())
         return refuse(Reason::dead_letters, "the queue has no dead-letter queue");
+    if (outlasts_retention(core, queue, *held, change))
+        return refuse(Reason::delay_out_of_range, "retention");
     auto until = context.now + seconds(change.timeout);
     if (held->phase != HeldPhase::leased) {
         if (change.timeout > 0 && is_at_cap(core.store, queue))

@@ -6,9 +6,11 @@
 
 #include "api/limits.h"
 #include "base/text.h"
+#include "broker/apply/apply_audit.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/caller_rights.h"
 #include "broker/apply/core.h"
+#include "broker/apply/subscription_limits.h"
 
 namespace cmq::broker {
 namespace {
@@ -48,6 +50,14 @@ void free_dedup_id(Core& core, Queue& waiting, std::uint64_t message) {
         waiting.dedup.sends->withdraw(core.store.flush, message);
 }
 
+/// A subscription that delivers to a queue can have one only through a redrive policy of SNS.
+const std::string& dead_letter_queue_of(Core& core, const Queue& queue) {
+    const auto* subscription = core.topics.subscription(queue.id());
+    const bool has_policy =
+        core.format >= ledger_format && subscription && subscription->protocol == Protocol::queue;
+    return has_policy ? subscription->attributes.redrive_queue : queue.attributes.dead_letters;
+}
+
 /// Moves a message to the dead-letter queue. False: there is no room now. `why` is for people.
 bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& why) {
     if (kind_of(queue.space) == Kind::transaction && queue.attributes.dead_letters.empty()) {
@@ -57,7 +67,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
         finish(core.store, queue, held, Ending::undecided_transaction);
         return true;
     }
-    const auto& target = queue.attributes.dead_letters;
+    const auto& target = dead_letter_queue_of(core, queue);
     auto* to = way_to(core, queue, space_of(queue.space, Kind::queue), target);
     if (!to || !takes(*to, group_of(core.store, queue, held.sequence()))) return false;
     const bool was_full = !has_room(queue, 1);
@@ -141,6 +151,29 @@ void redrive_to(Core& core, Queue& queue, Held& held, Queue& to,
     core.move(queue, held, to, core.clock, is_outbox(to) ? origin : nullptr);
 }
 
+/// Whether `to` has room for the message at `sequence` of `from`.
+bool takes_moved(Core& core, Queue& from, std::uint64_t sequence, const Queue& to) {
+    const auto& block = core.store.blocks.get(from.id(), sequence / block_messages);
+    return fits_backlog(core, to, block.bytes_of(block.bit(sequence))) &&
+           takes(to, group_of(core.store, from, sequence));
+}
+
+std::optional<Refusal> check_size_at(Core& core, const Queue& from, std::uint64_t sequence,
+                                     const Queue& to) {
+    const auto& block = core.store.blocks.get(from.id(), sequence / block_messages);
+    return check_moved_size(core, to, block.stored(sequence).id, block.body_bytes(sequence));
+}
+
+/// A ready message is no longer its producer's: to cancel it, a key must be able to delete it.
+std::optional<Refusal> check_may_cancel_ready(const Core& core, const Context& context,
+                                              const Queue& queue) {
+    if (core.format < ledger_format) return std::nullopt;
+    auto refusal = check_rights(rights_of(core, context),
+                                {Needs(Verb::receive).or_else(Verb::manage), queue.name});
+    if (refusal) refusal->field += ", so it may cancel only delayed messages";
+    return refusal;
+}
+
 bool is_selection(const std::vector<Selected>& messages) {
     return !messages.empty() && messages.size() <= selected_max;
 }
@@ -157,7 +190,7 @@ void after_removal(Core& core, Queue& queue, bool was_full) {
 
 void note_failure(Core& core, const Queue& queue, Held& held, std::string_view reason) {
     if (core.format < jobs_format) return;
-    if (queue.attributes.dead_letters.empty() && !held.reason) return;
+    if (dead_letter_queue_of(core, queue).empty() && !held.reason) return;
     auto text = to_utf8_lossy(reason.substr(0, reason_bytes_max));
     while (text.size() > reason_bytes_max || !is_utf8(text)) text.pop_back();
     core.store.flush.touch(held);
@@ -166,6 +199,59 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now) {
     return bury(core, queue, held, now, times_received(held));
+}
+
+void note_expiry_rule(Core& core, Queue& queue) {
+    const bool has_age = kind_of(queue.space) != Kind::queue || queue.attributes.max_age > 0;
+    queue.due.keeps_expired =
+        core.format >= ledger_format && has_age && !dead_letter_queue_of(core, queue).empty();
+}
+
+std::int64_t dead_letter_expired(Core& core, Queue& queue, Stamp now, std::int64_t budget) {
+    if (!queue.due.keeps_expired || now < queue.due.retention) return budget;
+    const std::string why = queue.attributes.max_age > 0 ? "max age" : "retention";
+    // A redrive policy of SQS or SNS outlives its queue.
+    const bool has_target =
+        may_exist(core, space_of(queue.space, Kind::queue), dead_letter_queue_of(core, queue));
+    for (; budget > 0; --budget) {
+        const auto sequence = first_expired(core.store, queue, now);
+        if (!sequence) break;
+        auto& held = take_selected(core.store, queue, {Sequence{*sequence}});
+        if (!held.reason) note_failure(core, queue, held, why);
+        if (!has_target) {
+            give_up_waiting(core, queue, held, Ending::retention, why);
+        } else if (!bury(core, queue, held, now, why)) {
+            queue.due.retention = now + move_pause;
+            break;
+        }
+        core.wake(queue);  // It may have held up others.
+    }
+    return budget;
+}
+
+void give_up_waiting(Core& core, Queue& waiting, Held& held, Ending reason,
+                     const std::string& why) {
+    note_failure(core, waiting, held, why);
+    if (bury(core, waiting, held, core.clock, why)) return;
+    core.track(waiting, held.stored.id, Happening::dropped, why);
+    finish(core.store, waiting, held, reason);
+}
+
+bool expires_by(const Core& core, const Held& held, std::int64_t kept_for, Stamp due) {
+    return due >= core.store.time.aged(held.stored.born, seconds(kept_for));
+}
+
+/// The API that sent the message is not known, so the limit is the highest that the queue has.
+std::optional<Refusal> check_moved_size(const Core& core, const Queue& to, MessageId id,
+                                        std::uint64_t body_bytes) {
+    const auto most = static_cast<std::uint64_t>(sqs_message_bytes_max(to.attributes));
+    const bool is_unlimited = sqs_message_bytes_max(to.attributes) == max_message_bytes.most;
+    if (core.format < ledger_format || kind_of(to.space) != Kind::queue || is_unlimited ||
+        body_bytes <= most)
+        return std::nullopt;
+    return Refusal{Reason::body_too_large, "message " + std::to_string(id.value) + " has " +
+                                               std::to_string(body_bytes) + " bytes, queue " +
+                                               to.name + " takes " + std::to_string(most)};
 }
 
 Queue* source_of(Core& core, const Queue& queue, const Origin& origin) {
@@ -179,6 +265,7 @@ void Core::set_attributes(Queue& queue, const Attributes& attributes) {
     tracing.tracked += int{attributes.trace} - int{queue.attributes.trace};
     const bool had_age = std::exchange(queue.attributes, attributes).max_age > 0;
     dead_letter_sources.add(queue);
+    note_expiry_rule(*this, queue);
     const bool has_age = attributes.max_age > 0;
     const bool has_limit = format >= burial_format && attributes.max_receives > 0;
     queue.due.age = has_age || has_limit ? clock : never;
@@ -197,6 +284,8 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
     const auto member = block.member(sequence);
     const auto size = static_cast<std::uint32_t>(block.bytes_of(block.bit(sequence)));
     const std::size_t sizes = format >= tenant_format ? 1 : 0;
+    auto admission = block.admission(sequence);
+    admission.producer = 0;
     track(to, held.stored.id, Happening::arrived, "from ", destination_of(from));
     put(*this, to,
         {1,
@@ -205,7 +294,8 @@ void Core::move(Queue& from, Held& held, Queue& to, Stamp now,
          member ? member->grouping() : Grouping{},
          std::move(origin),
          block.extent(sequence)->copy,
-         {&size, sizes}});
+         {&size, sizes},
+         admission});
     finish(store, from, held, Ending::moved);
     auto* subscription = topics.subscription(to.id());
     if (!subscription || subscription->protocol != Protocol::queue) return;
@@ -283,11 +373,16 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
         const auto& block = core.store.blocks.get(queue.id(), *sequence / block_messages);
         if (block.receives(*sequence) > 0) return refuse(Reason::not_delayed, "msgId");
     }
+    if (is_ready || (held && held->phase == HeldPhase::returned))
+        if (auto refusal = check_may_cancel_ready(core, context, queue))
+            return tl::unexpected(std::move(*refusal));
     if (is_ready) held = take_ready(core.store, queue, *sequence);
     const bool is_unread = held && held->phase != HeldPhase::leased && held->receives == 0;
     if (!is_unread) return refuse(Reason::not_delayed, "msgId");
     const auto due = context.now + seconds(command.delay.value_or(0));
+    const auto detail = "msgId=" + std::to_string(command.id.value);
     if (!command.delay) {
+        audit_messages(core, context, "CancelMessage", queue, detail);
         const bool was_full = !has_room(queue, 1);
         core.track(queue, command.id, Happening::cancelled);
         finish(core.store, queue, *held, Ending::deleted);
@@ -296,9 +391,12 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
         core.reschedule(queue);
         return Done{};
     }
-    if (core.format >= content_format &&
-        due >= core.store.time.aged(held->stored.born, seconds(queue.attributes.retention)))
+    if (core.format >= content_format && expires_by(core, *held, queue.attributes.retention, due))
         return refuse(Reason::delay_out_of_range, "retention");
+    if (core.format >= ledger_format && queue.attributes.fifo && due > held->until)
+        return refuse(Reason::delay_out_of_range, "fifo");
+    audit_messages(core, context, "CancelMessage", queue,
+                   detail + " delaySeconds=" + std::to_string(*command.delay));
     const auto until = to_rfc3339(core.store.time.wall(due));
     core.track(queue, command.id, Happening::postponed, "until ", until);
     queue.held.delay_until(core.store.flush, *held, due);
@@ -336,6 +434,8 @@ void Core::adapt_undecided(const Queue& queue, const AttributeChanges& changes) 
 }
 
 /// A committed message can be received at once, however full the queue is.
+/// Any producer may decide, as a check-back may go to any; but if another key sent the message, the
+/// decision is audited.
 Outcome on(Core& core, const Context& context, const EndTransactions& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
@@ -352,6 +452,11 @@ Outcome on(Core& core, const Context& context, const EndTransactions& command) {
                     : std::nullopt;
         if (!sequence || is_over(core.store, *waiting, *sequence))
             return ended.failed.push_back(id);
+        const auto& block = core.store.blocks.get(waiting->id(), *sequence / block_messages);
+        if (block.admission(*sequence).producer != producer_of(core, context))
+            audit_messages(
+                core, context, "ConfirmTransaction", *waiting,
+                "msgId=" + std::to_string(id) + (is_committed ? " state=1" : " state=2"));
         auto* held = waiting->held.find(*sequence);
         if (!held) held = take_ready(core.store, *waiting, *sequence);
         core.track(
@@ -395,7 +500,7 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
         auto* to = chosen || !origin ? chosen : way_back(core, queue, *origin, rights);
         const auto group = group_of(core.store, queue, sequence);
-        if (to && !takes(*to, group)) {
+        if (to && !takes_moved(core, queue, sequence, *to)) {
             moved.full = destination_of(*to);
             break;
         }
@@ -406,6 +511,10 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
         if (!to) ++moved.left_alone;
         if (!held) continue;
+        if (auto refusal = check_size_at(core, queue, sequence, *to)) {
+            if (moved.count > 0) break;  // The next request gets the refusal.
+            return tl::unexpected(std::move(*refusal));
+        }
         redrive_to(core, queue, *held, *to, origin);
         ++moved.count;
     }
@@ -441,6 +550,15 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
     if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
     const bool was_full = !has_room(queue, 1);
     const auto rights = rights_of(core, context);
+    for (const auto& selected : command.messages) {
+        if (core.format < ledger_format || !is_there(core.store, queue, selected)) continue;
+        const auto sequence = selected.sequence.value;
+        const auto origin =
+            core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
+        if (const auto* to = origin ? way_back(core, queue, *origin, rights) : nullptr)
+            if (auto refusal = check_size_at(core, queue, sequence, *to))
+                return tl::unexpected(std::move(*refusal));
+    }
     Moved moved;
     for (const auto& selected : command.messages) {
         if (!is_there(core.store, queue, selected)) continue;
@@ -452,7 +570,7 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
             ++moved.left_alone;
             continue;
         }
-        if (!takes(*to, group_of(core.store, queue, sequence))) {
+        if (!takes_moved(core, queue, sequence, *to)) {
             moved.full = destination_of(*to);
             break;
         }

@@ -76,6 +76,7 @@ void raise_format(Core& core, FormatVersion to) {
             core.store.flush.touch(queue);
             queue.ledger = Ledger{.entered = queue.tally.undeleted};
         }
+        note_expiry_rule(core, queue);
         core.reschedule(queue);  // some may have more to do now
     }
 }

@@ -193,6 +193,7 @@ void take_parcel(Core& core, Queue& target, const Parcel& parcel, const Stored& 
     Arrival arrival{1, stored, stored.id.value - message.id, parcel.grouping()};
     arrival.copy = message.copy;
     arrival.sizes = {&size, 1};
+    arrival.admission = admission_of(core, parcel.body.size(), size);
     if (!message.origin_queue.empty())
         arrival.origin = std::make_shared<const Origin>(
             Origin{message.origin_queue, core.store.time.at_wall(message.origin_born),

@@ -241,8 +241,10 @@ void put_later(Core& core, Queue& queue, const Arrival& arrival, std::chrono::mi
     const auto sequence = queue.next;
     const auto now = arrival.first.born;
     append(core.store, queue, arrival);
+    auto shown = arrival.first;
+    if (core.format >= ledger_format) shown.id.value -= arrival.earlier;
     for (std::uint32_t at = 0; at < arrival.count; ++at)
-        hold_until(core.store, queue, sequence + at, behind(arrival.first, at), now + wait);
+        hold_until(core.store, queue, sequence + at, behind(shown, at), now + wait);
     foresee(queue, now);
     core.reschedule(queue);
 }
@@ -259,7 +261,11 @@ Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& 
         for (std::uint32_t at = 0; at < count; ++at)
             sizes.at(at) = stored_size(send.bodies[skipped + at], send.properties);
         arrival.sizes = std::span(sizes).first(count);
+        const auto largest = std::ranges::max(arrival.sizes);
+        arrival.admission = admission_of(core, largest - stored_size({}, send.properties), largest);
     }
+    if (kind_of(queue.space) == Kind::transaction)
+        arrival.admission.producer = producer_of(core, context);
     put_later(core, queue, arrival, wait);
     return {first.id, count, false};
 }
@@ -382,6 +388,18 @@ bool exceeds_sqs_attributes(const Subscription& subscription, const Publish& pub
     return static_cast<std::size_t>(count) > message_attributes_max;
 }
 
+/// Checks a published message of `bytes`. `most` is the size limit for its publisher.
+Undeliverable why_refused(const Core& core, const Queue& target, std::uint64_t bytes,
+                          std::int64_t most) {
+    if (bytes > static_cast<std::uint64_t>(most))
+        return {Ending::size, std::to_string(bytes) + " bytes, queue " + target.name + " takes " +
+                                  std::to_string(most)};
+    if (expires_first(core, target, target.attributes.delay))
+        return {Ending::retention,
+                "the delay of queue " + target.name + " is not shorter than its retention"};
+    return {};
+}
+
 /// Returns why `target` will never take a message of `bytes`; empty: it may. `target` is null if
 /// the subscribed queue does not exist.
 Undeliverable why_undeliverable(const Core& core, const Subscription& subscription,
@@ -391,13 +409,9 @@ Undeliverable why_undeliverable(const Core& core, const Subscription& subscripti
         const bool waits = !its.sns_rules && its.redrive_queue.empty();
         return {Ending::missing_target, waits ? "" : "there is no queue " + subscription.address};
     }
-    const auto most = size_limit_of(*target, publish);
-    if (bytes > static_cast<std::size_t>(most))
-        return {Ending::size, std::to_string(bytes) + " bytes, queue " + target->name + " takes " +
-                                  std::to_string(most)};
-    if (expires_first(core, *target, target->attributes.delay))
-        return {Ending::retention,
-                "the delay of queue " + target->name + " is not shorter than its retention"};
+    if (auto cause = why_refused(core, *target, bytes, size_limit_of(*target, publish));
+        !cause.why.empty())
+        return cause;
     if (exceeds_sqs_attributes(subscription, publish))
         return {Ending::size, "raw delivery takes at most 10 attributes"};
     return {};
@@ -556,6 +570,38 @@ void put_with_delay(Core& core, Queue& queue, const Arrival& arrival) {
     put_later(core, queue, arrival, seconds(may_wait ? queue.attributes.delay : 0));
 }
 
+void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target) {
+    const bool has_rules = core.format >= ledger_format;
+    const auto& its = target.attributes;
+    const auto& block = core.store.blocks.get(waiting.id(), held.sequence() / block_messages);
+    const auto publisher = block.admission(held.sequence()).publisher;
+    // Without a publisher it is small, or from a format that did not keep the size of its body.
+    const auto bytes =
+        publisher == Admission::Publisher::none ? 0 : block.body_bytes(held.sequence());
+    const auto most =
+        publisher == Admission::Publisher::sns ? sqs_message_bytes_max(its) : its.max_message_bytes;
+    if (const auto cause = why_refused(core, target, bytes, most); has_rules && !cause.why.empty())
+        return give_up_waiting(core, waiting, held, cause.reason, cause.why);
+    if (!its.trace)  // else the track of `target` says it
+        core.track(waiting, held.stored.id, Happening::moved, "to ", destination_of(target));
+    const Stored moved{held.stored.body, held.stored.id, core.clock};
+    core.move(waiting, held, target, core.clock);
+    if (!is_outbox(target)) count_delivered(core, waiting);
+    if (!has_rules || its.delay == 0 || !may_hold(core.store, target.tally.delayed, 1)) return;
+    hold_until(core.store, target, target.next - 1, moved, core.clock + seconds(its.delay));
+    core.reschedule(target);
+}
+
+Admission admission_of(const Core& core, std::size_t body_bytes, std::uint32_t bytes,
+                       Admission::Publisher publisher) {
+    if (core.format < ledger_format || bytes <= max_message_bytes.least) return {};
+    return {bytes - std::min(bytes, static_cast<std::uint32_t>(body_bytes)), publisher};
+}
+
+std::uint64_t producer_of(const Core& core, const Context& context) {
+    return core.format < ledger_format || context.key.empty() ? 0 : xxh3(context.key);
+}
+
 bool exceeds_quota(Core& core, const Command& command) {
     const auto space = command.space;
     if (const auto* send = std::get_if<Send>(&command.action))
@@ -657,6 +703,9 @@ Outcome on(Core& core, const Context& context, const Publish& publish) {
         if (core.format >= amazon_format) arrival.copy = copy.number;
         const auto size = size_of_copy(publish, copy);
         if (core.format >= tenant_format) arrival.sizes = {&size, 1};
+        arrival.admission = admission_of(
+            core, messages[copy.place].size(), size,
+            is_from_amazon(publish) ? Admission::Publisher::sns : Admission::Publisher::cmq);
         // The queue's limit on the size of a message does not count the envelope.
         deliver(core, *copy.to, publish, arrival, messages[copy.place].size());
     }

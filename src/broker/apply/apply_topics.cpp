@@ -157,13 +157,17 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
     return dead_letter_queue_missing(to);
 }
 
-/// Calls `adapt`, and lets the state know if the rule for dead letters changes.
-void adapt_in(Core& core, Queue& waiting, const Subscription& subscription) {
+/// Calls `adapt`, and lets the state know if the retention or the rule for dead letters changes.
+void adapt_in(Core& core, Queue& waiting, const Subscription& subscription,
+              const SubscriptionChanges& changes) {
     auto its = waiting.attributes;
+    its.retention = changes.retention.value_or(its.retention);
     its.dead_letters = subscription.attributes.dead_letters;
     its.max_receives = subscription.attributes.max_receives;
     if (its != waiting.attributes) core.set_attributes(waiting, its);
     adapt(waiting, subscription);
+    note_expiry_rule(core, waiting);
+    if (changes.retention) waiting.due.retention = core.clock;
     // The message that holds up the others may have failed before there was a dead-letter queue.
     auto* first = waiting.in_order ? waiting.held.first() : nullptr;
     if (first && first->receives > 0 && !first->reason && !subscription.failure.empty())
@@ -235,10 +239,7 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
     for (; target && budget > 0 && takes(*target, {Group::none}); --budget) {
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
-        if (!target->attributes.trace)  // else the track of `target` says it
-            core.track(waiting, message->stored.id, Happening::moved, "to ", subscription.address);
-        core.move(waiting, *message, *target, now);
-        if (!is_remote) count_delivered(core, waiting);
+        deliver_waiting(core, waiting, *message, *target);
     }
     const bool goes_on = budget == 0 && target;
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
@@ -370,7 +371,7 @@ Outcome on(Core& core, const Context& context, const Subscribe& command) {
     subscription.renewed = context.now;
     subscription.retry = command.retry;
     subscription.content = command.content;
-    adapt_in(core, waiting, subscription);
+    adapt_in(core, waiting, subscription, command.attributes);
     core.attend_later(subscription);
     return QueueCreated{waiting.id()};
 }
@@ -422,7 +423,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         const auto& named = command.attributes;
         if (to || command.secret || named.headers || named.basic_auth || named.content_type)
             begin_anew(core, **found, subscription, context.now);
-        adapt_in(core, **found, subscription);
+        adapt_in(core, **found, subscription, named);
         core.wake(**found);
         (*found)->modified = context.now;
         if (confirmation::is_missing(attributes->confirmation)) subscription.renewed = context.now;

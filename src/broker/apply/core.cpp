@@ -234,6 +234,7 @@ void set_foreign(Core& core, Queue& queue, bool is_foreign) {
 
 void Core::link(Queue& queue) {
     queue.handles.emplace(secret, queue.id());
+    note_expiry_rule(*this, queue);
     if (!queue.ended) {
         add_to_indexes(*this, queue);
         tracing.tracked += queue.attributes.trace;
@@ -319,6 +320,7 @@ std::int64_t keep_house(Core& core, Queue& queue, Stamp now, std::int64_t budget
         core.wake(queue);  // what was swept may have held up others
     }
     if (!queue.ended && queue.due.age <= now) budget = core.bury_due(queue, now, budget);
+    budget = dead_letter_expired(core, queue, now, budget);
     queue.due.sweep = budget > 0 ? std::chrono::ceil<std::chrono::seconds>(now + house_pause) : now;
     return budget;
 }

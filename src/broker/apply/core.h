@@ -271,12 +271,34 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
+/// Sets Due::keeps_expired: expired messages become dead letters in a subscription that has a queue
+/// for them, and in a queue with a maximum age. Call it whenever that may have changed.
+void note_expiry_rule(Core& core, Queue& queue);
+/// Moves those messages, in any phase. They stay while the dead-letter queue is full. Returns what
+/// is left of `budget`.
+std::int64_t dead_letter_expired(Core& core, Queue& queue, Stamp now, std::int64_t budget);
+/// Ends a waiting message that its target will never take: it becomes a dead letter if the
+/// subscription has a queue with room for it, and is dropped for `reason` otherwise.
+void give_up_waiting(Core& core, Queue& waiting, Held& held, Ending reason, const std::string& why);
+/// Returns whether `held` would expire by `due` under a retention of `kept_for` seconds.
+bool expires_by(const Core& core, const Held& held, std::int64_t kept_for, Stamp due);
+/// Checks the size of a message that is drained or redriven to `to`. Nothing: it fits.
+std::optional<Refusal> check_moved_size(const Core& core, const Queue& to, MessageId id,
+                                        std::uint64_t body_bytes);
 /// The queue, or the subscription's queue, that a dead letter in `queue` came from, or the
 /// outbox that leads there; null: it is gone.
 Queue* source_of(Core& core, const Queue& queue, const Origin& origin);
 
 /// Appends messages to `queue`, ready at once.
 void put(Core& core, Queue& queue, const Arrival& arrival);
+
+/// Moves a message that has waited to the subscribed queue, under the rules for a new one.
+void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target);
+/// Returns the Admission of a message that has `body_bytes`, and a size of `bytes` in all.
+Admission admission_of(const Core& core, std::size_t body_bytes, std::uint32_t bytes,
+                       Admission::Publisher publisher = Admission::Publisher::none);
+/// Returns the caller as an Admission::producer.
+std::uint64_t producer_of(const Core& core, const Context& context);
 
 /// What the receive with this Receive::attempt got, up to the first that is not in flight.
 std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now);

@@ -79,6 +79,15 @@ void append_waiting(Core& core, Subscription& subscription, const Arrival& messa
     put(core, waiting, sized);
 }
 
+bool fits_backlog(const Core& core, const Queue& queue, std::uint64_t bytes) {
+    const auto found = core.topics.all().find(queue.id());
+    if (core.format < ledger_format || found == core.topics.all().end() ||
+        queue.tally.undeleted == 0)
+        return true;
+    return queue.stored_bytes() + bytes <=
+           static_cast<std::uint64_t>(found->second->attributes.max_bytes);
+}
+
 void expire_messages(Core& core, Queue& queue, Stamp now) {
     const auto before = queue.tally.undeleted;
     advance_floors(core.store, queue, now);

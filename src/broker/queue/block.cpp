@@ -99,6 +99,17 @@ void Block::set_size(std::uint64_t sequence, std::uint32_t bytes) {
     sizes[offset] = bytes;
 }
 
+Admission Block::admission(std::uint64_t sequence) const {
+    const auto offset = sequence - base();
+    return offset < admissions_.size() ? admissions_[offset] : Admission{};
+}
+
+void Block::set_admission(std::uint64_t sequence, const Admission& admission) {
+    const auto offset = sequence - base();
+    if (admissions_.size() <= offset) admissions_.resize(offset + 1);
+    admissions_[offset] = admission;
+}
+
 void Block::drop_dead() {
     const auto is_gone = [this](std::uint8_t offset) { return (gone & (Bits{1} << offset)) != 0; };
     std::erase_if(extents, [this](const Extent& extent) { return (extent.bits() & ~gone) == 0; });
@@ -115,10 +126,11 @@ std::string Block::encoded() const {
     std::string bytes;
     Encoder out(bytes);
     const bool has_copies = std::ranges::any_of(extents, &Extent::copy);
-    const bool is_new = says_more() || !sizes.empty() || has_copies;
+    const bool is_new = says_more() || !sizes.empty() || has_copies || !admissions_.empty();
     const bool has_reasons = std::ranges::any_of(
         origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
-    const auto version = has_copies                                ? amazon_format
+    const auto version = !admissions_.empty()                      ? ledger_format
+                         : has_copies                              ? amazon_format
                          : has_reasons || members.has_priorities() ? jobs_format
                          : !sizes.empty()                          ? push_format
                          : is_new                                  ? topic_format
@@ -149,6 +161,9 @@ std::string Block::encoded() const {
     out.varint(sizes.size());
     for (const auto size : sizes) out.varint(size);
     if (version >= jobs_format) members.encode_runs(out);
+    if (version >= ledger_format) out.varint(admissions_.size());
+    for (const auto& [extra_bytes, publisher, producer] : admissions_)
+        out.varint(extra_bytes).u8(static_cast<std::uint8_t>(publisher)).varint(producer);
     return bytes;
 }
 
@@ -180,8 +195,13 @@ bool Block::decode(std::string_view bytes) {
         for (auto count = in.varint(); count > 0 && in.ok(); --count)
             sizes.push_back(static_cast<std::uint32_t>(in.varint()));
     if (version >= jobs_format.value && !members.decode_runs(in)) return false;
-    return can_read_row(version, amazon_format) && in.done() && sizes.size() <= 64 &&
-           extents.size() <= 64 && receives_.size() <= 64 && origins_.size() <= 64;
+    if (version >= ledger_format.value)
+        for (auto count = in.varint(); count > 0 && in.ok(); --count)
+            admissions_.push_back({static_cast<std::uint32_t>(in.varint()),
+                                   Admission::Publisher{in.u8()}, in.varint()});
+    return can_read_row(version, admissions_.empty() ? amazon_format : ledger_format) &&
+           in.done() && admissions_.size() <= 64 && sizes.size() <= 64 && extents.size() <= 64 &&
+           receives_.size() <= 64 && origins_.size() <= 64;
 }
 
 bool Block::decode_more(Decoder& in, FormatVersion version) {

@@ -5,6 +5,7 @@
 // when a block is read, and `settle` (messages.h) writes them down when it is next changed.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 #include <memory>
@@ -43,6 +44,18 @@ struct Stored {
     MessageId id;
     Stamp born;
     friend bool operator==(const Stored&, const Stored&) = default;
+};
+
+/// What later checks must know about the command that brought a message, as the state has neither
+/// bodies nor attributes. Since version 16.
+struct Admission {
+    enum class Publisher : std::uint8_t { none, cmq, sns };
+
+    // A message that fits every queue has neither of these.
+    std::uint32_t extra_bytes = 0;  // of its size, beside the body: attributes and envelope
+    Publisher publisher = Publisher::none;
+    std::uint64_t producer = 0;  // while its transaction is undecided: a digest of the key's id
+    friend bool operator==(const Admission&, const Admission&) = default;
 };
 
 /// Everything below `retention` is gone; it only rises. Below `rewind`, which is never lower than
@@ -94,6 +107,13 @@ public:
     std::uint64_t bytes_of(Bits bits) const;  // the sum of their `sizes`
     void set_size(std::uint64_t sequence, std::uint32_t bytes);
 
+    Admission admission(std::uint64_t sequence) const;
+    void set_admission(std::uint64_t sequence, const Admission& admission);
+    std::uint64_t body_bytes(std::uint64_t sequence) const {
+        const auto bytes = bytes_of(bit(sequence));
+        return bytes - std::min<std::uint64_t>(bytes, admission(sequence).extra_bytes);
+    }
+
     void drop_dead();  // all that is known of messages that are gone
 
     std::string encoded() const override;
@@ -115,6 +135,7 @@ private:
     // Receive counts that differ from the default: 1 for a done message, 0 for any other.
     std::vector<std::pair<std::uint8_t, std::uint32_t>> receives_;
     std::vector<std::pair<std::uint8_t, std::shared_ptr<const Origin>>> origins_;  // rising
+    std::vector<Admission> admissions_;  // by offset, up to the last that is not the default
 };
 
 }  // namespace cmq::broker

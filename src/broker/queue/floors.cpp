@@ -35,6 +35,11 @@ Stamp rewind_cut(const Store& store, const Queue& queue, Stamp now) {
     return store.time.born_by(now, seconds(queue.attributes.rewind));
 }
 
+bool may_expire(Store& store, Queue& queue, Stamp now) {
+    return now >= queue.due.retention &&
+           !(queue.due.keeps_expired && first_expired(store, queue, now));
+}
+
 /// Settles the blocks of [swept, floor). Returns how far it came.
 std::uint64_t sweep_blocks(Store& store, Queue& queue, std::uint64_t swept, std::uint64_t floor,
                            std::int64_t& budget) {
@@ -103,8 +108,14 @@ void lower_rewind_floor(Store& store, Queue& queue, Stamp now) {
     queue.due.rewind = due_after(store, queue, target, queue.attributes.rewind);
 }
 
+std::optional<std::uint64_t> first_expired(Store& store, Queue& queue, Stamp now) {
+    const auto first = first_undeleted(store, queue);
+    if (first && born_from(store, queue, *first) <= retention_cut(store, queue, now)) return first;
+    return std::nullopt;
+}
+
 void advance_floors(Store& store, Queue& queue, Stamp now) {
-    if (now >= queue.due.retention) {
+    if (may_expire(store, queue, now)) {
         const auto cut = retention_cut(store, queue, now);
         const bool is_undecided = kind_of(queue.space) == Kind::transaction;
         raise_floor(store, queue, first_born_after(store, queue, cut), cut,
@@ -197,7 +208,7 @@ std::int64_t settle_rewinds(Store& store, Queue& queue, std::int64_t budget) {
 
 View view_at(Store& store, Queue& queue, Stamp now) {
     View view{queue.floors, queue.tally};
-    if (now >= queue.due.retention) {
+    if (may_expire(store, queue, now)) {
         view.floors.retention = first_born_after(store, queue, retention_cut(store, queue, now));
         view.tally -= count_in(store, queue, queue.floors.retention, view.floors.retention);
     }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "broker/queue/messages.h"
 
@@ -19,7 +20,10 @@ void raise_rewind_floor(Store& store, Queue& queue, std::uint64_t target);
 /// would return.
 void lower_rewind_floor(Store& store, Queue& queue, Stamp now);
 
-/// Raises both floors to where `now` and the attributes put them.
+/// Returns the oldest undeleted message, if its retention is over.
+std::optional<std::uint64_t> first_expired(Store& store, Queue& queue, Stamp now);
+/// Raises both floors to where `now` and the attributes put them. With Due::keeps_expired, the
+/// retention floor waits until no expired message is left.
 void advance_floors(Store& store, Queue& queue, Stamp now);
 /// Raises both floors after attributes changed, even if that was not due yet.
 void recheck_floors(Store& store, Queue& queue, Stamp now);

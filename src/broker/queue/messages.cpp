@@ -123,7 +123,7 @@ std::optional<Member> member_for(const Queue& queue, Grouping grouping) {
 }  // namespace
 
 void append(Store& store, Queue& queue, const Arrival& arrival) {
-    const auto& [count, first, earlier, grouping, origin, copy, sizes] = arrival;
+    const auto& [count, first, earlier, grouping, origin, copy, sizes, admission] = arrival;
     auto member = member_for(queue, grouping);
     store.flush.touch(queue);
     if (queue.ledger) queue.ledger->entered += count;
@@ -151,6 +151,8 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
         }
         for (auto sequence = begin; origin && sequence < queue.next; ++sequence)
             block.set_origin(sequence, origin);
+        for (auto sequence = begin; admission != Admission{} && sequence < queue.next; ++sequence)
+            block.set_admission(sequence, admission);
     }
 }
 
@@ -169,11 +171,11 @@ std::optional<std::uint64_t> next_fresh(Store& store, Queue& queue, std::uint64_
 
 std::optional<std::uint64_t> first_undeleted(Store& store, Queue& queue) {
     const auto floor = queue.floors.retention;
-    const auto fresh = next_fresh(store, queue, std::max(queue.cursor, floor), queue.next);
     const auto& all = queue.held.by_sequence();
     const auto held = all.lower_bound(floor);
-    if (held == all.end()) return fresh;
-    return std::min(held->first, fresh.value_or(queue.next));
+    const auto from = std::max(queue.cursor, floor);
+    if (held == all.end()) return next_fresh(store, queue, from, queue.next);
+    return next_fresh(store, queue, from, held->first).value_or(held->first);
 }
 
 void settle(Store& store, Queue& queue, Block& block) {

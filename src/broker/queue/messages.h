@@ -55,6 +55,7 @@ struct Arrival {
     std::shared_ptr<const Origin> origin{};  // null: they are no dead letters
     std::uint16_t copy = 0;                  // as in Delivery
     std::span<const std::uint32_t> sizes{};  // one for each message; empty: they are not recorded
+    Admission admission{};
 };
 
 /// Puts them at the end of `queue`; their sequences begin at its former `next`.

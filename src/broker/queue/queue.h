@@ -57,6 +57,7 @@ struct Due {
     bool woken = false;    // is in Core::woken
     std::uint64_t clearing_bytes = 0;  // what it held when it was emptied, until that is swept
     bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
+    bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule
     Arrivals arrivals{};               // since this state was loaded; replicas may differ
 };
 

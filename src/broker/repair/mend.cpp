@@ -316,6 +316,8 @@ private:
                 call(found, space_of(topic.space, Kind::subscription),
                      topic.name + ".recovered-" + std::to_string(id.value));
                 adapt(found.queue, subscription);
+                auto& kept_for = found.queue.attributes.retention;
+                kept_for = std::max(kept_for, subscription.attributes.retention);
             }
     }
 

@@ -292,11 +292,16 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
 }
 
 /// The track needs the client of every command; the audit log and the checks of rights in apply
-/// need that of control commands. A key with limited rights is named even if this node has not yet
-/// learnt that `tenant_format` is in force.
+/// need that of control commands and transactions. A key with limited rights is named even if this
+/// node has not yet learnt that `tenant_format` is in force.
 bool Router::names_caller(const Call& call) const {
     if (engine_.keeps_track()) return true;
-    const auto& action = std::get<broker::Command>(call.what).action;
+    const auto& command = std::get<broker::Command>(call.what);
+    const auto& action = command.action;
+    const bool is_transaction = std::holds_alternative<broker::EndTransactions>(action) ||
+                                (broker::kind_of(command.space) == broker::Kind::transaction &&
+                                 std::holds_alternative<broker::Send>(action));
+    if (is_transaction) return call.client && engine_.format() >= broker::ledger_format;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
                             std::holds_alternative<broker::DeleteSelected>(action) ||
                             std::holds_alternative<broker::RecordCall>(action);

@@ -545,8 +545,11 @@ void HttpClient::Parts::linger(std::size_t unsent, Moment until) {
 }
 
 void HttpClient::Parts::answer_with_status() {
-    Response response{
-        link->reader->status(), {}, link->reader->body(), link->reader->retry_after()};
+    Response response{link->reader->status(),
+                      {},
+                      link->reader->body(),
+                      link->reader->retry_after(),
+                      is_relayed(endpoint, options)};
     const bool is_reusable = link->reader->is_reusable() && link->unsent() == 0;
     const auto answered = std::move(written.front().answered);
     written.pop_front();
@@ -555,7 +558,7 @@ void HttpClient::Parts::answer_with_status() {
     ++link->answers;
     backoff = {};
     if (!is_reusable) dismissed();
-    if (response.status == proxy_authentication_required && is_relayed(endpoint, options))
+    if (response.status == proxy_authentication_required && response.is_relayed)
         return answered(fail(Code::unreachable, cannot_connect(proxy_refusal(response.status))));
     answered(std::move(response));
 }

@@ -112,6 +112,7 @@ public:
         std::string content_type;
         std::string body;
         std::string retry_after{};  // that header; only with Needs::status_line
+        bool is_relayed = false;    // A proxy may have answered in place of the server; likewise.
     };
 
     /// errors

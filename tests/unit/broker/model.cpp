@@ -446,6 +446,12 @@ Outcome Model::on(const RunSchedule& command, Stamp now, LogIndex index) {
 Outcome Model::on(ModelQueue& queue, const SetQueueAttributes& command, Stamp now) {
     const auto attributes = changed(queue.attributes, command.attributes);
     if (!attributes) return tl::unexpected(attributes.error());
+    const auto is_cut_off = [&](const ModelMessage& message) {
+        return message.phase == ModelMessage::Phase::delayed && message.receives == 0 &&
+               message.until >= message.born + seconds(attributes->retention);
+    };
+    if (format_ >= ledger_format && std::ranges::any_of(queue.messages, is_cut_off))
+        return refusal(Reason::delay_out_of_range);
     queue.attributes = *attributes;
     queue.modified = now;
     queue.pass(now);
@@ -546,6 +552,12 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     if (change.delay && change.timeout > 0) return refusal(Reason::delay_out_of_range);
     if (change.dead_letter && queue.attributes.dead_letters.empty())
         return refusal(Reason::dead_letters);
+    const bool is_dead =
+        change.dead_letter || (queue.is_dead(*message) && !queue.attributes.sqs_redrive);
+    if (format_ >= ledger_format && !is_dead &&
+        now + seconds(change.delay.value_or(0)) >=
+            message->born + seconds(queue.attributes.retention))
+        return refusal(Reason::delay_out_of_range);
     if (message->phase != ModelMessage::Phase::leased) {
         const auto leased = static_cast<std::int64_t>(queue.count(ModelMessage::Phase::leased));
         if (change.timeout > 0 && leased >= options_.held_per_queue_max)
@@ -558,7 +570,7 @@ Outcome Model::on(ModelQueue& queue, const ChangeVisibility& change, Stamp now) 
     if (change.timeout != 0) return VisibilityChanged{until};
     if (!queue.attributes.dead_letters.empty())
         message->reason = change.reason.empty() ? "released" : change.reason;
-    if (change.dead_letter || (queue.is_dead(*message) && !queue.attributes.sqs_redrive)) {
+    if (is_dead) {
         bury(queue, *message, now);
     } else {
         queue.come_back(*message, now, change.delay);

@@ -147,6 +147,75 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.show().dropped == 43);
     }
 
+    SCENARIO("expired messages become dead letters, once the format allows it") {
+        constexpr std::uint64_t count = 2'400;  // more than one tick moves
+        for (const auto format : {shard_format, ledger_format}) {
+            Limited broker(backlog_bytes.usual, shard_format);
+            REQUIRE(broker.create({.max_messages = count - 1, .any_range = true}));
+            REQUIRE(broker.apply(
+                SetSubscription{.topic = "news",
+                                .name = "s",
+                                .attributes = {.max_receives = 5, .dead_letters = "q"}}));
+            for (auto left = count; left > 0; --left) broker.publish(1);
+            REQUIRE(broker.apply(RaiseFormat{format, {}}));
+            const bool keeps = format == ledger_format;
+            CHECK(broker
+                      .apply(CreateQueue{
+                          "aged",
+                          {.max_age = retention.usual, .dead_letters = "q", .any_range = true}})
+                      .has_value() == keeps);
+            broker.now += 24h - 1s;
+            broker.settle();
+            CHECK(broker.waiting() == count);
+            broker.now += 1s;
+            CHECK(broker.show().dropped == (keeps ? 0 : count));
+            broker.settle();
+            broker.restart();
+            broker.now += 1h;
+            broker.settle();
+            CHECK(broker.waiting() == (keeps ? 1 : 0));
+            broker.consume(1);
+            broker.now += 10s;
+            broker.settle();
+            CHECK(broker.show().dead_lettered == (keeps ? count : 0));
+        }
+    }
+
+    SCENARIO("a redrive policy of SNS takes what waited too long, or is too large by then") {
+        Limited broker(backlog_bytes.usual);
+        REQUIRE(broker.create({.max_messages = 1, .any_range = true}));
+        REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+        REQUIRE(broker.apply(SetSubscription{.topic = "news",
+                                             .name = "s",
+                                             .to = Endpoint{Protocol::queue, "q", {}},
+                                             .attributes = {.redrive_queue = "dead"}}));
+        const auto pass = [&broker](std::chrono::hours time) {
+            broker.restart();
+            broker.now += time;
+            broker.settle();
+        };
+        broker.publish(1);
+        broker.publish(1);
+        pass(24h);
+        CHECK(broker.show().dead_lettered == 1);
+
+        const std::string large(2'000, 'x');
+        broker.publish(large.size());
+        Publish notification{"news", {}, {}, {large, large}};
+        notification.has_envelope = true;
+        REQUIRE(broker.apply(notification));
+        REQUIRE(broker.set(
+            {.max_messages = 2, .max_message_bytes = 1'024, .any_range = true, .sqs_sizes = true}));
+        pass(1h);
+        CHECK(broker.show().dead_lettered == 2);
+        CHECK(broker.view().ready == 2);
+
+        REQUIRE(broker.apply(DeleteQueue{"dead"}));
+        broker.publish(1);
+        pass(24h);
+        CHECK(broker.show().dropped == 1);
+    }
+
     SCENARIO("messages that expire count as dropped, once the format allows it") {
         for (const auto format : {skip_format, push_format}) {
             const std::uint64_t each = format == push_format ? 1 : 0;

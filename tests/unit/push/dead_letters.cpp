@@ -96,8 +96,8 @@ TEST_SUITE("unit/push") {
         CHECK(world.only_dead_letter().reason == "answered with HTTP status 500");
     }
 
-    SCENARIO("a 4xx status is final only if that is asked for, and never 408 or 429") {
-        for (const int code : {399, 400, 404, 408, 422, 429, 499, 500})
+    SCENARIO("a 4xx status is final only if that is asked for, and never 407, 408 or 429") {
+        for (const int code : {399, 400, 404, 407, 408, 422, 429, 499, 500})
             for (const bool is_on : {false, true}) {
                 CAPTURE(code);
                 auto attributes = dead_after(5);
