@@ -282,6 +282,7 @@ struct PutFields {
             command.messages);
         out.text(command.block).u8(command.ends).varint(command.after).text(command.source);
         put(out.u8(static_cast<std::uint8_t>(command.intake)), command.bodies);
+        if (command.is_probe) out.u8(1);  // Only then does the command have version 16.
     }
 };
 
@@ -333,6 +334,7 @@ struct Put : PutFields {
     }
     void operator()(const RedriveSelected& command) const {
         put(tag(tag_redrive_selected).text(command.queue), command.messages);
+        if (version >= ledger_format) FieldWriter{out}.put(command.targets);
     }
     void operator()(const Unreceive& command) const {
         put(tag(tag_unreceive).text(command.queue), command.handles);
@@ -405,6 +407,7 @@ struct Put : PutFields {
     }
     void operator()(const MoveMessages& move) const {
         tag(tag_move_messages).text(move.queue).text(move.to).varint(move.from).varint(move.count);
+        if (version >= ledger_format) FieldWriter{out.u8(move.concludes)}.put(move.targets);
     }
     void operator()(const AddSchedule& add) const {
         tag(tag_add_schedule).text(add.name).text(add.queue).text(add.body);
@@ -547,6 +550,12 @@ Action get_selected(Decoder& in) {
     return command;
 }
 
+Action get_redrive_selected(Decoder& in, FormatVersion version) {
+    auto action = get_selected<RedriveSelected>(in);
+    if (version >= ledger_format) FieldReader{in}.get(std::get<RedriveSelected>(action).targets);
+    return action;
+}
+
 Action get_add_node(Decoder& in, FormatVersion version) {
     AddNode add;
     add.token = in.text();
@@ -631,12 +640,15 @@ Action get_cancel_message(Decoder& in) {
     return cancel;
 }
 
-Action get_move_messages(Decoder& in) {
+Action get_move_messages(Decoder& in, FormatVersion version) {
     MoveMessages move;
     move.queue = in.text();
     move.to = in.text();
     move.from = in.varint();
     move.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
+    if (version < ledger_format) return move;
+    move.concludes = in.u8() != 0;
+    FieldReader{in}.get(move.targets);
     return move;
 }
 
@@ -722,7 +734,7 @@ Action get_fields(Decoder& in) {
     return command;
 }
 
-Result<Action> get_deliver_outbox(Decoder& in) {
+Result<Action> get_deliver_outbox(Decoder& in, FormatVersion version) {
     DeliverOutbox command;
     command.queue = in.text();
     command.outbox = in.varint();
@@ -734,11 +746,12 @@ Result<Action> get_deliver_outbox(Decoder& in) {
     command.source = in.text();
     command.intake = static_cast<Intake>(in.u8());
     command.bodies = get_texts(in);
+    if (version >= ledger_format) command.is_probe = in.u8() != 0;
     return Action{std::move(command)};
 }
 
 /// Commands that are new in `shard_format`.
-Result<Action> get_shard_action(Decoder& in, unsigned tag) {
+Result<Action> get_shard_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
         case tag_set_scale:
             return get_fields<SetScale>(in);
@@ -761,7 +774,7 @@ Result<Action> get_shard_action(Decoder& in, unsigned tag) {
         case tag_pause_shard:
             return get_fields<PauseShard>(in);
         case tag_deliver_outbox:
-            return get_deliver_outbox(in);
+            return get_deliver_outbox(in, version);
         case tag_confirm_outbox:
             return get_fields<ConfirmOutbox>(in);
     }
@@ -803,7 +816,7 @@ Result<Action> get_tenant_action(Decoder& in, unsigned tag, FormatVersion versio
         case tag_record_call:
             return get_fields<RecordCall>(in);
     }
-    return get_shard_action(in, tag);
+    return get_shard_action(in, tag, version);
 }
 
 /// Commands that are new in version 3, or later.
@@ -824,11 +837,11 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
         case tag_cancel_message:
             return get_cancel_message(in);
         case tag_move_messages:
-            return get_move_messages(in);
+            return get_move_messages(in, version);
         case tag_delete_selected:
             return get_selected<DeleteSelected>(in);
         case tag_redrive_selected:
-            return get_selected<RedriveSelected>(in);
+            return get_redrive_selected(in, version);
         case tag_add_schedule:
             return get_add_schedule(in);
         case tag_remove_schedule:

@@ -230,11 +230,15 @@ struct MoveMessages {
     std::string_view to{};  // empty: each goes back to where it became a dead letter
     std::uint64_t from = 0;
     std::uint32_t count = 1;
+    TargetCapacities targets{};
+    /// Moves no more, but takes back what `targets` have refused after all. In the reply, `count`
+    /// messages came back, and `left_alone` are still on their way.
+    bool concludes = false;
 
     Traits traits() const {
-        return Traits(topic_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::uses_ids, queue, no_payload,
-                      Needs(Verb::receive).linking_to(to).lasting());
+        return Traits(targets || concludes ? ledger_format : topic_format, Repetition::harmful,
+                      Issuer::client, concludes ? Cost::free : Cost::control, Effect::uses_ids,
+                      queue, no_payload, Needs(Verb::receive).linking_to(to).lasting());
     }
 };
 /// A message as a Peek or FindMessages showed it. It counts as gone unless both numbers match.
@@ -257,10 +261,12 @@ struct DeleteSelected {
 struct RedriveSelected {
     std::string_view queue;
     std::vector<Selected> messages{};  // at most selected_max
+    TargetCapacities targets{};
 
     Traits traits() const {
-        return Traits(jobs_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::uses_ids, queue, no_payload, Needs(Verb::receive).lasting());
+        return Traits(targets ? ledger_format : jobs_format, Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::uses_ids, queue, no_payload,
+                      Needs(Verb::receive).lasting());
     }
 };
 /// Ours: adds a recurring message, sent each `every` seconds, or as `cron` says

@@ -263,6 +263,15 @@ struct OutboxMessage {
     std::string origin_reason{};
 };
 
+/// What a queue of another shard takes, as the router saw it just before a drain or redrive.
+struct TargetCapacity {
+    bool exists = false;
+    std::int64_t messages = 0, message_bytes = 0;
+};
+/// By the name of the target. If a command lacks one that it needs, it moves nothing and answers
+/// with a QueueList of the missing names (cluster/route/moves.h). Since version 16.
+using TargetCapacities = std::optional<std::map<std::string, TargetCapacity>>;
+
 /// Which of its rules a target applies. A dead letter always counts as moved.
 enum class Intake : std::uint8_t {
     moved = 0,        // it only needs room
@@ -283,16 +292,18 @@ struct DeliverOutbox {
     std::uint64_t after = 0;    // nothing is taken unless this position was; 0: none is needed
     std::string_view source{};  // its name, for the trace
     Intake intake = Intake::moved;
+    bool is_probe = false;  // the answer is the same, but nothing is taken; since version 16
     Traits traits() const {
-        return Traits(shard_format, Repetition::harmless, Issuer::client, Cost::free,
-                      Effect::uses_ids, queue, {&bodies, block}, Role::cluster_operator);
+        return Traits(is_probe ? ledger_format : shard_format, Repetition::harmless, Issuer::client,
+                      Cost::free, Effect::uses_ids, queue, {&bodies, block},
+                      Role::cluster_operator);
     }
 };
 
 /// Removes the messages below position `next`, which the target has.
 struct ConfirmOutbox {
     std::uint64_t outbox = 0;
-    std::uint64_t next = 0;
+    std::uint64_t next = 0;          // 0: the target's shard did not answer
     bool is_target_missing = false;  // then those go that the link would drop within a shard
     bool is_target_full = false;
     std::uint64_t last_read = 0;  // the target was missing after this position had been read
@@ -307,6 +318,7 @@ struct ConfirmOutbox {
 // Queries and requests, with their answers.
 
 /// The first messages of an outbox. The answer is Peeked, in which `sequence` is the position.
+/// A message whose phase is `delayed` must not be delivered, but only used for a probe.
 struct ReadOutbox {
     std::uint64_t outbox = 0;
 };

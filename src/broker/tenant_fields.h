@@ -163,6 +163,9 @@ auto members(MaybeConst<TrimShard> auto& v) { return std::tie(v.child); }
 auto members(MaybeConst<BeginEpoch> auto& v) { return std::tie(v.epoch); }
 auto members(MaybeConst<EndRecovery> auto& v) { return std::tie(v.owners); }
 auto members(MaybeConst<PauseShard> auto& v) { return std::tie(v.token, v.ends); }
+auto members(MaybeConst<TargetCapacity> auto& v) {
+    return std::tie(v.exists, v.messages, v.message_bytes);
+}
 auto members(MaybeConst<OutboxMessage> auto& v) {
     return std::tie(v.position, v.id, v.copy, v.origin_queue, v.origin_born, v.origin_receives,
                     v.origin_reason);

@@ -2,11 +2,155 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
 
 #include "tests/support/shards.h"
 
 using namespace cmq::support;
+
+namespace {
+
+std::string numbered_lines(int first, int last) {
+    std::string lines;
+    for (int number = first; number <= last; ++number) lines += std::to_string(number) + '\n';
+    return lines;
+}
+
+/// The queue "far" has room for three messages. It and "gone" are in the second shard.
+class FarQueue {
+public:
+    FarQueue() {
+        out({"queue", "create", "far", "--max-messages", "3", "--max-message-size", "1KiB"});
+        for (const auto* queue : {"near", "gone"}) out({"queue", "create", queue});
+        out({"topic", "create", "events"});
+        shards.split({"1", "--queue", "far", "--queue", "gone"});
+    }
+
+    std::string out(const Shards::Words& words, const std::string& input = {}) const {
+        return good(shards.cmq(words, input)).out;
+    }
+    std::string bodies(const std::string& queue) const {
+        const auto peeked =
+            shards.cmq({"queue", "peek", queue, "--count", "500", "-o", "template={body}"});
+        return peeked.status == 4 ? std::string() : good(peeked).out;  // 4: it is empty
+    }
+    void await_bodies(const std::string& queue, const std::string& expected) const {
+        shards.nodes().await(queue + " with " + expected,
+                             [&] { return bodies(queue) == expected; });
+    }
+    void purge(const std::string& queue) const { out({"queue", "purge", queue, "--yes"}); }
+    void await_failure(const std::string& subscription, const std::string& text) const {
+        shards.nodes().await(text, [&] {
+            return out({"subscription", "show", subscription}).find(text) != std::string::npos;
+        });
+    }
+    /// Replaces the subscription events.all by one whose messages wait for room in "far".
+    void block(const std::string& lines) const {
+        shards.cmq({"subscription", "delete", "events.all", "--yes"});
+        out({"subscribe", "events", "all", "--to", "queue:far"});
+        out({"publish", "events", "--lines"}, lines);
+        await_failure("events.all", "the queue is full");
+    }
+    void fail(const std::string& queue, const std::string& body) const {
+        out({"send", queue, body});
+        REQUIRE(shards.cmq({"receive", queue, "--exec", "false"}).status == 1);
+    }
+
+    Shards shards{6};
+};
+
+/// Leaves "far" full.
+void check_drain_and_redrive(const FarQueue& far) {
+    far.out({"queue", "create", "failed"});
+    for (const auto* queue : {"gone", "far"}) {
+        far.out({"queue", "set", queue, "--max-receives", "1", "--dead-letter", "failed"});
+        far.fail(queue, queue);
+        far.await_bodies(queue, "");
+    }
+    far.out({"queue", "delete", "gone", "--yes"});
+
+    far.out({"send", "near", std::string(2'000, 'x')});
+    const auto large = far.shards.cmq({"queue", "drain", "near", "far"});
+    CHECK_MESSAGE(large.err.find("queue far takes 1024") != std::string::npos, large.err);
+    far.purge("near");
+
+    far.out({"send", "near", "--lines"}, numbered_lines(1, 20));
+    const auto drain = far.shards.cmq({"queue", "drain", "near", "far"});
+    CHECK(drain.status == 10);
+    CHECK(drain.out == "moved 3 messages to \"far\"; 17 left in \"near\"; run it again\n");
+    CHECK(far.bodies("far") == numbered_lines(1, 3));
+    CHECK(far.bodies("near") == numbered_lines(4, 20));
+    CHECK(far.shards.cmq({"queue", "drain", "near", "gone"}).status == 3);
+    far.purge("near");
+
+    for (const auto& words : {Shards::Words{"queue", "redrive", "failed"},
+                              Shards::Words{"queue", "redrive", "failed", "--match", "== far"}}) {
+        const auto refused = far.shards.cmq(words);
+        CHECK_MESSAGE(refused.err.find("\"far\" is full") != std::string::npos, refused.err);
+    }
+    far.out({"receive", "far"});
+    CHECK(far.out({"queue", "redrive", "failed", "-o", "template={moved} {left}"}) == "1 1\n");
+    CHECK(far.bodies("failed") == "gone\n");
+    CHECK(far.bodies("far") == "2\n3\nfar\n");
+}
+
+void check_waiting_subscription(const FarQueue& far) {
+    far.block(numbered_lines(1, 250) + "unwanted\n");
+    far.out({"delete", "events.all", "--match", "== unwanted"});
+    CHECK(far.bodies("events.all") == numbered_lines(1, 250));
+    CHECK(std::ranges::count(far.out({"export", "events.all"}), '\n') == 250);
+    far.out({"queue", "drain", "events.all", "near"});
+    CHECK(far.bodies("near") == numbered_lines(1, 250));
+    far.purge("near");
+
+    far.block("deleted with its subscription\n");
+    far.block(numbered_lines(1, 5));
+    far.out({"subscription", "set", "events.all", "--to", "queue:near"});
+    far.out({"publish", "events", "6"});
+    far.await_bodies("near", numbered_lines(1, 6));
+    CHECK(far.out({"subscription", "show", "events.all", "-o", "template={delivered} {dropped}"}) ==
+          "6 0\n");
+    far.purge("near");
+}
+
+void check_waiting_dead_letters(const FarQueue& far) {
+    far.out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "far"});
+    far.fail("jobs", "purged");
+    far.purge("jobs");
+    for (const auto* body : {"deleted", "redirected"}) far.fail("jobs", body);
+    CHECK(far.out({"queue", "show", "jobs", "-o", "template={ready}"}) == "2\n");
+    const auto ids = far.out({"queue", "peek", "jobs", "-o", "template={id}"});
+    far.out({"delete", "jobs", "--id", ids.substr(0, ids.find('\n'))});
+    far.out({"queue", "set", "jobs", "--dead-letter", "near"});
+    far.await_bodies("near", "redirected\n");
+    CHECK(far.out({"receive", "near", "-o", "template={dead_letter_from}"}) == "jobs\n");
+
+    far.out({"queue", "set", "jobs", "--dead-letter", "far"});
+    far.fail("jobs", "returned");
+    far.out({"queue", "set", "jobs", "--dead-letter", ""});
+    CHECK(far.out({"receive", "jobs", "--wait", "30s", "-o", "template={body} {receives}"}) ==
+          "returned 2\n");
+}
+
+/// Nothing that the other checks removed arrives once there is room.
+void check_room_and_outage(FarQueue& far) {
+    far.block("last\n");
+    far.purge("far");
+    far.shards.nodes().await("empty outboxes", [&] {
+        return far.bodies("events.all").empty() &&
+               far.shards.status().shards.at(0).outbox_messages == 0;
+    });
+    CHECK(far.bodies("far") == "last\n");
+
+    for (const auto node : far.shards.nodes_of(2)) far.shards.nodes().kill(node);
+    far.out({"publish", "events", "1"});
+    far.out({"subscription", "set", "events.all", "--to", "queue:near"});
+    far.out({"publish", "events", "2"});
+    far.await_bodies("near", numbered_lines(1, 2));
+}
+
+}  // namespace
 
 TEST_SUITE("cluster") {
     SCENARIO("messages cross between shards in order, and keep their ids") {
@@ -44,5 +188,13 @@ TEST_SUITE("cluster") {
         await_output({"queue", "peek", "failed", "-o", "template={dead_letter_reason} {id}"},
                      "retention " + late);
         await_output({"receive", "inbox", "-o", "template={id}"}, late);
+    }
+
+    SCENARIO("messages that a queue of another shard does not take stay with their source") {
+        FarQueue far;
+        check_drain_and_redrive(far);
+        check_waiting_subscription(far);
+        check_waiting_dead_letters(far);
+        check_room_and_outage(far);
     }
 }

@@ -274,8 +274,7 @@ def fill_outboxes(api, name):
     api("CreateQueue", queueName=near, deadLetterQueueName=far, maxReceiveCount=1)
     api("BatchSendMessage", queueName=near, msgBody=["dead", "moved"])
     fail_next(api, near)
-    wait_until("the dead letter leaves", lambda: len(api("PeekMessage", queueName=near)["msgInfoList"]) == 1)
-    api("MoveMessages", queueName=near, targetQueueName=far)
+    fail_next(api, near)
     api("CreateSchedule", scheduleName=far, queueName=far, msgBody="daily", intervalSeconds=24 * HOUR)
     return {"in outboxes": 4}
 

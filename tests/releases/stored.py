@@ -239,6 +239,15 @@ def repaired(shown, lost="0"):
     return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
 
 
+def with_outboxes(shown, kept):
+    """Since format 16, the messages that objects.fill_outboxes leaves in outboxes count with their queue."""
+    shown = dict(shown)
+    for name in (name for name, its in kept.items() if "in outboxes" in its):
+        shown[f"PeekMessage {name}-near 100"] = {"msgInfoList": [{"msgBody": "dead"}, {"msgBody": "moved"}]}
+        shown[f"GetQueueAttributes {name}-near"] = shown[f"GetQueueAttributes {name}-near"] | {"activeMsgNum": 2}
+    return shown
+
+
 def compare_nodes(program, expected):
     version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
     nodes = nodes_of(version)
@@ -255,7 +264,7 @@ def compare_nodes(program, expected):
     cluster.stop()
     cluster.start(*nodes)
     yield from differences(expected["members"], cluster.members(), "members")
-    yield from differences(shown, cluster.show(kept, version), "in the new format")
+    yield from differences(with_outboxes(shown, kept), cluster.show(kept, version), "in the new format")
     yield from differences(expected["used"], objects.use(cluster.api, program, kept, version), "used")
     cluster.stop()
     for name in nodes:
@@ -276,6 +285,7 @@ def compare_backup(program, expected):
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
     shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
     shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
+    shown = with_outboxes(shown, expected["kept"])
     yield from differences(shown, cluster.show(expected["kept"], expected["format"]), "restored")
     cluster.stop()
 

@@ -199,11 +199,22 @@ void check_subscription(Linked& linked) {
         std::get<broker::SubscriptionList>(*linked.look(broker::ListSubscriptions{{}, {}}).outcome)
             .subscriptions.size() == 1);
 
-    // The outbox outlives its source until it is empty.
+    // What the target has refused ends with the subscription.
     linked.run(broker::Unsubscribe{"events", "all"});
     linked.run(broker::DeleteMessages{"inbox", {linked.receive("inbox").handle.value}});
     linked.await_delivery();
-    CHECK(linked.bodies_in("inbox") == Texts{"second"});
+    CHECK(linked.bodies_in("inbox").empty());
+
+    // What only waits for the target's shard outlives it.
+    linked.run(broker::Subscribe{"events", "all", {broker::Protocol::queue, "inbox", {}}});
+    for (const auto node : linked.fleet.replicas_of(target_shard)) linked.fleet.cut_off(node);
+    linked.publish("third");
+    linked.fleet.live(40s);
+    CHECK(linked.subscription().failure == "the queue's shard does not answer");
+    linked.run(broker::Unsubscribe{"events", "all"});
+    linked.fleet.mend_links();
+    linked.await_delivery();
+    CHECK(linked.bodies_in("inbox") == Texts{"third"});
 }
 
 void check_schedule(Linked& linked) {
@@ -219,11 +230,14 @@ void check_schedule(Linked& linked) {
     linked.run(broker::AddSchedule{"hourly", "failed", "tick", 3'600});
     run_once();
     CHECK(linked.bodies_in("failed") == Texts{"tick"});
+    linked.run(broker::SetQueueAttributes{"failed", {.max_messages = 1, .any_range = true}});
+    run_once();
+    CHECK(schedule().failure == "the queue is full");
     linked.run(broker::DeleteQueue{"failed"});
     run_once();
     const auto after = schedule();
     CHECK(after.runs == 1);
-    CHECK(after.missed == 1);
+    CHECK(after.missed == 2);
     CHECK(after.failure == "the queue is missing");
 }
 
@@ -277,6 +291,63 @@ TEST_SUITE("simulation") {
         linked.await_delivery();
         CHECK(linked.bodies_in("inbox") == Texts{"kept", "waits", "waits, too"});
         CHECK(fleet.finish() == std::nullopt);
+    }
+
+    SCENARIO("the retention of a subscription holds while its queue is full") {
+        Linked linked;
+        linked.run(broker::SetQueueAttributes{"inbox", {.max_messages = 1, .any_range = true}});
+        broker::SetSubscription change{"events", "all"};
+        change.attributes.retention = 60;
+        linked.run(change);
+        for (const auto* body : {"fits", "expires"}) linked.publish(body);
+        linked.fleet.live(55s);
+        CHECK(linked.bodies_in("inbox") == Texts{"fits"});
+        CHECK(linked.subscription().queue.ready == 1);
+        linked.await_delivery();
+        CHECK(linked.subscription().dropped == 1);
+        CHECK(linked.fleet.finish() == std::nullopt);
+    }
+
+    SCENARIO("a drain takes back what no longer fits when it arrives") {
+        Linked linked;
+        linked.run(broker::SetQueueAttributes{"inbox", {.max_messages = 1, .any_range = true}});
+        linked.run(broker::Send{"jobs", 0, {}, {"1", "2", "3"}});
+        broker::MoveMessages drain{"jobs", "inbox", 0, 3};
+        drain.targets.emplace()["inbox"] = {true, 3, 1'024};
+        CHECK(std::get<broker::Moved>(linked.run(drain)).count == 3);
+        linked.fleet.live(1s);
+        linked.fail_over(first_shard);
+        drain.concludes = true;
+        const auto back = std::get<broker::Moved>(linked.run(drain));
+        CHECK(back.count == 2);
+        CHECK(back.full == "inbox");
+        CHECK(linked.bodies_in("inbox") == Texts{"1"});
+        CHECK(linked.bodies_in("jobs") == Texts{"2", "3"});
+        CHECK(linked.fleet.finish() == std::nullopt);
+    }
+
+    SCENARIO("messages arrive once and in order, whenever their link changes") {
+        Linked linked;
+        linked.run(broker::SetQueueAttributes{"inbox", {.max_messages = 1, .any_range = true}});
+        const auto point_at = [&linked](const char* queue) {
+            broker::SetSubscription change{"events", "all"};
+            change.to = broker::Endpoint{broker::Protocol::queue, queue, {}};
+            linked.run(change);
+        };
+        for (auto pause = 0ms; pause < 40ms; pause += 2ms) {
+            point_at("inbox");
+            linked.run(broker::Publish{"events", {}, {}, {"1", "2", "3"}});
+            linked.fleet.live(pause);
+            point_at("failed");
+            linked.publish("4");
+            linked.fleet.live(2s);
+            auto arrived = linked.bodies_in("inbox");
+            for (const auto& body : linked.bodies_in("failed")) arrived.push_back(body);
+            CHECK(arrived == Texts{"1", "2", "3", "4"});
+            for (const auto* queue : {"inbox", "failed"}) linked.run(broker::ClearQueue{queue});
+        }
+        CHECK(linked.subscription().delivered == 80);
+        CHECK(linked.fleet.finish() == std::nullopt);
     }
 
     SCENARIO("a link between shards keeps, drops and counts what a local one would") {

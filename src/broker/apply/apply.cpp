@@ -225,6 +225,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
         core.fire_due(queue, context.now);
         core.wake(queue);
     }
+    follow_links(core, queue);
     core.feed(queue);
     core.reschedule(queue);
     return AttributesSet{queue.id(), queue.attributes};
@@ -241,6 +242,7 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
             return tl::unexpected(dead_letter_queue_in_use(source.name, rights_of(core, context)));
     core.track(**reached, {}, Happening::purged, "the queue was deleted");
     clear(core, **reached, context.now);
+    end_refused(core, **reached, Ending::purged);
     drop_waiting_for(core, **reached, context.now);
     if (auto* undecided = core.undecided(**reached)) core.end(*undecided, context.now);
     core.end(**reached, context.now);
@@ -252,8 +254,7 @@ Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     if (!reached) return tl::unexpected(reached.error());
     core.track(**reached, {}, Happening::purged);
     clear(core, **reached, context.now);
-    if (const auto* subscription = core.topics.subscription((*reached)->id()))
-        purge_under_way(core, *subscription);
+    purge_under_way(core, **reached);
     core.feed(**reached);
     core.reschedule(**reached);
     return Done{};

@@ -139,9 +139,48 @@ bool is_there(Store& store, Queue& queue, const Selected& selected) {
            store.blocks.get(queue.id(), number).stored(sequence).id == selected.id;
 }
 
+Namespace space_of_origin(const Queue& queue, const Origin& origin) {
+    return space_of(queue.space, is_queue_name(origin.queue) ? Kind::queue : Kind::subscription);
+}
+
 /// Returns where a dead letter goes back to; null: that is gone, or `rights` may not send there.
-Queue* way_back(Core& core, const Queue& queue, const Origin& origin, const Rights& rights) {
-    return permits(rights, Verb::send, origin.queue) ? source_of(core, queue, origin) : nullptr;
+Queue* way_back(Core& core, const Queue& queue, const Origin& origin, const Rights& rights,
+                const TargetCapacities& targets) {
+    if (!permits(rights, Verb::send, origin.queue)) return nullptr;
+    return way_of_move(core, queue, space_of_origin(queue, origin), origin.queue, targets);
+}
+
+/// Returns the origins of these messages that are in other shards and missing from `targets`.
+QueueList unknown_origins(Core& core, const Queue& queue,
+                          const std::vector<std::uint64_t>& sequences, const Rights& rights,
+                          const TargetCapacities& targets) {
+    QueueList unknown;
+    std::set<std::string> seen;
+    for (const auto sequence : sequences) {
+        const auto origin =
+            core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
+        if (origin && targets && !targets->contains(origin->queue) &&
+            seen.insert(origin->queue).second && permits(rights, Verb::send, origin->queue) &&
+            !core.shards.serves(space_of_origin(queue, *origin), origin->queue))
+            unknown.queues.emplace_back(QueueId{}, origin->queue);
+    }
+    return unknown;
+}
+
+/// Returns the messages that `command` can reach; none unless it is a redrive that has `targets`.
+std::vector<std::uint64_t> reach_of_redrive(Store& store, Queue& queue,
+                                            const MoveMessages& command) {
+    std::vector<std::uint64_t> found;
+    if (!command.to.empty() || !command.targets) return found;
+    auto sequence = std::max(command.from, queue.floors.retention);
+    for (auto left = due_at_once_max; left > 0; ++sequence, --left) {
+        const auto number = next_block(queue, sequence / block_messages);
+        if (!number) break;
+        sequence = std::max(sequence, *number * block_messages);
+        if (sequence >= queue.next) break;
+        if (!is_over(store, queue, sequence)) found.push_back(sequence);
+    }
+    return found;
 }
 
 /// Redrives a message. In an outbox it keeps its origin, as it returns if the target is missing.
@@ -162,6 +201,33 @@ std::optional<Refusal> check_size_at(Core& core, const Queue& from, std::uint64_
                                      const Queue& to) {
     const auto& block = core.store.blocks.get(from.id(), sequence / block_messages);
     return check_moved_size(core, to, block.stored(sequence).id, block.body_bytes(sequence));
+}
+
+/// Begins a drain with the stopped outboxes of `queue`, whose messages are older than its own. Sets
+/// Moved::next if the command ends here.
+tl::expected<Moved, Refusal> drain_outboxes(Core& core, Queue& queue, Queue& to,
+                                            const MoveMessages& command) {
+    Moved moved{.next = command.from};
+    for (auto* outbox : outboxes_of(core, queue))
+        for (; !obstacle_of(*outbox).empty(); ++moved.count) {
+            const auto first = first_ready(core.store, *outbox);
+            if (!first) break;
+            if (moved.count == command.count) return moved;
+            if (!takes_moved(core, *outbox, *first, to)) {
+                moved.full = destination_of(to);
+                return moved;
+            }
+            if (auto refusal = check_size_at(core, *outbox, *first, to)) {
+                if (moved.count > 0) return moved;  // The next request gets the refusal.
+                return tl::unexpected(std::move(*refusal));
+            }
+            auto& held = *take_ready(core.store, *outbox, *first);
+            core.track(queue, held.stored.id, Happening::redriven, "to ", destination_of(to));
+            core.move(*outbox, held, to, core.clock);
+            core.shards.outboxes.note_change();
+        }
+    moved.next.reset();
+    return moved;
 }
 
 /// A ready message is no longer its producer's: to cancel it, a key must be able to delete it.
@@ -246,17 +312,13 @@ std::optional<Refusal> check_moved_size(const Core& core, const Queue& to, Messa
                                         std::uint64_t body_bytes) {
     const auto most = static_cast<std::uint64_t>(sqs_message_bytes_max(to.attributes));
     const bool is_unlimited = sqs_message_bytes_max(to.attributes) == max_message_bytes.most;
-    if (core.format < ledger_format || kind_of(to.space) != Kind::queue || is_unlimited ||
+    if (core.format < ledger_format || !is_queue_name(destination_of(to)) || is_unlimited ||
         body_bytes <= most)
         return std::nullopt;
     return Refusal{Reason::body_too_large, "message " + std::to_string(id.value) + " has " +
                                                std::to_string(body_bytes) + " bytes, queue " +
-                                               to.name + " takes " + std::to_string(most)};
-}
-
-Queue* source_of(Core& core, const Queue& queue, const Origin& origin) {
-    const auto kind = is_queue_name(origin.queue) ? Kind::queue : Kind::subscription;
-    return way_to(core, queue, space_of(queue.space, kind), origin.queue);
+                                               std::string(destination_of(to)) + " takes " +
+                                               std::to_string(most)};
 }
 
 void Core::set_attributes(Queue& queue, const Attributes& attributes) {
@@ -479,18 +541,27 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
     const auto reached = core.reach(context, command.queue);
     if (!reached) return tl::unexpected(reached.error());
     auto& queue = **reached;
+    if (command.concludes) return conclude_move(core, queue, command.targets);
     if (!redrive.holds(command.count)) return refuse(Reason::out_of_range, "numOfMsg");
     if (kind_of(context.space) == Kind::subscription && core.format < jobs_format)
         return refuse(Reason::format_too_old);
     const auto queues = space_of(context.space, Kind::queue);
-    auto* chosen = command.to.empty() ? nullptr : way_to(core, queue, queues, command.to);
+    auto* chosen = command.to.empty()
+                       ? nullptr
+                       : way_of_move(core, queue, queues, command.to, command.targets);
     if (!command.to.empty() && !chosen) return refuse(Reason::queue_missing, "targetQueueName");
     if (chosen == &queue) return refuse(Reason::out_of_range, "targetQueueName");
     const bool was_full = !has_room(queue, 1);
     const auto rights = rights_of(core, context);
-    Moved moved;
-    auto looked_at = due_at_once_max;
     auto sequence = std::max(command.from, queue.floors.retention);
+    if (auto unknown = unknown_origins(core, queue, reach_of_redrive(core.store, queue, command),
+                                       rights, command.targets);
+        !unknown.queues.empty())
+        return unknown;
+    const auto begun = chosen ? drain_outboxes(core, queue, *chosen, command) : Moved{};
+    if (!begun) return tl::unexpected(begun.error());
+    auto moved = *begun;
+    auto looked_at = moved.next ? 0 : due_at_once_max;
     for (; moved.count < command.count && looked_at > 0; ++sequence, --looked_at) {
         const auto number = next_block(queue, sequence / block_messages);
         if (!number) break;
@@ -498,7 +569,8 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         if (sequence >= queue.next) break;
         if (is_over(core.store, queue, sequence)) continue;
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
-        auto* to = chosen || !origin ? chosen : way_back(core, queue, *origin, rights);
+        auto* to =
+            chosen || !origin ? chosen : way_back(core, queue, *origin, rights, command.targets);
         const auto group = group_of(core.store, queue, sequence);
         if (to && !takes_moved(core, queue, sequence, *to)) {
             moved.full = destination_of(*to);
@@ -533,10 +605,16 @@ Outcome on(Core& core, const Context& context, const DeleteSelected& command) {
     if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
     const bool was_full = !has_room(queue, 1);
     Moved deleted;
-    for (const auto& selected : command.messages) {
-        if (!is_there(core.store, queue, selected)) continue;
+    auto parts = outboxes_of(core, queue);
+    parts.insert(parts.begin(), &queue);
+    for (auto selected : command.messages) {
+        const auto part = selected.sequence.value / outbox_sequences;
+        selected.sequence.value %= outbox_sequences;
+        if (part >= parts.size() || !is_there(core.store, *parts[part], selected)) continue;
+        if (part > 0) core.shards.outboxes.note_change();
         core.track(queue, selected.id, Happening::deleted, "by its id");
-        finish(core.store, queue, take_selected(core.store, queue, selected), Ending::deleted);
+        finish(core.store, *parts[part], take_selected(core.store, *parts[part], selected),
+               Ending::deleted);
         ++deleted.count;
     }
     after_removal(core, queue, was_full);
@@ -550,12 +628,18 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
     if (!is_selection(command.messages)) return refuse(Reason::out_of_range, "msgId");
     const bool was_full = !has_room(queue, 1);
     const auto rights = rights_of(core, context);
-    for (const auto& selected : command.messages) {
-        if (core.format < ledger_format || !is_there(core.store, queue, selected)) continue;
-        const auto sequence = selected.sequence.value;
+    std::vector<std::uint64_t> sequences;
+    for (const auto& selected : command.messages)
+        if (core.format >= ledger_format && is_there(core.store, queue, selected))
+            sequences.push_back(selected.sequence.value);
+    if (auto unknown = unknown_origins(core, queue, sequences, rights, command.targets);
+        !unknown.queues.empty())
+        return unknown;
+    for (const auto sequence : sequences) {
         const auto origin =
             core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
-        if (const auto* to = origin ? way_back(core, queue, *origin, rights) : nullptr)
+        if (const auto* to =
+                origin ? way_back(core, queue, *origin, rights, command.targets) : nullptr)
             if (auto refusal = check_size_at(core, queue, sequence, *to))
                 return tl::unexpected(std::move(*refusal));
     }
@@ -565,7 +649,7 @@ Outcome on(Core& core, const Context& context, const RedriveSelected& command) {
         const auto sequence = selected.sequence.value;
         const auto origin =
             core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
-        auto* to = origin ? way_back(core, queue, *origin, rights) : nullptr;
+        auto* to = origin ? way_back(core, queue, *origin, rights, command.targets) : nullptr;
         if (to == nullptr) {
             ++moved.left_alone;
             continue;

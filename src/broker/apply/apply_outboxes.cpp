@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
@@ -10,12 +11,35 @@
 #include "api/limits.h"
 #include "api/quotas.h"
 #include "broker/apply/quotas.h"
+#include "broker/apply/subscription_limits.h"
 #include "broker/codec.h"
 #include "broker/shards/owners.h"
 #include "broker/shards/shard_view.h"
 
 namespace cmq::broker {
 namespace {
+
+// Obstacles are stored.
+constexpr std::string_view target_is_full = "the queue is full";
+constexpr std::string_view target_is_missing = "the queue does not exist";
+constexpr std::string_view target_is_silent = "the queue's shard does not answer";
+
+/// The obstacle is the only label that an outbox has.
+void set_obstacle(Core& core, Queue& outbox, std::string_view obstacle) {
+    if (core.format < ledger_format || obstacle == obstacle_of(outbox)) return;
+    core.store.flush.touch(outbox);
+    outbox.attributes.labels =
+        obstacle.empty()
+            ? nullptr
+            : std::make_shared<const Labels>(Labels{{"obstacle", std::string(obstacle)}});
+}
+
+OutboxSource link_kind_of(const Core& core, const Queue& source) {
+    const auto kind = kind_of(source.space);
+    if (kind == Kind::transaction && core.format >= ledger_format)
+        return OutboxSource::transactions;
+    return kind == Kind::subscription ? OutboxSource::subscription : OutboxSource::queue;
+}
 
 OutboxName ends_of(const Queue& outbox) {
     return parse_outbox_name(outbox.space, outbox.name).value_or(OutboxName{});
@@ -38,12 +62,27 @@ Queue* find_outbox(Core& core, Namespace space, const OutboxName& name) {
     return found == all.end() ? nullptr : &core.queues.at(found->second.value);
 }
 
-/// Returns the outbox to the queue that `subscription` names; null: there is none.
-Queue* outbox_of(Core& core, const Subscription& subscription) {
-    if (subscription.protocol != Protocol::queue) return nullptr;
-    const auto& waiting = core.waiting_for(subscription);
-    return find_outbox(core, waiting.space,
-                       {OutboxSource::subscription, waiting.name, subscription.address});
+/// Before version 16, only the outbox to the queue that a subscription names counts with a source.
+std::vector<Queue*> counted_outboxes(Core& core, const Queue& source) {
+    if (core.format >= ledger_format) return outboxes_of(core, source);
+    const auto* subscription = core.topics.subscription(source.id());
+    if (!subscription || subscription->protocol != Protocol::queue) return {};
+    auto* outbox = find_outbox(core, source.space,
+                               {OutboxSource::subscription, source.name, subscription->address});
+    return outbox ? std::vector{outbox} : std::vector<Queue*>();
+}
+
+std::vector<Queue*> outboxes_with_transactions(Core& core, const Queue& source) {
+    auto all = counted_outboxes(core, source);
+    if (const auto* undecided = core.undecided(source))
+        std::ranges::copy(outboxes_of(core, *undecided), std::back_inserter(all));
+    return all;
+}
+
+void empty_outbox(Core& core, Queue& outbox, Ending ending) {
+    raise_floor(core.store, outbox, outbox.next, core.clock, ending);
+    core.reschedule(outbox);
+    core.shards.outboxes.note_change();
 }
 
 /// Its messages do not expire: a target that is down for long must still get them.
@@ -52,7 +91,8 @@ Queue& make_outbox(Core& core, Namespace space, const OutboxName& name) {
     auto attributes = usual_attributes();
     attributes.retention = forever;
     attributes.max_message_bytes = max_message_bytes.most;
-    if (name.kind != OutboxSource::queue) attributes.max_messages = outbox_backlog_max;
+    if (name.kind == OutboxSource::subscription || name.kind == OutboxSource::schedule)
+        attributes.max_messages = outbox_backlog_max;
     core.set_attributes(outbox, attributes);
     outbox.created = outbox.modified = core.clock;
     return outbox;
@@ -65,13 +105,14 @@ Queue* choose_way(Core& core, Namespace target_space, const OutboxName& name) {
     if (auto* target = core.find(target_space, name.target)) return target;
     if (!is_elsewhere(core, target_space, name.target)) return nullptr;
     core.shards.outboxes.note_change();  // It is about to get its first message.
+    if (outbox) set_obstacle(core, *outbox, {});
     return outbox ? outbox : &make_outbox(core, target_space, name);
 }
 
 /// What feeds an outbox. All are null if that is gone.
 struct Feeder {
-    Queue* queue = nullptr;  // also that of `subscription`
-    Subscription* subscription = nullptr;
+    Queue* queue = nullptr;                // also that of `subscription`
+    Subscription* subscription = nullptr;  // null for a drain
     Schedule* schedule = nullptr;
 
     bool is_gone() const { return queue == nullptr && schedule == nullptr; }
@@ -79,6 +120,12 @@ struct Feeder {
     bool subscribes(std::string_view target) const {
         return subscription != nullptr && subscription->protocol == Protocol::queue &&
                subscription->address == target;
+    }
+    const std::string& dead_letter_queue() const {
+        const bool feeds_queue =
+            subscription != nullptr && subscription->protocol == Protocol::queue;
+        return feeds_queue ? subscription->attributes.redrive_queue
+                           : queue->attributes.dead_letters;
     }
 };
 
@@ -88,8 +135,8 @@ Feeder feeder_of(Core& core, const Queue& outbox) {
     Feeder feeder;
     if (name.kind == OutboxSource::schedule) {
         feeder.schedule = core.schedules.find(queues, name.source);
-    } else if (name.kind == OutboxSource::queue) {
-        feeder.queue = core.find(queues, name.source);
+    } else if (name.kind != OutboxSource::subscription) {
+        feeder.queue = core.find(space_of(queues, name.source_kind()), name.source);
     } else if (auto* waiting = core.find(outbox.space, name.source)) {
         feeder.queue = waiting;
         feeder.subscription = core.topics.subscription(waiting->id());
@@ -103,9 +150,17 @@ Intake intake_of(const OutboxName& name, const Feeder& feeder) {
     return feeder.subscription->wants_envelope() ? Intake::envelope : Intake::new_message;
 }
 
-/// A message that is redriven keeps its origin within the outbox, in case it has to go back.
-bool died_in(const std::shared_ptr<const Origin>& origin, const OutboxName& name) {
-    return origin && origin->queue == name.source;
+/// Whether a message with this origin came into `outbox` by a link that has changed since.
+bool is_stranded(const Core& core, const Queue& outbox, const Feeder& feeder,
+                 const Origin* origin) {
+    if (core.format < ledger_format || feeder.queue == nullptr) return false;
+    const auto target = ends_of(outbox).target;
+    if (is_dead_letter_in(outbox, origin)) return feeder.dead_letter_queue() != target;
+    return feeder.subscription != nullptr && !feeder.subscribes(target);
+}
+
+std::shared_ptr<const Origin> origin_at(Core& core, const Queue& queue, std::uint64_t sequence) {
+    return core.store.blocks.get(queue.id(), sequence / block_messages).origin(sequence);
 }
 
 std::uint64_t position_in(const Block& block, std::uint64_t sequence) {
@@ -182,7 +237,9 @@ std::optional<Refusal> check_parcel(const Core& core, const Queue& target, const
         if (!quota_allows_bytes(core, target.space, stored_size(parcel.body, parcel.properties)))
             return Refusal{Reason::queue_full, std::string(quota_field)};
     }
-    if (!takes(target, parcel.grouping())) return Refusal{Reason::queue_full, {}};
+    if (!takes(target, parcel.grouping()) ||
+        !fits_backlog(core, target, stored_size(parcel.body, parcel.properties)))
+        return Refusal{Reason::queue_full, {}};
     return std::nullopt;
 }
 
@@ -213,6 +270,70 @@ void move_waiting_soon(Core& core, Subscription* subscription) {
 
 // The source's side.
 
+/// Returns the record of the last message of `queue`. Unless the queue has groups, receives then
+/// treat that message as ready since `since`.
+Held& backdate_last(Core& core, Queue& queue, Stamp since) {
+    auto& held = *take_ready(core.store, queue, queue.next - 1);
+    if (queue.groups) return held;
+    queue.held.delay_until(core.store.flush, held, since);
+    queue.held.give_back(core.store.flush, held);
+    return held;
+}
+
+/// Moves a dead letter to the present dead-letter queue. If none takes it, it returns to its
+/// source.
+void redirect_dead_letter(Core& core, Queue& outbox, const Feeder& feeder, Held& held,
+                          const std::shared_ptr<const Origin>& origin) {
+    auto& source = *feeder.queue;
+    auto* to =
+        way_to(core, source, space_of(source.space, Kind::queue), feeder.dead_letter_queue());
+    if (to && takes(*to, {Group::none})) return core.move(outbox, held, *to, core.clock, origin);
+    core.move(outbox, held, source, core.clock);
+    auto& returned = backdate_last(core, source, origin->born);
+    returned.receives = origin->receives;
+    note_failure(core, source, returned, origin->reason);
+    source.due.age = core.clock;
+    core.reschedule(source);
+    if (feeder.subscription == nullptr || feeder.subscription->dead_lettered == 0) return;
+    core.store.flush.touch(*feeder.subscription);
+    --feeder.subscription->dead_lettered;
+}
+
+/// Takes stranded messages out of an outbox that has no delivery under way. Those of a subscription
+/// go all at once, which keeps them in order.
+void redirect_stranded(Core& core, Queue& outbox) {
+    const auto feeder = feeder_of(core, outbox);
+    if (core.format < ledger_format || feeder.queue == nullptr) return;
+    const bool has_younger = feeder.queue->tally.undeleted > 0;
+    for (auto left = outbox_backlog_max; left > 0; --left) {
+        const auto first = first_ready(core.store, outbox);
+        if (!first) break;
+        const auto origin = origin_at(core, outbox, *first);
+        if (!is_stranded(core, outbox, feeder, origin.get())) break;
+        auto& held = *take_ready(core.store, outbox, *first);
+        if (origin) {
+            redirect_dead_letter(core, outbox, feeder, held, origin);
+        } else {
+            core.move(outbox, held, *feeder.queue, core.clock);
+            if (has_younger) backdate_last(core, *feeder.queue, Stamp{});
+        }
+        core.shards.outboxes.note_change();
+    }
+}
+
+/// Returns an outbox that still has messages for an earlier queue of a subscription, or null. New
+/// messages for `target` line up behind these, so as not to overtake them.
+Queue* earlier_way(Core& core, const Queue& source, std::string_view target) {
+    for (auto* outbox : outboxes_of(core, source)) {
+        if (outbox->tally.undeleted == 0 || ends_of(*outbox).target == target) continue;
+        const auto first = first_undeleted(core.store, *outbox);
+        if (first && feeder_of(core, *outbox).subscribes(target) &&
+            !origin_at(core, *outbox, *first))
+            return outbox;
+    }
+    return nullptr;
+}
+
 /// Carries out one ConfirmOutbox.
 class Confirming {
 public:
@@ -226,12 +347,17 @@ public:
     void run() {
         const bool was_empty = outbox_.tally.undeleted == 0;
         while (has_first() && first_position() < command_.next) remove_delivered();
+        redirect_stranded(core_, outbox_);
         if (!command_.refusal.empty() && has_first() && first_position() == command_.next)
             give_up(command_.refusal.ends_with("retention") ? Ending::retention : Ending::size,
                     command_.refusal);
         while (command_.is_target_missing && has_first() &&
                first_position() <= command_.last_read && !waits_for_missing_target())
             give_up(Ending::missing_target, "there is no queue " + std::string(name_.target));
+        while (command_.is_target_full && has_first() && first_position() <= command_.last_read &&
+               !waits_for_room())
+            feeder_.schedule ? give_up(Ending::backlog_limit, std::string(target_is_full))
+                             : give_up(Ending::retention, "retention");
         note_obstacle();
         move_waiting_soon(core_, feeder_.subscription);
         core_.reschedule(outbox_);
@@ -259,7 +385,10 @@ private:
     }
 
     void remove_delivered() {
-        if (feeder_.subscribes(name_.target)) core_.topics.count_delivered(*feeder_.subscription);
+        const bool is_published = core_.format < ledger_format
+                                      ? feeder_.subscribes(name_.target)
+                                      : feeder_.subscription && !first_block().origin(first_);
+        if (is_published) core_.topics.count_delivered(*feeder_.subscription);
         finish(core_.store, outbox_, take_first(), Ending::moved);
     }
 
@@ -269,9 +398,23 @@ private:
         if (const auto* subscription = feeder_.subscription) {
             const auto& its = subscription->attributes;
             if (its.sns_rules || !its.redrive_queue.empty()) return false;
-        } else if (!died_in(first_block().origin(first_), name_)) {
+        } else if (!is_dead_letter_in(outbox_, first_block().origin(first_).get())) {
             return false;  // A redrive leaves it in the source.
         }
+        return is_within_retention();
+    }
+
+    /// An expired message stays while its redrive queue is full, too.
+    bool waits_for_room() {
+        if (core_.format < ledger_format) return true;
+        if (!feeder_.subscribes(name_.target)) return feeder_.schedule == nullptr;
+        if (is_within_retention()) return true;
+        const auto* to = way_to(core_, *feeder_.queue, space_of(outbox_.space, Kind::queue),
+                                feeder_.dead_letter_queue());
+        return to == &outbox_ || (to != nullptr && !takes(*to, {Group::none}));
+    }
+
+    bool is_within_retention() const {
         const auto kept_for = feeder_.queue->attributes.retention;
         const auto born = first_block().stored(first_).born;
         return kept_for == forever ||
@@ -283,7 +426,7 @@ private:
         auto origin = first_block().origin(first_);
         auto& held = take_first();
         if (feeder_.subscription) return give_up_published(held, origin != nullptr, reason, why);
-        if (feeder_.queue && !died_in(origin, name_))
+        if (feeder_.queue && !is_dead_letter_in(outbox_, origin.get()))
             return core_.move(outbox_, held, *feeder_.queue, core_.clock, std::move(origin));
         if (feeder_.queue) core_.track(*feeder_.queue, held.stored.id, Happening::dropped, why);
         if (feeder_.schedule) count_missed_run(why);
@@ -327,12 +470,13 @@ private:
     }
 
     void note_obstacle() {
-        if (!feeder_.subscribes(name_.target)) return;
-        core_.topics.note(*feeder_.subscription,
-                          command_.is_target_missing ? "the queue does not exist"
-                          : command_.is_target_full  ? "the queue is full"
-                                                     : "",
-                          core_.clock);
+        std::string_view obstacle;
+        if (command_.next == 0 && core_.format >= ledger_format) obstacle = target_is_silent;
+        if (command_.is_target_full) obstacle = target_is_full;
+        if (command_.is_target_missing) obstacle = target_is_missing;
+        set_obstacle(core_, outbox_, obstacle);
+        if (feeder_.subscribes(name_.target))
+            core_.topics.note(*feeder_.subscription, obstacle, core_.clock);
     }
 
     Core& core_;
@@ -351,14 +495,55 @@ bool may_exist(Core& core, Namespace space, std::string_view name) {
 }
 
 Queue* way_to(Core& core, const Queue& source, Namespace target_space, std::string_view target) {
-    const auto kind = kind_of(source.space) == Kind::subscription ? OutboxSource::subscription
-                                                                  : OutboxSource::queue;
-    return choose_way(core, target_space, {kind, source.name, target});
+    if (auto* earlier = earlier_way(core, source, target)) return earlier;
+    return choose_way(core, target_space, {link_kind_of(core, source), source.name, target});
 }
 
 Queue* way_to(Core& core, const ScheduleView& schedule) {
     return choose_way(core, schedule.space,
                       {OutboxSource::schedule, schedule.name, schedule.queue});
+}
+
+Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,
+                   const TargetCapacities& targets) {
+    if (core.format < ledger_format) return way_to(core, source, target_space, target);
+    const std::string name(target);
+    const auto capacity = targets && targets->contains(name)
+                              ? targets->at(name)
+                              : TargetCapacity{true, max_messages.usual, max_message_bytes.most};
+    if (!capacity.exists) return nullptr;
+    auto* way = choose_way(core, target_space, {OutboxSource::move, source.name, target});
+    if (way == nullptr || !is_outbox(*way)) return way;
+    core.store.flush.touch(*way);
+    way->attributes.max_messages = capacity.messages;
+    way->attributes.max_message_bytes = capacity.message_bytes;
+    set_obstacle(core, *way, {});
+    return way;
+}
+
+Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets) {
+    Moved result;
+    for (auto* outbox : outboxes_of(core, source)) {
+        const auto name = ends_of(*outbox);
+        if (name.kind != OutboxSource::move || outbox->tally.undeleted == 0 || !targets ||
+            !targets->contains(std::string(name.target)))
+            continue;
+        if (obstacle_of(*outbox) != target_is_full) {
+            result.left_alone += outbox->tally.undeleted;
+            continue;
+        }
+        result.full = name.target;
+        if (source.attributes.fifo) continue;  // At its end they would be out of order.
+        for (; std::cmp_less(result.count, redrive.most); ++result.count) {
+            const auto first = first_ready(core.store, *outbox);
+            if (!first) break;
+            auto origin = origin_at(core, *outbox, *first);
+            core.move(*outbox, *take_ready(core.store, *outbox, *first), source, core.clock,
+                      std::move(origin));
+        }
+        core.shards.outboxes.note_change();
+    }
+    return result;
 }
 
 bool is_outbox(const Queue& queue) {
@@ -369,17 +554,59 @@ std::string_view destination_of(const Queue& queue) {
     return is_outbox(queue) ? ends_of(queue).target : std::string_view(queue.name);
 }
 
-std::uint64_t count_under_way(Core& core, const Subscription& subscription) {
-    const auto* outbox = outbox_of(core, subscription);
-    return outbox ? outbox->tally.undeleted : 0;
+std::string_view obstacle_of(const Queue& outbox) {
+    const auto& labels = outbox.attributes.labels;
+    return labels ? std::string_view(labels->begin()->second) : std::string_view();
 }
 
-void purge_under_way(Core& core, const Subscription& subscription) {
-    auto* outbox = outbox_of(core, subscription);
-    if (outbox == nullptr) return;
-    raise_floor(core.store, *outbox, outbox->next, core.clock, Ending::purged);
-    core.reschedule(*outbox);
-    core.shards.outboxes.note_change();
+std::vector<Queue*> outboxes_of(Core& core, const Queue& source) {
+    const auto& all = core.shards.outboxes.all();
+    std::vector<Queue*> found;
+    if (all.empty() || core.format < ledger_format) return found;
+    const auto space = space_of(source.space, Kind::subscription);
+    for (const auto kind : {link_kind_of(core, source), OutboxSource::move}) {
+        const OutboxName name{kind, source.name, {}};
+        if (name.source_kind() != kind_of(source.space)) continue;
+        const auto prefix = name.text();
+        for (auto at = all.lower_bound({space, prefix});
+             at != all.end() && at->first.first == space && at->first.second.starts_with(prefix);
+             ++at)
+            found.push_back(&core.queues.at(at->second.value));
+    }
+    std::ranges::sort(found, {}, &Queue::id);
+    return found;
+}
+
+/// A message that is redriven keeps its origin within the outbox, in case it has to go back.
+bool is_dead_letter_in(const Queue& outbox, const Origin* origin) {
+    const auto name = ends_of(outbox);
+    return origin != nullptr && name.kind != OutboxSource::move && origin->queue == name.source;
+}
+
+std::uint64_t count_under_way(Core& core, const Queue& source) {
+    std::uint64_t count = 0;
+    for (const auto* outbox : counted_outboxes(core, source)) count += outbox->tally.undeleted;
+    return count;
+}
+
+void purge_under_way(Core& core, const Queue& source) {
+    for (auto* outbox : outboxes_with_transactions(core, source))
+        empty_outbox(core, *outbox, Ending::purged);
+}
+
+void end_refused(Core& core, const Queue& source, Ending ending) {
+    for (auto* outbox : outboxes_with_transactions(core, source)) {
+        const auto obstacle = obstacle_of(*outbox);
+        if (ends_of(*outbox).kind != OutboxSource::move &&
+            (obstacle == target_is_full || obstacle == target_is_missing))
+            empty_outbox(core, *outbox, ending);
+    }
+}
+
+/// An outbox that is not stopped follows with its next ConfirmOutbox.
+void follow_links(Core& core, const Queue& source) {
+    for (auto* outbox : outboxes_with_transactions(core, source))
+        if (!obstacle_of(*outbox).empty()) redirect_stranded(core, *outbox);
 }
 
 std::vector<OutboxView> ShardView::busy_outboxes() const {
@@ -403,7 +630,7 @@ Outcome read_outbox(Core& core, const ReadOutbox& question, Stamp now) {
     const auto& outbox = **found;
     Peeked peeked;
     if (core.shards.is_paused(now)) return peeked;
-    const auto name = ends_of(outbox);
+    const auto feeder = feeder_of(core, outbox);
     for (auto number = next_block(outbox, 0); number && peeked.items.size() < outbox_read_max;
          number = next_block(outbox, *number + 1)) {
         const auto& block = core.store.blocks.get(outbox.id(), *number);
@@ -417,8 +644,10 @@ Outcome read_outbox(Core& core, const ReadOutbox& question, Stamp now) {
             item.body = stored.body;
             item.enqueued = stored.born;
             item.copy = block.extent(sequence)->copy;
-            if (auto origin = block.origin(sequence); died_in(origin, name))
-                item.origin = std::move(origin);
+            auto origin = block.origin(sequence);
+            if (!obstacle_of(outbox).empty() || is_stranded(core, outbox, feeder, origin.get()))
+                item.phase = Phase::delayed;
+            if (is_dead_letter_in(outbox, origin.get())) item.origin = std::move(origin);
         }
     }
     return peeked;
@@ -450,6 +679,7 @@ Outcome on(Core& core, const Context& context, const DeliverOutbox& command) {
         auto refusal = check_parcel(core, target, parcel);
         if (refusal && at == 0) return tl::unexpected(*std::move(refusal));
         if (refusal) break;
+        if (command.is_probe) return Moved{0, 0, last + 1};
         core.track(target, {parcel.message.id}, Happening::arrived, "from ", command.source);
         const BodyAt body{context.index, context.slot + at};
         take_parcel(core, target, parcel, {body, MessageId{first_id.value + at}, context.now});

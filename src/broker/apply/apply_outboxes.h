@@ -6,10 +6,17 @@
 // The position of a message is the id under which the outbox stores it. Such ids rise, also across
 // a split and a repair. The target keeps the last position that it took, so every step may be
 // repeated. What the target cannot take is dropped only if a link within one shard would drop it.
+//
+// Since version 16 an outbox stops when its target is full, missing or silent. Then the target is
+// only probed, and gets no message until a ConfirmOutbox has started the outbox again. So the
+// messages of a stopped outbox can go elsewhere, with a drain or a changed link, and arrive once.
+// The exception is a silent target, which may have taken them.
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "broker/apply/core.h"
 #include "broker/shards/outboxes.h"
@@ -25,13 +32,30 @@ bool may_exist(Core& core, Namespace space, std::string_view name);
 /// target_space  of Kind::queue, or of Kind::subscription for a dead letter that returns there.
 Queue* way_to(Core& core, const Queue& source, Namespace target_space, std::string_view target);
 Queue* way_to(Core& core, const ScheduleView& schedule);
+/// The same for a drain or redrive. An outbox gets the limits that `targets` has for its target.
+Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std::string_view target,
+                   const TargetCapacities& targets);
+/// Carries out MoveMessages::concludes.
+Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets);
 
 bool is_outbox(const Queue& queue);
 /// The name of `queue`, or of its target if it is an outbox.
 std::string_view destination_of(const Queue& queue);
-/// How many messages of a subscription are on their way to its queue.
-std::uint64_t count_under_way(Core& core, const Subscription& subscription);
-void purge_under_way(Core& core, const Subscription& subscription);
+/// Returns why an outbox is stopped, for people; empty: it is not.
+std::string_view obstacle_of(const Queue& outbox);
+
+/// Returns the outboxes whose messages count as those of `source`, oldest first.
+std::vector<Queue*> outboxes_of(Core& core, const Queue& source);
+/// Clients see the sequences of the nth of these, counted from 1, raised by n times this.
+inline constexpr std::uint64_t outbox_sequences = std::uint64_t{1} << 44;
+/// Whether a message of `outbox` with this origin is on its way to a dead-letter queue.
+bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
+std::uint64_t count_under_way(Core& core, const Queue& source);
+void purge_under_way(Core& core, const Queue& source);
+/// Call it before `source` ends. Removes the messages that would still be in it on a single broker.
+void end_refused(Core& core, const Queue& source, Ending ending);
+/// Call it after a link of `source` may have changed: waiting messages follow the link.
+void follow_links(Core& core, const Queue& source);
 
 Outcome on(Core& core, const Context& context, const DeliverOutbox& command);
 Outcome on(Core& core, const Context& context, const ConfirmOutbox& command);

@@ -425,6 +425,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
             begin_anew(core, **found, subscription, context.now);
         adapt_in(core, **found, subscription, named);
         core.wake(**found);
+        follow_links(core, **found);
         (*found)->modified = context.now;
         if (confirmation::is_missing(attributes->confirmation)) subscription.renewed = context.now;
     }
@@ -486,6 +487,7 @@ std::int64_t Core::attend(Queue& waiting, Stamp now, std::int64_t budget) {
     auto& subscription = *topics.subscription(waiting.id());
     if (end_of(*this, subscription) <= now) {
         raise_floor(store, waiting, waiting.next, now, Ending::subscription_expired);
+        end_refused(*this, waiting, Ending::subscription_expired);
         end(waiting, now);
         return budget - 1;
     }

@@ -285,9 +285,6 @@ bool expires_by(const Core& core, const Held& held, std::int64_t kept_for, Stamp
 /// Checks the size of a message that is drained or redriven to `to`. Nothing: it fits.
 std::optional<Refusal> check_moved_size(const Core& core, const Queue& to, MessageId id,
                                         std::uint64_t body_bytes);
-/// The queue, or the subscription's queue, that a dead letter in `queue` came from, or the
-/// outbox that leads there; null: it is gone.
-Queue* source_of(Core& core, const Queue& queue, const Origin& origin);
 
 /// Appends messages to `queue`, ready at once.
 void put(Core& core, Queue& queue, const Arrival& arrival);

@@ -103,7 +103,7 @@ Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question, const
 }
 
 /// When the oldest undeleted message was born: the first held one, or a fresh one before it.
-Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
+Stamp oldest_born_in(Core& core, Queue& queue, const View& view, Stamp now) {
     if (view.tally.undeleted == 0) return now;
     const auto floor = view.floors.retention;
     const auto held = queue.held.by_sequence().lower_bound(floor);
@@ -112,6 +112,15 @@ Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
                                   is_held ? held->first : queue.next);
     if (!fresh) return is_held ? held->second.stored.born : now;
     return core.store.blocks.get(queue.id(), *fresh / block_messages).stored(*fresh).born;
+}
+
+/// The same for `queue` together with its outboxes.
+Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
+    auto oldest = oldest_born_in(core, queue, view, now);
+    for (auto* outbox : outboxes_of(core, queue))
+        oldest =
+            std::min(oldest, oldest_born_in(core, *outbox, {outbox->floors, outbox->tally}, now));
+    return oldest;
 }
 
 /// Includes the queue's undecided transactions, and what has expired since the last tick.
@@ -136,10 +145,11 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
     for (auto at = question.offset; at < found.size() && answer.queues.size() < most; ++at) {
         auto& queue = *found[at];
         const auto view = view_at(core.store, queue, now);
-        answer.queues.push_back({queue.id(), queue.name, view.tally.ready(), view.tally.leased,
-                                 view.tally.delayed, oldest_born(core, queue, view, now),
-                                 queue.next, 0, !core.dead_letter_sources.of(queue).empty(),
-                                 queue.created, queue.modified, queue.attributes.dead_letters});
+        answer.queues.push_back(
+            {queue.id(), queue.name, view.tally.ready() + count_under_way(core, queue),
+             view.tally.leased, view.tally.delayed, oldest_born(core, queue, view, now), queue.next,
+             0, !core.dead_letter_sources.of(queue).empty(), queue.created, queue.modified,
+             queue.attributes.dead_letters});
         answer.queues.back().drops = drops_of(core, queue, view, now);
         if (const auto* topic = core.topics.find(queue.id())) {
             answer.queues.back().sent = topic->published;
@@ -157,7 +167,7 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     answer.attributes = queue.attributes;
     answer.created = queue.created;
     answer.modified = queue.modified;
-    answer.ready = view.tally.ready();
+    answer.ready = view.tally.ready() + count_under_way(core, queue);
     answer.in_flight = view.tally.leased;
     answer.delayed = view.tally.delayed;
     answer.retrying = view.tally.retrying;
@@ -170,7 +180,8 @@ QueueView look_at(Core& core, Queue& queue, Stamp now) {
     if (auto* waiting = core.undecided(queue)) {  // see Core::adapt_undecided
         answer.transactions = {waiting->attributes.visibility_timeout,
                                waiting->attributes.max_receives};
-        answer.undecided = view_at(core.store, *waiting, now).tally.undeleted;
+        answer.undecided =
+            view_at(core.store, *waiting, now).tally.undeleted + count_under_way(core, *waiting);
     }
     return answer;
 }
@@ -194,8 +205,8 @@ TopicView look_at(Core& core, const Topic& topic, Stamp now) {
                    topic.subscriptions.size()};
     view.queue.sent = topic.published;
     for (const auto& [id, subscription] : topic.subscriptions)
-        view.queue.ready +=
-            core.waiting_for(subscription).tally.undeleted + count_under_way(core, subscription);
+        view.queue.ready += core.waiting_for(subscription).tally.undeleted +
+                            count_under_way(core, core.waiting_for(subscription));
     return view;
 }
 
@@ -236,7 +247,6 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
         view.dropped += total_of(*view.queue.drops);
     else if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
-    view.queue.ready += count_under_way(core, subscription);
     if (view.protocol == Protocol::queue && view.failure.empty() &&
         core.shards.serves(space_of(waiting.space, Kind::queue), view.address) &&
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
@@ -477,13 +487,43 @@ Peeked peek_page(Core& core, Queue& queue, const Floors& floors, const Peek& que
     return peeked;
 }
 
+/// Returns a page of `source` and then of its outboxes. `read(queue, from, found)` returns a page
+/// of one of these, after `found` messages of the others.
+template <class Read>
+Peeked page_with_outboxes(Core& core, Queue& source, std::uint64_t from, const Read& read) {
+    auto all = from < outbox_sequences ? read(source, from, 0) : Peeked{};
+    std::uint64_t base = 0;
+    for (auto* outbox : outboxes_of(core, source)) {
+        base += outbox_sequences;
+        if (all.next || from >= base + outbox_sequences) continue;
+        auto page = read(*outbox, std::max(from, base) - base, all.items.size());
+        for (auto& item : page.items) {
+            item.sequence.value += base;
+            if (is_dead_letter_in(*outbox, item.origin.get())) {  // It is none until it arrives.
+                item.enqueued = item.origin->born;
+                item.receives = item.origin->receives;
+                item.origin.reset();
+            }
+            all.items.push_back(std::move(item));
+        }
+        if (page.next) all.next = base + *page.next;
+    }
+    return all;
+}
+
 Outcome on(Core& core, Namespace space, Stamp now, const Peek& question) {
     const bool is_first = kind_of(space) == Kind::transaction && !core.find(space, question.queue);
     if (is_first && core.find(space_of(space, Kind::queue), question.queue)) return Peeked{};
     const auto found = core.look_up(space, question.queue);
     if (!found) return tl::unexpected(found.error());
     if (!peek.holds(question.count)) return refuse(Reason::out_of_range, "numOfMsg");
-    return peek_page(core, **found, view_at(core.store, **found, now).floors, question, now);
+    const auto read = [&](Queue& queue, std::uint64_t from, std::size_t before) {
+        auto rest = question;
+        rest.from = from;
+        rest.count -= static_cast<std::uint32_t>(before);
+        return peek_page(core, queue, view_at(core.store, queue, now).floors, rest, now);
+    };
+    return page_with_outboxes(core, **found, question.from, read);
 }
 
 /// The messages of `block` that clients know by one of `ids`, which are sorted.
@@ -498,18 +538,13 @@ Bits with_ids(const Block& block, const std::vector<MessageId>& ids) {
     return bits;
 }
 
-Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question) {
-    const auto found = core.look_up(space, question.queue);
-    if (!found) return tl::unexpected(found.error());
-    auto& queue = **found;
-    auto ids = question.ids;
-    if (ids.empty() || ids.size() > selected_max) return refuse(Reason::out_of_range, "msgId");
-    std::ranges::sort(ids);
+Peeked find_page(Core& core, Queue& queue, const std::vector<MessageId>& ids, std::uint64_t from,
+                 Stamp now) {
     const auto floors = view_at(core.store, queue, now).floors;
     // A message that came from a younger shard is stored under a lower id than clients see.
     const bool may_be_lower = ids.back().value >> shard_shift > core.shards.group;
     const auto first = may_be_lower ? 0 : first_with_id(core.store, queue, ids.front());
-    const auto start = std::max({question.from, floors.retention, first});
+    const auto start = std::max({from, floors.retention, first});
     Peeked peeked;
     auto number = next_block(queue, start / block_messages);
     for (int blocks = 0; number; number = next_block(queue, *number + 1), ++blocks) {
@@ -526,6 +561,18 @@ Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question)
         }
     }
     return peeked;
+}
+
+Outcome on(Core& core, Namespace space, Stamp now, const FindMessages& question) {
+    const auto found = core.look_up(space, question.queue);
+    if (!found) return tl::unexpected(found.error());
+    auto ids = question.ids;
+    if (ids.empty() || ids.size() > selected_max) return refuse(Reason::out_of_range, "msgId");
+    std::ranges::sort(ids);
+    const auto read = [&](Queue& queue, std::uint64_t from, std::size_t) {
+        return find_page(core, queue, ids, from, now);
+    };
+    return page_with_outboxes(core, **found, question.from, read);
 }
 
 WatchCursor first_cursor(Core& core, Queue& queue, const Watch& question, Stamp now) {

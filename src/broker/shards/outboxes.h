@@ -21,13 +21,21 @@
 
 namespace cmq::broker {
 
-enum class OutboxSource : char { queue = 'q', subscription = 't', schedule = 'n' };
+enum class OutboxSource : char {
+    queue = 'q',
+    subscription = 't',
+    schedule = 'n',
+    // Before version 16, these shared the outboxes of the first two.
+    transactions = 'x',  // the dead letters among a queue's undecided transactions
+    move = 'm',          // a drain or redrive of a queue or subscription
+};
 
 struct OutboxName {
     OutboxSource kind = OutboxSource::queue;
     std::string_view source{}, target{};
 
     std::string text() const;
+    Kind source_kind() const;  // not for a schedule
 };
 
 /// The result points into `name`. Returns nothing unless `name` is that of an outbox.

@@ -180,7 +180,7 @@ private:
 OwnedName owned_name(Namespace space, std::string_view name) {
     if (const auto outbox = parse_outbox_name(space, name)) {
         if (outbox->kind == OutboxSource::schedule) return rest_of(space);
-        if (outbox->kind == OutboxSource::queue) space = space_of(space, Kind::queue);
+        space = space_of(space, outbox->source_kind());
         name = outbox->source;
     }
     const auto kind = kind_of(space);

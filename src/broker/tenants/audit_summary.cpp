@@ -128,7 +128,8 @@ struct Summarize {
         return of_cluster(action, view.name, detail.value("namespaceId", view.number.value).take());
     }
     Summary of_moves(const char* action, std::string_view queue, std::string_view to = {}) const {
-        const auto count = std::get<Moved>(reply).count;
+        const auto* moved = std::get_if<Moved>(&reply);
+        const auto count = moved ? moved->count : 0;
         if (count == 0) return std::nullopt;
         return own(action, queue,
                    AuditDetail().value("count", count).unless_empty("targetQueueName", to).take());
@@ -154,6 +155,7 @@ struct Summarize {
                    AuditDetail().text("startConsumeTime", to_rfc3339(command.to)).take());
     }
     Summary operator()(const MoveMessages& command) const {
+        if (command.concludes) return std::nullopt;
         return of_moves("MoveMessages", command.queue, command.to);
     }
     Summary operator()(const DeleteSelected& command) const {

@@ -8,6 +8,7 @@
 #include "broker/codec.h"
 #include "cluster/route/call_codec.h"
 #include "cluster/route/fan_out.h"
+#include "cluster/route/moves.h"
 #include "cluster/rpc/notices.h"
 #include "engine/serve/held_requests.h"
 
@@ -87,6 +88,10 @@ broker::Demand demand_in(const Call& call) {
     return {broker::Role::cluster_operator};  // It is about the cluster.
 }
 
+bool takes_several_calls(const ShardRoutes& routes, const Call& call) {
+    return needs_fan_out(routes, call) || may_move_between_shards(routes, call);
+}
+
 /// A call that another node forwarded.
 class Forwarded final : public Errand {
 public:
@@ -149,7 +154,7 @@ void Router::hint_leader(ShardId shard, NodeId leader) {
 void Router::dispatch(const Shared& errand, raft::NodeId tried) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     auto call = errand->call();
-    if (errand->is_single_ || !needs_fan_out(routes_, *call)) {
+    if (errand->is_single_ || !takes_several_calls(routes_, *call)) {
         const auto next = routes_.begin(*call, errand->routing_, tried, clock_.steady());
         const auto* here = std::get_if<Routing::Here>(&next);
         return here ? submit(errand, here->tried) : go_on(errand, next);
@@ -165,7 +170,10 @@ void Router::dispatch(const Shared& errand, raft::NodeId tried) {
         errand->is_single_ = true;
         dispatch(errand, {});
     };
-    fan_out({&routes_, &clock_, ask_part, merged}, std::move(call));
+    FanOutPorts ports{&routes_, &clock_, ask_part, merged};
+    if (may_move_between_shards(routes_, *call))
+        return move_between_shards(std::move(ports), options_.later, std::move(call));
+    fan_out(std::move(ports), std::move(call));
 }
 
 /// Returns 0 for a call that must go through `dispatch`. In a lane it then goes alone, so that no
@@ -173,7 +181,7 @@ void Router::dispatch(const Shared& errand, raft::NodeId tried) {
 raft::NodeId Router::leader_for(const Errand& errand) const {
     if (!routes_.is_scaled() && !routes_.has_several_shards()) return engine_.leader();
     const auto call = errand.call();
-    if (!errand.is_single_ && needs_fan_out(routes_, *call)) return {};
+    if (!errand.is_single_ && takes_several_calls(routes_, *call)) return {};
     return routes_.leader_for(*call, engine_.leader());
 }
 

@@ -14,7 +14,7 @@ constexpr std::size_t rounds_at_once_max = 16;
 constexpr std::size_t batches_max = 64;  // of one round
 constexpr std::size_t batch_body_bytes_max = 262'144;
 
-// The pause after a round that moved nothing doubles. Each attempt is a log entry at the target,
+// The pause after a round that moved nothing doubles. Each attempt is a log entry at both ends,
 // so an outbox that is stuck for long tries less often.
 constexpr std::chrono::milliseconds first_retry_pause{2}, retry_pause_max{1'000};
 constexpr std::chrono::milliseconds stuck_retry_pause{10'000};
@@ -29,6 +29,9 @@ struct OutboxRound {
 
     const std::vector<broker::Peeked::Item>& items() const {
         return std::get<broker::Peeked>(*page.outcome).items;
+    }
+    bool is_probe() const {
+        return !items().empty() && items().front().phase != broker::Phase::ready;
     }
 };
 using SharedRound = std::shared_ptr<OutboxRound>;
@@ -52,7 +55,8 @@ broker::DeliverOutbox empty_batch_of(const broker::OutboxView& outbox) {
     return batch;
 }
 
-/// Divides the page into runs of messages with the same properties, up to a damaged body.
+/// Divides the page into runs of messages with the same properties, up to a damaged body or a
+/// message that must wait. A probe has only the first message.
 std::vector<broker::DeliverOutbox> batches_of(const OutboxRound& round) {
     std::vector<broker::DeliverOutbox> batches;
     const auto& items = round.items();
@@ -60,11 +64,13 @@ std::vector<broker::DeliverOutbox> batches_of(const OutboxRound& round) {
     for (std::size_t at = 0; at < items.size(); ++at) {
         const auto& body = round.page.bodies.at(at);
         if (body.is_damaged()) break;
+        if (at > 0 && (round.is_probe() || items[at].phase != broker::Phase::ready)) break;
         bytes += body.text.size();
         if (at == 0 || batches.back().block != body.properties || bytes > batch_body_bytes_max) {
             if (batches.size() == batches_max) break;
             batches.push_back(empty_batch_of(round.outbox));
             batches.back().block = body.properties;
+            batches.back().is_probe = round.is_probe();
             batches.back().after = at == 0 ? 0 : items[at - 1].sequence.value;
             bytes = body.text.size();
         }
@@ -94,6 +100,8 @@ void note_answer(broker::ConfirmOutbox& confirmation, std::uint64_t first,
         refused.refusal = refusal.field;
     const bool is_from_state =
         refused.is_target_missing || refused.is_target_full || !refused.refusal.empty();
+    // A shard that cannot be probed yet gets the messages themselves.
+    if (refusal.reason == Reason::format_too_old) confirmation.next = 1;
     if (is_from_state && first >= confirmation.next) confirmation = std::move(refused);
 }
 
@@ -105,9 +113,8 @@ struct Courier::Parts {
     struct Schedule {
         Steady due{};
         bool is_under_way = false;
-        unsigned idle_rounds = 0;    // in a row
-        std::uint64_t first = 0;     // the position at which the last round began
-        bool is_known_full = false;  // the last confirmation said so
+        unsigned idle_rounds = 0;  // in a row
+        std::uint64_t first = 0;   // the position at which the last round began
     };
 
     void advance();
@@ -190,26 +197,25 @@ void Courier::Parts::end_orphan(const SharedRound& round) {
                        });
 }
 
-/// Writes nothing to the log if the confirmation would change nothing.
 void Courier::Parts::confirm(const SharedRound& round) {
     auto& confirmation = round->confirmation;
     if (!round->items().empty()) confirmation.last_read = round->items().back().sequence.value;
     auto& schedule = schedules.at(round->outbox.id);
     const auto first = round->items().empty() ? 0 : round->items().front().sequence.value;
-    // A missing target lets the source drop messages, which only the next read shows.
-    const bool has_moved = confirmation.next > first || !confirmation.refusal.empty() ||
-                           (confirmation.is_target_missing && first != schedule.first);
+    // The source may drop or redirect messages, which only the next read shows.
+    const bool has_moved =
+        confirmation.next > first || !confirmation.refusal.empty() ||
+        ((confirmation.is_target_missing || round->is_probe()) && first != schedule.first);
     schedule.first = first;
-    const bool is_news = confirmation.is_target_full && !schedule.is_known_full;
-    if (first != 0 && !has_moved && !is_news && !confirmation.is_target_missing)
-        return finish(*round, false);
+    const bool resumes = round->is_probe() && confirmation.next != 0 &&
+                         !confirmation.is_target_missing && !confirmation.is_target_full;
     const broker::Command command{round->outbox.space, confirmation};
     surroundings.submit(engine::request_of(command, std::nullopt),
-                        [this, round, has_moved](const broker::Answer& answer) {
+                        [this, round, has_moved, resumes](const broker::Answer& answer) {
                             const bool is_done = answer.outcome.has_value();
-                            schedules.at(round->outbox.id).is_known_full =
-                                is_done && round->confirmation.is_target_full;
                             finish(*round, is_done && has_moved);
+                            if (is_done && resumes)
+                                schedules.at(round->outbox.id).due = surroundings.now();
                         });
 }
 
