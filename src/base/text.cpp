@@ -55,16 +55,19 @@ std::optional<int> number(std::string_view text, std::size_t at, std::size_t cou
 /// Minutes east of UTC of `zone` ("Z", "+08:00").
 std::optional<int> zone_minutes(std::string_view zone) {
     if (zone == "Z" || zone == "z") return 0;
-    if (zone.size() != 6 || (zone[0] != '+' && zone[0] != '-') || zone[3] != ':') return {};
+    if (zone.starts_with(' ')) zone.remove_prefix(1);
+    // ISO 8601 also has +01 and +0100, as PostgreSQL and `date +%z` print them.
+    const bool has_minutes = zone.size() == 5 || (zone.size() == 6 && zone[3] == ':');
+    if ((zone.size() != 3 && !has_minutes) || (zone[0] != '+' && zone[0] != '-')) return {};
     const auto hours = number(zone, 1, 2);
-    const auto minutes = number(zone, 4, 2);
+    const auto minutes = has_minutes ? number(zone, zone.size() - 2, 2) : 0;
     if (!hours || !minutes || *hours > 23 || *minutes > 59) return {};
     return (*hours * 60 + *minutes) * (zone[0] == '-' ? -1 : 1);
 }
 
 /// Removes a fraction such as ".123456" from the front of `rest`. Returns its whole milliseconds.
 std::optional<int> take_fraction(std::string_view& rest) {
-    if (rest.empty() || rest[0] != '.') return 0;
+    if (!rest.starts_with('.') && !rest.starts_with(',')) return 0;
     std::size_t digits = 1;
     while (digits < rest.size() && rest[digits] >= '0' && rest[digits] <= '9') ++digits;
     if (digits == 1) return {};
@@ -321,15 +324,15 @@ Result<Stamp> parse_rfc3339(std::string_view text) {
         return fail(Code::invalid,
                     "\"" + std::string(text) + "\" is not a time like 2026-11-23T10:00:00Z");
     };
-    if (text.size() < 20 || text[4] != '-' || text[7] != '-' || text[13] != ':' || text[16] != ':')
-        return wrong();
+    if (text.size() < 17 || text[4] != '-' || text[7] != '-' || text[13] != ':') return wrong();
+    const bool has_seconds = text.size() >= 20 && text[16] == ':';
     if (text[10] != 'T' && text[10] != 't' && text[10] != ' ') return wrong();
     const auto year = number(text, 0, 4), month = number(text, 5, 2), day = number(text, 8, 2);
     const auto hour = number(text, 11, 2), minute = number(text, 14, 2),
-               second = number(text, 17, 2);
+               second = has_seconds ? number(text, 17, 2) : 0;
     if (!year || !month || !day || !hour || !minute || !second) return wrong();
-    auto rest = text.substr(19);
-    const auto fraction = take_fraction(rest);
+    auto rest = text.substr(has_seconds ? 19 : 16);
+    const auto fraction = has_seconds ? take_fraction(rest) : 0;
     const auto zone = zone_minutes(rest);
     if (!fraction || !zone || *hour > 23 || *minute > 59 || *second > 60) return wrong();
     const std::chrono::year_month_day date{std::chrono::year{*year},

@@ -17,6 +17,17 @@ constexpr std::array time_units{Unit{"d", 86'400'000}, Unit{"h", 3'600'000}, Uni
                                 Unit{"s", 1'000}, Unit{"ms", 1}};
 constexpr std::array size_units{Unit{"TiB", 1ull << 40}, Unit{"GiB", 1ull << 30},
                                 Unit{"MiB", 1ull << 20}, Unit{"KiB", 1ull << 10}, Unit{"B", 1}};
+// These are read, but never written. A bare G is decimal in Kubernetes and binary in Docker.
+constexpr Unit week{"w", 604'800'000};
+constexpr std::array other_size_units{Unit{"Ti", 1ull << 40},
+                                      Unit{"Gi", 1ull << 30},
+                                      Unit{"Mi", 1ull << 20},
+                                      Unit{"Ki", 1ull << 10},
+                                      Unit{"TB", 1'000'000'000'000},
+                                      Unit{"GB", 1'000'000'000},
+                                      Unit{"MB", 1'000'000},
+                                      Unit{"KB", 1'000},
+                                      Unit{"kB", 1'000}};
 
 std::string quoted(std::string_view text) { return '"' + std::string(text) + '"'; }
 
@@ -63,10 +74,11 @@ Result<std::chrono::milliseconds> parse_duration(std::string_view text) {
     if (text == "0") return std::chrono::milliseconds{0};
     if (text.empty()) return no_duration(text);
     std::uint64_t total = 0;
-    std::uint64_t unit_before = time_units[0].worth + 1;
+    std::uint64_t unit_before = week.worth + 1;
     for (auto rest = text; !rest.empty();) {
         const auto number = parse_whole(take(rest, "0123456789"));
-        const auto* unit = find_unit(time_units, take(rest, "abcdefghijklmnopqrstuvwxyz"));
+        const auto name = take(rest, "abcdefghijklmnopqrstuvwxyz");
+        const auto* unit = name == week.name ? &week : find_unit(time_units, name);
         // Units must decrease, so that none appears twice.
         if (!number || !unit || unit->worth >= unit_before) return no_duration(text);
         if (*number > duration_max / unit->worth)
@@ -89,12 +101,19 @@ Result<std::chrono::seconds> parse_seconds(std::string_view text) {
 Result<std::uint64_t> parse_size(std::string_view text) {
     auto rest = text;
     const auto number = parse_whole(take(rest, "0123456789"));
+    const auto point = take(rest, "."), decimals = take(rest, "0123456789");
     const auto* unit = find_unit(size_units, rest.empty() ? "B" : rest);
-    if (!number || !unit)
-        return fail(Code::invalid, quoted(text) + " is not a size like 512B, 64KiB, 1MiB or 2GiB");
+    if (!unit) unit = find_unit(other_size_units, rest);
+    const bool has_fraction = point == "." && !decimals.empty() && unit && unit->worth > 1;
+    if (!number || !unit || (!point.empty() && !has_fraction))
+        return fail(Code::invalid,
+                    quoted(text) + " is not a size like 512B, 64KiB, 1.5GiB or 10GB");
     if (*number > (1ull << 60) / unit->worth)
         return fail(Code::invalid, quoted(text) + " is more than 1 EiB");
-    return *number * unit->worth;
+    std::uint64_t fraction = 0;  // in bytes, rounded down
+    for (auto digit = decimals.rbegin(); digit != decimals.rend(); ++digit)
+        fraction = (fraction + static_cast<std::uint64_t>(*digit - '0') * unit->worth) / 10;
+    return *number * unit->worth + fraction;
 }
 
 std::string format_duration(std::chrono::milliseconds duration) {

@@ -11,12 +11,12 @@
 
 namespace cmq::config {
 
-/// `500ms`, `5s`, `2m`, `1h30m`, `4d`; 0 needs no unit. At most 10 years.
+/// `500ms`, `5s`, `2m`, `1h30m`, `4d`, `1w`; 0 needs no unit. At most 10 years.
 /// errors  invalid: anything else; for a number without a unit the message says so.
 Result<std::chrono::milliseconds> parse_duration(std::string_view text);
 /// The same in whole seconds. errors  invalid: a part of a second.
 Result<std::chrono::seconds> parse_seconds(std::string_view text);
-/// Bytes: `512B`, `64KiB`, `1MiB`, `2GiB`, `1TiB`, or a number of them.
+/// Bytes: `512B`, `64KiB`, `1.5GiB`, `2Gi`, `10GB` (decimal), or a number of them.
 Result<std::uint64_t> parse_size(std::string_view text);
 /// Decimal digits. errors  invalid: a leading zero too, since some would read it as octal.
 Result<std::uint64_t> parse_whole(std::string_view text);

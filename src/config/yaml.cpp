@@ -100,6 +100,18 @@ std::size_t closing_quote(std::string_view source) {
     return source.npos;
 }
 
+/// Whether a later line of `quoted` is a key or list item that begins in `column` or further left.
+/// YAML forbids that, but yaml-cpp reads on to the next quote, wherever it is.
+bool swallows_entry(std::string_view quoted, int column) {
+    for (auto end = quoted.find('\n'); end != quoted.npos; end = quoted.find('\n', end + 1)) {
+        const auto begin = quoted.find_first_not_of(' ', end + 1);
+        if (begin == quoted.npos || begin - end > static_cast<std::size_t>(column)) continue;
+        const auto word = quoted.substr(begin, quoted.find_first_of(" \n\"", begin) - begin);
+        if (word == "-" || word.ends_with(':')) return true;
+    }
+    return false;
+}
+
 /// yaml-cpp keeps at most one line feed at the end of a scalar in single quotes, which is how
 /// PyYAML writes a text that ends with several. `source` begins at the opening quote.
 void restore_final_line_feeds(std::string& scalar, std::string_view source) {
@@ -116,8 +128,8 @@ void restore_final_line_feeds(std::string& scalar, std::string_view source) {
 class Builder final : public YAML::EventHandler {
 public:
     /// `is_masked`: mask_escapes has changed `source`.
-    Builder(std::string_view name, std::string_view source, bool is_masked)
-        : name_(name), source_(source), is_masked_(is_masked) {}
+    Builder(std::string_view name, std::string_view source, Scalars scalars, bool is_masked)
+        : name_(name), source_(source), scalars_(scalars), is_masked_(is_masked) {}
 
     Yaml root;
     std::optional<Error> error;
@@ -141,22 +153,20 @@ public:
         refuse_tag(mark, tag);
         const auto source =
             source_.substr(std::min(static_cast<std::size_t>(mark.pos), source_.size()));
-        // The parser has taken the rest of the file for such a text.
-        const bool is_quoted = source.starts_with('"') || source.starts_with('\'');
-        if (is_quoted && closing_quote(source) == source.npos)
-            stop(place_of(mark), "this quote is never closed");
+        if (source.starts_with('"') || source.starts_with('\'')) check_closed(mark, source);
         auto text = is_masked_ && !source.empty() ? unmasked(value, source[0]) : value;
         if (source.starts_with('\'')) restore_final_line_feeds(text, source);
+        if (scalars_ == Scalars::utf8 && !is_utf8(text)) wrong(place_of(mark), not_utf8_message());
         add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}});
     }
     void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
-                         YAML::EmitterStyle::value) override {
-        begin(Yaml::Kind::list, mark, tag, anchor);
+                         YAML::EmitterStyle::value style) override {
+        begin(Yaml::Kind::list, mark, tag, anchor, style);
     }
     void OnSequenceEnd() override { end(); }
     void OnMapStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
-                    YAML::EmitterStyle::value) override {
-        begin(Yaml::Kind::map, mark, tag, anchor);
+                    YAML::EmitterStyle::value style) override {
+        begin(Yaml::Kind::map, mark, tag, anchor, style);
     }
     void OnMapEnd() override { end(); }
 
@@ -168,27 +178,41 @@ private:
         wrong(place, what);
         throw YAML::ParserException(YAML::Mark::null_mark(), what);
     }
+    /// The parser takes all that follows an open quote for its text.
+    void check_closed(const YAML::Mark& mark, std::string_view source) {
+        const auto end = closing_quote(source);
+        if (end == source.npos) stop(place_of(mark), "this quote is never closed");
+        if (swallows_entry(source.substr(0, end), block_columns_.back()))
+            stop(place_of(mark),
+                 "this quote is not closed before the next entry; close it, or indent the lines "
+                 "that belong to the text");
+    }
     void refuse_anchor(const YAML::Mark& mark, YAML::anchor_t anchor) {
         if (anchor != 0) wrong(place_of(mark), "anchors are not supported");
     }
     void refuse_tag(const YAML::Mark& mark, const std::string& tag) {
         if (!tag.empty() && tag != "?" && tag != "!")
-            wrong(place_of(mark), "the tag " + tag + " is not supported");
+            wrong(place_of(mark),
+                  "the tag " + tag +
+                      " is not supported; put quotes around a value that begins with !");
     }
 
     void begin(Yaml::Kind kind, const YAML::Mark& mark, const std::string& tag,
-               YAML::anchor_t anchor) {
+               YAML::anchor_t anchor, YAML::EmitterStyle::value style) {
         refuse_anchor(mark, anchor);
         refuse_tag(mark, tag);
         if (open_.size() == yaml_depth_max) stop(place_of(mark), too_deep());
         open_.push_back({kind, place_of(mark), {}, {}, {}});
         key_lines_.emplace_back();
+        block_columns_.push_back(style == YAML::EmitterStyle::Flow ? block_columns_.back()
+                                                                   : place_of(mark).column);
     }
 
     void end() {
         auto whole = std::move(open_.back());
         open_.pop_back();
         key_lines_.pop_back();
+        block_columns_.pop_back();
         add(std::move(whole));
     }
 
@@ -223,9 +247,11 @@ private:
 
     std::string name_;
     std::string_view source_;
+    Scalars scalars_;
     bool is_masked_;
     std::vector<Yaml> open_;
     std::vector<std::unordered_map<std::string, int>> key_lines_;  // one for each of open_
+    std::vector<int> block_columns_{0};  // of the innermost list or map without brackets
     std::size_t values_ = 0;
     bool has_document_ = false;
 };
@@ -236,8 +262,9 @@ Status check_text(std::string_view text, const YamlScan& scan, std::string_view 
     const auto wrong = [&](std::size_t offset, std::string_view what) {
         return tl::unexpected(wrong_at(name, place_of(text, offset), what));
     };
+    // A comment may hold any bytes. Only the parser knows whether a # begins one.
     if (const auto at = find_invalid_utf8(text); at && scalars == Scalars::utf8)
-        return wrong(*at, not_utf8_message());
+        if (text.find('#', text.rfind('\n', *at) + 1) > *at) return wrong(*at, not_utf8_message());
     // The parser takes these two for an escape and for the end of the file.
     if (const auto at = text.find_first_of(std::string_view("\0\x04", 2)); at != text.npos)
         return wrong(at, "this control character must be written as \\x" +
@@ -272,6 +299,12 @@ Error syntax_error(const YAML::Exception& exception, std::string_view text, cons
                         what + "; between double quotes, a backslash is written as two");
     if (what.starts_with(YAML::ErrorMsg::INVALID_UNICODE))
         return wrong_at(name, place, "this escape is half of a surrogate pair, or no character");
+    if (what.starts_with(YAML::ErrorMsg::UNKNOWN_ANCHOR) ||
+        what == YAML::ErrorMsg::ALIAS_NOT_FOUND || what == YAML::ErrorMsg::CHAR_IN_ALIAS)
+        return wrong_at(name, place, "put quotes around a value that begins with *");
+    if (what == YAML::ErrorMsg::UNKNOWN_TOKEN || what == YAML::ErrorMsg::CHAR_IN_BLOCK)
+        return wrong_at(name, place,
+                        what + "; put quotes around a value that begins with @, %, `, > or |");
     if (what == YAML::ErrorMsg::MAP_VALUE)
         return wrong_at(name, place,
                         what + "; check the indentation, and quote a text that contains \": \"");
@@ -302,8 +335,9 @@ Result<Yaml> parse_yaml(std::string_view bytes, std::string_view name, Scalars s
     auto text = with_lf_line_ends(decode_text(bytes));
     const auto scan = scan_yaml(text);
     CMQ_TRY(check_text(text, scan, name, scalars));
+    if (scalars == Scalars::utf8) std::ranges::replace(text, mask, '\xf9');  // no UTF-8 either
     const bool is_masked = mask_escapes(text);
-    Builder builder(name, text, is_masked);
+    Builder builder(name, text, scalars, is_masked);
     std::istringstream stream{text};
     try {
         YAML::Parser parser(stream);

@@ -13,6 +13,7 @@ TEST_SUITE("unit/config") {
         CHECK(*parse_duration("2m") == 2min);
         CHECK(*parse_duration("1h30m") == 90min);
         CHECK(*parse_duration("4d") == 96h);
+        CHECK(*parse_duration("1w1d") == 192h);
         CHECK(*parse_duration("0") == 0s);
         CHECK(*parse_duration("3650d") == 87600h);
     }
@@ -28,12 +29,15 @@ TEST_SUITE("unit/config") {
         CHECK_FALSE(parse_seconds("1s500ms"));
     }
 
-    TEST_CASE("sizes are bytes, or powers of 1024 by name") {
+    TEST_CASE("sizes are bytes, or have a binary or decimal unit") {
         CHECK(*parse_size("512") == 512);
         CHECK(*parse_size("512B") == 512);
         CHECK(*parse_size("64KiB") == 65536);
         CHECK(*parse_size("1GiB") == 1ull << 30);
-        for (const auto* wrong : {"", "KiB", "64KB", "64 KiB", "010", "-1", "2097152TiB"}) {
+        CHECK(*parse_size("64KB") == 64'000);
+        CHECK(*parse_size("1.05Ki") == 1'075);
+        for (const auto* wrong : {"", "KiB", "64K", "64Kb", "1.5", "1.5B", "1.GB", "1..5GB",
+                                  "1,5GB", "64 KiB", "010", "-1", "2097152TiB"}) {
             CAPTURE(wrong);
             CHECK(parse_size(wrong).error().code == Code::invalid);
         }
