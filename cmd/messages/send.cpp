@@ -219,6 +219,7 @@ protected:
 private:
     const std::string object_;  // of --ndjson
     Deadline deadline_;
+    bool has_warned_of_base64_ = false;
 
     /// Without BODY the input must not be a terminal: a person has probably forgotten it.
     Status check(const Context& context) const {
@@ -303,10 +304,14 @@ private:
 
     /// After a signal no more is read, and the ids of what is stored are printed.
     Status put_stream(Context& context, client::Client& client, Progress::Where where,
-                      Outbox& outbox) const {
+                      Outbox& outbox) {
         const Interrupt interrupt([&client] { client.cancel(); });
-        const auto read = send_stream(context, client, where, outbox, interrupt);
+        RecordReader records(context.in, kind_of_records(), deadline_);
+        const auto read = send_stream(context, client, where, records, outbox, interrupt);
         const auto sent = outbox.finish();
+        if (const auto skipped = records.lines_of_blanks(); skipped > 0)
+            context.err << "cmq: skipped " << counted(skipped, "line") << " of blanks"
+                        << (has_lines ? "; --exact sends such lines\n" : "\n");
         if (!read && outbox.sent() > 0)
             context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
                         << " was not sent\n";
@@ -319,8 +324,7 @@ private:
     /// Sends a batch when it is full, or when no further input is available yet.
     /// errors  the one that ended the stream; the outbox counts it, too, if it is about messages.
     Status send_stream(Context& context, client::Client& client, Progress::Where where,
-                       Outbox& outbox, const Interrupt& interrupt) const {
-        RecordReader records(context.in, kind_of_records(), deadline_);
+                       RecordReader& records, Outbox& outbox, const Interrupt& interrupt) {
         // The first message, which would meet the same error, may arrive much later.
         if (!records.has_more_now()) CMQ_TRY(find(client));
         Progress progress(context.err, where, "sent");
@@ -340,7 +344,7 @@ private:
                     return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                    std::to_string(records.line()) + ": " +
                                                    begun.error().message);
-            CMQ_TRY(add_record(outbox, std::move(**record), position(number, records)));
+            CMQ_TRY(add_record(context, outbox, std::move(**record), position(number, records)));
             if (!records.has_more_now()) CMQ_TRY(outbox.send_waiting());
             if (progress.is_due()) progress.show(outbox.sent(), records.share());
         }
@@ -359,12 +363,17 @@ private:
         return OutgoingMessage{std::move(record), common};
     }
 
-    Status add_record(Outbox& outbox, std::string record, OutgoingMessage message) const {
+    Status add_record(Context& context, Outbox& outbox, std::string record,
+                      OutgoingMessage message) {
         auto parsed = parse_record(std::move(record));
         if (!parsed) {
             outbox.note_failure(message, parsed.error());
             return {};
         }
+        if (parsed->was_decoded && !std::exchange(has_warned_of_base64_, true))
+            context.err << "cmq: warning: from line " << message.line
+                        << " on, bodies with cmq.encoding=base64 are decoded, and lose that "
+                           "attribute; to keep both, add \"version\":1 to each line\n";
         message.body = is_base64 ? base64_encode(parsed->body) : std::move(parsed->body);
         message.options = std::move(parsed->options);
         return outbox.add(std::move(message));

@@ -100,6 +100,7 @@ bool RecordReader::has_record() {
         const bool is_blank =
             kind_ == Records::text_lines ? trimmed(record).empty() : record.empty();
         if (!is_blank || kind_ == Records::nul_ended) record_ = record;
+        if (is_blank && !record.empty()) ++lines_of_blanks_;
     }
     return record_.has_value();
 }

@@ -46,6 +46,8 @@ public:
     Result<std::optional<std::string>> next();
     /// Returns the line, from 1, of the last record or error; 0 if the records are not lines.
     std::uint64_t line() const { return kind_ == Records::nul_ended ? 0 : line_; }
+    /// Returns how many of the skipped lines held white space.
+    std::uint64_t lines_of_blanks() const { return lines_of_blanks_; }
     /// Whether next() would answer without waiting.
     bool has_more_now();
     /// How much of a file is read, 0 to 1; nothing: not a file, or an empty one.
@@ -63,7 +65,7 @@ private:
     std::string buffer_;
     std::optional<std::string> record_;  // taken from the buffer, and not returned yet
     std::optional<Error> failure_;       // that has_more_now met
-    std::uint64_t line_ = 0, lines_read_ = 0;
+    std::uint64_t line_ = 0, lines_read_ = 0, lines_of_blanks_ = 0;
     std::size_t begin_ = 0;    // of the next record
     std::size_t scanned_ = 0;  // no delimiter between begin_ and here
     bool is_ended_ = false;

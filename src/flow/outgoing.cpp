@@ -154,14 +154,18 @@ Result<nlohmann::json> parse_json_object(std::string_view line) {
 
 /// Removes the Base64 mark, and decodes the body that it stands for. In our own output, which has
 /// a version, "body" is always as stored: a mark beside it is an attribute of that message.
-Status take_base64_mark(OutgoingMessage& message, const nlohmann::json& object) {
+void take_base64_mark(OutgoingMessage& message, const nlohmann::json& object) {
     const auto attributes = object.find("attributes");
-    if (attributes == object.end() || !attributes->is_object()) return {};
+    if (attributes == object.end() || !attributes->is_object()) return;
     const bool is_decoded = object.contains("body_base64") && !object["body_base64"].is_null();
-    if (!is_decoded && object.contains("version")) return {};
-    if (std::erase(message.options.attributes, base64_mark()) == 0 || is_decoded) return {};
-    message.body = CMQ_TRY(decoded_body("a body with cmq.encoding=base64", message.body));
-    return {};
+    if (std::ranges::count(message.options.attributes, base64_mark()) == 0) return;
+    if (!is_decoded) {
+        auto bytes = base64_decode(message.body);
+        if (!bytes || object.contains("version")) return;
+        message.body = *std::move(bytes);
+        message.was_decoded = true;
+    }
+    std::erase(message.options.attributes, base64_mark());
 }
 
 /// What the broker would refuse without naming the limit.
@@ -233,7 +237,7 @@ Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions 
         return fail(Code::invalid, "\"body\" is missing");
     OutgoingMessage message{{}, std::move(others)};
     for (const auto& [key, value] : object.items()) CMQ_TRY(take_key(message, key, value));
-    CMQ_TRY(take_base64_mark(message, object));
+    take_base64_mark(message, object);
     return message;
 }
 

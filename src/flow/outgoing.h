@@ -28,7 +28,8 @@ struct OutgoingMessage {
     std::uint64_t part = 0;    // only messages with the same one share a batch
     /// The same each time that this message is sent, so that it is stored once; empty: sent once.
     std::string origin{};
-    std::uint64_t line = 0;  // of the input; 0: it is not from a line
+    std::uint64_t line = 0;    // of the input; 0: it is not from a line
+    bool was_decoded = false;  // its "body" was taken for Base64, because of its attribute
 };
 
 // Limits of a line of NDJSON, beside record_bytes_max.
@@ -38,7 +39,8 @@ inline constexpr std::size_t ndjson_depth_max = 8, ndjson_values_max = 1'000;
 /// "...", "priority": 5, "tags": [...], "routing_key": "...", "attributes": {"name": "value"}}. The
 /// other keys that `cmq receive -o ndjson` prints are accepted and ignored, so its output can be
 /// sent again. The attribute cmq.encoding=base64 marks a body in Base64, and is not part of the
-/// message. What it lacks is as in `others`. errors  invalid: names the key.
+/// message, unless the body is not Base64. What it lacks is as in `others`.
+/// errors  invalid: names the key.
 Result<OutgoingMessage> parse_ndjson(std::string_view line, client::SendOptions others);
 
 /// errors  invalid: an input with this first line is one JSON document, not an object on each line.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "api/limits.h"
 #include "base/result.h"
@@ -63,18 +64,25 @@ Decoded<void> decode_marked_bodies(auth::Parameters& form) {
     // This scan spares unmarked requests the cost of building the two lists.
     const auto may_mark = [](const auto& field) { return field.second == base64_mark.first; };
     if (std::ranges::none_of(form, may_mark) || !has_base64_mark(Fields(form))) return {};
+    std::vector<std::pair<std::string*, std::string>> decoded;
     for (auto& [name, value] : form) {
         if (!is_body_parameter(trimmed(name))) continue;
-        std::ranges::replace(value, '-', '+');
-        std::ranges::replace(value, '_', '/');
-        auto bytes = base64_decode(value);
+        auto text = value;
+        std::ranges::replace(text, '-', '+');
+        std::ranges::replace(text, '_', '/');
+        auto bytes = base64_decode(text);
+        if (!bytes && !Fields(form).find("literalBody")) {
+            form.emplace_back("literalBody", "true");
+            return {};
+        }
         if (!bytes) {
             auto error = wire_error(Row::wrong_type, "msgBody");
             error.text += ": it is marked cmq.encoding=base64, but is not padded Base64";
             return tl::unexpected(std::move(error));
         }
-        value = *std::move(bytes);
+        decoded.emplace_back(&value, *std::move(bytes));
     }
+    for (auto& [body, bytes] : decoded) *body = std::move(bytes);
     return {};
 }
 

@@ -29,7 +29,8 @@ void add_content(auth::Parameters& form, BodyNames names, std::span<const std::s
 bool has_base64_mark(const Fields& fields);
 
 /// Replaces the bodies of a marked request by their bytes; the signature must have been verified.
-/// Accepts both alphabets of RFC 4648, with padding. errors  10360: a body is not Base64.
+/// Accepts both alphabets of RFC 4648, with padding. If a body is not Base64, the attribute is the
+/// sender's own, and the form gets literalBody=true. errors  10360: it has literalBody=false then.
 Decoded<void> decode_marked_bodies(auth::Parameters& form);
 
 }  // namespace cmq::protocol

@@ -48,4 +48,11 @@ chained = {"queueName": "chained", "deadLetterQueueName": "seventh", "maxReceive
 expect("no chain", 10110, "CreateQueue", **chained)
 expect("except with anyRange", 0, "CreateQueue", anyRange="true", **chained)
 expect("a queue in a chain can be changed", 0, "SetQueueAttributes", queueName="seventh", visibilityTimeout=5)
+
+marked = {"queueName": "seventh", "msgBody": "a-b",
+          "msgAttributeName.0": "cmq.encoding", "msgAttributeValue.0": "base64"}
+expect("literalBody=false requires Base64", 10360, "SendMessage", literalBody="false", **marked)
+expect("otherwise any marked text is taken", 0, "SendMessage", **marked)
+got = python.call("ReceiveMessage", queueName="seventh")
+check("and stored as written", got["msgBody"] == "a-b" and "cmq.encoding" in str(got), got)
 sys.exit(1 if wire.failures else 0)

@@ -205,4 +205,19 @@ TEST_SUITE("cli") {
         CHECK(to.cmq({"receive", "-o", "template={attributes} {body}"}).out ==
               "cmq.encoding=base64 aGk=\n");
     }
+
+    TEST_CASE("lines of blanks that are skipped and bodies that are decoded are reported") {
+        const Queue queue;
+        CHECK(
+            has(queue.cmq({"send", "--lines"}, "a\n \n\n\t\r\n").err, "skipped 2 lines of blanks"));
+        CHECK(queue.cmq({"send", "--lines"}, "b\r\n\r\n").err.empty());
+        const auto marked = R"(,"attributes":{"cmq.encoding":"base64"}})"s + '\n';
+        const auto line = R"({"body":"aGk=")" + marked;
+        CHECK(count(queue.cmq({"send", "--ndjson"}, line + line).err, "are decoded") == 1);
+        CHECK(queue.bodies() == Texts{"a", "b", "hi", "hi"});
+        for (const auto* begin : {R"({"version":1,"body":"aGk=")", R"({"body":"aGk")"})
+            CHECK(queue.cmq({"import"}, begin + marked).err.empty());
+        CHECK(queue.cmq({"receive", "--drain", "-o", "template={attributes} {body}"}).out ==
+              "cmq.encoding=base64 aGk=\ncmq.encoding=base64 aGk\n");
+    }
 }

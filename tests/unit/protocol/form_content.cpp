@@ -42,7 +42,10 @@ TEST_SUITE("unit/protocol") {
         CHECK(decoded_send("Action=SendMessage&msgBody=%2F%2F4%3D" + mark) == "\xff\xfe|");
         CHECK(decoded_send("Action=SendMessage&msgBody=__4%3D" + mark) == "\xff\xfe|");
         CHECK(decoded_send("Action=SendMessage&msgBody=aGk%3D") == "aGk=|");
-        CHECK(decoded_send("Action=SendMessage&msgBody=aGk" + mark).ends_with("not padded Base64"));
+        CHECK(decoded_send("Action=BatchSendMessage&msgBody.0=__4%3D&msgBody.1=a-b" + mark) ==
+              "__4=|a-b|cmq.encoding:base64|");
+        CHECK(decoded_send("Action=SendMessage&literalBody=false&msgBody=aGk" + mark)
+                  .ends_with("not padded Base64"));
         CHECK(decoded_send("Action=SendMessage&msgBody=" + mark).starts_with("(10120)"));
         CHECK(decoded_send("Action=CreateSchedule&scheduleName=s&intervalSeconds=5&msgBody=__4%3D" +
                            mark) == "(10360)parameter msgBody error type");
