@@ -195,7 +195,8 @@ struct With final : Command {
             "Amazon SQS and SNS clients find the broker through AWS_ENDPOINT_URL_SQS and "
             "AWS_ENDPOINT_URL_SNS, and ask it for their account through AWS_ENDPOINT_URL_STS. AWS "
             "credentials and a region are also set. These two and the endpoint of STS are kept if "
-            "the environment already has them; any credentials are accepted. See cmq-sqs(7).");
+            "the environment already has them; any credentials are accepted. STS is also left "
+            "alone if AWS_ENDPOINT_URL, AWS_PROFILE or AWS_ROLE_ARN is set. See cmq-sqs(7).");
         arguments.about(
             "CMQ_WITH names a directory with one data directory per node: 1, 2 and so on. `cmq "
             "stop --data $CMQ_WITH/2` stops a node, and `kill -9 $(head -1 $CMQ_WITH/2/lock)` "

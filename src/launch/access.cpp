@@ -9,11 +9,19 @@
 namespace cmq::cmd {
 namespace {
 
-/// Whether the user has chosen an endpoint for STS. One that also serves SQS is an earlier broker.
+bool is_set(const char* name) {
+    const char* value = std::getenv(name);
+    return value && *value;
+}
+
+/// Whether the user has chosen an endpoint for STS, or may assume a role, which a broker cannot
+/// grant. An endpoint that also serves SQS is an earlier broker.
 bool has_own_sts() {
     const char* sts = std::getenv("AWS_ENDPOINT_URL_STS");
     const char* sqs = std::getenv("AWS_ENDPOINT_URL_SQS");
-    return sts && *sts && (!sqs || std::string_view(sts) != sqs);
+    if (sts && *sts) return !sqs || std::string_view(sts) != sqs;
+    return is_set("AWS_ENDPOINT_URL") || is_set("AWS_ROLE_ARN") || is_set("AWS_PROFILE") ||
+           is_set("AWS_DEFAULT_PROFILE");
 }
 
 }  // namespace
@@ -23,7 +31,6 @@ std::vector<std::pair<std::string, std::string>> variables_of(const Access& acce
         {"CMQ_ENDPOINT", access.endpoint},     {"CMQ_CA_FILE", access.ca_file},
         {"CMQ_SECRET_ID", access.secret_id},   {"CMQ_SECRET_KEY_FILE", access.secret_key_file},
         {"CMQ_SECRET_KEY", access.secret_key}, {"CMQ_HTTP_ENDPOINT", access.http_endpoint}};
-    const auto is_set = [](const char* name) { return std::getenv(name) && *std::getenv(name); };
     if (!access.secret_key.empty() && !access.http_endpoint.empty()) {
         all.emplace_back("AWS_ENDPOINT_URL_SQS", access.http_endpoint);
         all.emplace_back("AWS_ENDPOINT_URL_SNS", access.http_endpoint);

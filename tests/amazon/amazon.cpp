@@ -18,6 +18,7 @@ std::string passes(const std::vector<std::string>& words) {
     const TemporaryDirectory home;
     const auto outcome =
         run(words, {.environment = {{"HOME", home.path()},
+                                    {"AWS_EC2_METADATA_DISABLED", "true"},
                                     {"CMQ_BINARY", std::filesystem::absolute(cmq_binary())}}});
     CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     return outcome.out;
@@ -146,5 +147,14 @@ TEST_SUITE("amazon") {
         const auto replaced = sts_with_sqs_at(own);
         CHECK(replaced.starts_with("http://127.0.0.1:"));
         CHECK(replaced != own + '\n');
+    }
+
+    SCENARIO("STS is left alone if the environment may name a role or another endpoint") {
+        for (const auto* name : {"AWS_ENDPOINT_URL", "AWS_PROFILE", "AWS_ROLE_ARN"}) {
+            const auto set =
+                run({cmq_binary(), "with", "--", "env"}, {.environment = {{name, "own"}}}).out;
+            CHECK_MESSAGE(set.find("AWS_ENDPOINT_URL_SQS=") != std::string::npos, name);
+            CHECK_MESSAGE(set.find("AWS_ENDPOINT_URL_STS=") == std::string::npos, name);
+        }
     }
 }
