@@ -290,12 +290,33 @@ def compare_backup(program, expected):
     cluster.stop()
 
 
+def compare_weights(program, _):
+    """Messages that have no recorded size still count in the choice of a split."""
+    cluster = Cluster(program)
+    cluster.start(*NODES[:3])
+    cluster.await_newest_format()
+    program.run("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
+    for name in NODES[3:6]:
+        cluster.start(name, options=["--join", *cluster.join_options()])
+    words = ("cluster", "split", "--queue=archived-orders", "--dry-run", "-o", "json")
+    plan = json.loads(wait_until("the spares have reported", lambda: program.run(*words, statuses=(0, 7))))
+    messages = len(program.run("export", "archived-orders").splitlines())
+    yield from differences(1024 * max(messages, 1), plan["departing"][0]["bytes"], "the weight of an old backlog")
+
+
+def extract(archive, home):
+    tar("--extract", "--no-same-owner", "--touch", "--recursive-unlink", "--file", archive, "--directory", home)
+
+
 def check(binary, archive):
     problems = []
     with tempfile.TemporaryDirectory() as home:
-        tar("--extract", "--no-same-owner", "--touch", "--file", archive, "--directory", home)
+        extract(archive, home)
         expected = json.loads(Path(home, "expected.json").read_text())
-        for compare in [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]:
+        steps = [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]
+        for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
+            if compare is compare_weights:
+                extract(archive, home)  # The other steps have consumed the messages.
             with Program(binary, home, offset=expected["time"] - int(time.time())) as program:
                 for problem in compare(program, expected):
                     problems.append(problem)

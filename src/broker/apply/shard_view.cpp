@@ -12,6 +12,18 @@
 namespace cmq::broker {
 namespace {
 
+/// Messages from before tenant_format have no recorded size, and every other has at least a byte.
+/// So a chunk with more messages than bytes holds old ones, and is weighed by their number.
+std::uint64_t estimated_bytes(const Queue& queue) {
+    constexpr std::uint64_t assumed_message_bytes = 1'024;
+    std::uint64_t bytes = 0;
+    for (const auto& [number, chunk] : queue.chunks) {
+        const auto messages = chunk.tally.undeleted;
+        bytes += chunk.bytes < messages ? messages * assumed_message_bytes : chunk.bytes;
+    }
+    return bytes;
+}
+
 void note_link(NameLoad& load, Namespace space, std::string_view queue) {
     if (queue.empty()) return;
     auto target = owned_name(space_of(space, Kind::queue), queue);
@@ -71,7 +83,7 @@ std::vector<NameLoad> ShardView::loads() const {
         if (queue.ended || queue.is_foreign()) continue;
         if (core.shards.serves(queue.space, {})) by_name.try_emplace(rest_of(queue.space));
         auto& load = by_name[owned_name(queue.space, queue.name)];
-        load.stored_bytes += queue.stored_bytes();
+        load.stored_bytes += estimated_bytes(queue);
         load.recent_messages += queue.due.arrivals.recent(core.clock);
         note_link(load, queue.space, queue.attributes.dead_letters);
         const auto* subscription = core.topics.subscription(queue.id());
@@ -113,7 +125,7 @@ void ShardView::add_to(ShardReport& report) const {
         if (kind == Kind::queue || kind == Kind::topic) ++names;
         report.messages += queue.tally.undeleted;
         if (is_outbox(queue)) report.outbox_messages += queue.tally.undeleted;
-        report.stored_bytes += queue.stored_bytes();
+        report.stored_bytes += estimated_bytes(queue);
     }
     report.can_split = names >= 2;
     const auto rotation = rotation_of(core);
