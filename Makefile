@@ -52,6 +52,7 @@ help:
 	  'make test-long  the checks that take hours; goes on where it stopped; PARTS="asan tsan" picks some' \
 	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
 	  'make test-upgrade   build the last release from git, and upgrade three nodes under load; RELEASE=commit: another one' \
+	  'make test-programs   the examples, manual sessions and API scripts of the last release, against this binary' \
 	  'make test-amazon-tools   OpenTofu with the AWS provider, and Celery, against a broker; needs micromamba' \
 	  'make interface  add new commands, options, keys and metrics to tests/releases/interface.txt' \
 	  'make manual     regenerate the pages of commands, the completions and the tables in man/' \
@@ -117,7 +118,10 @@ test-console test-console-short: deps
 run-test-console run-test-console-short: $(BUILD)/cmq
 	+@CMQ_BINARY=$< node tests/console/run.mjs $(if $(filter %-short,$@),--short) $(ARGS)
 # tests/README.md describes the tests of releases.
-.PHONY: test-upgrade interface manual
+.PHONY: test-programs test-upgrade interface manual
+test-programs:
+	+@$(MAKE) --no-print-directory only RUNNER='$(PYTHON) -B tests/releases/programs.py' \
+	    FILES="$$($(PYTHON) -B tests/releases/programs.py --files)"
 test-upgrade:
 	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) --no-print-directory only \
 	    FILES='tests/cluster/upgrade.cpp $(addprefix tests/chaos/,amounts.cpp load.cpp nodes.cpp)' ARGS='-tc="*the last release*"'
@@ -295,6 +299,6 @@ $(unit_links): $(BUILD)/unit-%: $(BUILD)/cmq_test tests/tidy/modules.txt
 only: $(SRC) $(call tests_in,support) $(single) | $(BUILD)/cmq
 	$(say) link $(BUILD)/only
 	$(quiet)$(link) $^ $(LDLIBS) -o $(BUILD)/only
-	CMQ_BINARY=$(BUILD)/cmq $(BUILD)/only $(ARGS)
+	CMQ_BINARY=$(BUILD)/cmq $(RUNNER) $(BUILD)/only $(ARGS)
 
 -include $(shell find $(BUILD) build/fuzz -name '*.d' 2>/dev/null)

@@ -3,6 +3,9 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <cstdlib>
+#include <fstream>
+
 #include "tests/cli/listed.h"
 #include "tests/support/needs.h"
 #include "tests/support/temporary.h"
@@ -98,10 +101,22 @@ Kind kind_of(const std::string& line) {
     return has("cmq queue create") ? Kind::creates : Kind::plain;
 }
 
+/// With CMQ_EXAMPLES, returns those of an earlier release (tests/releases/programs.py).
+std::vector<std::string> examples_for(const std::vector<std::string>& command) {
+    const char* folder = std::getenv("CMQ_EXAMPLES");
+    if (!folder) return listed_examples(command);
+    auto name = std::string(folder) + "/cmq";
+    for (const auto& word : command) name += '-' + word;
+    std::ifstream file(name);
+    std::vector<std::string> lines;
+    for (std::string line; std::getline(file, line);) lines.push_back(line);
+    return lines;
+}
+
 std::vector<std::string> examples_of(Kind kind) {
     std::vector<std::string> found;
     for (const auto& command : listed_commands())
-        for (const auto& line : listed_examples(command))
+        for (const auto& line : examples_for(command))
             if (kind_of(line) == kind) found.push_back(line);
     REQUIRE_FALSE(found.empty());
     return found;

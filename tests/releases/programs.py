@@ -1,0 +1,77 @@
+"""Runs the last release's own examples, manual sessions and API scripts against $CMQ_BINARY.
+
+    programs.py TEST_PROGRAM [DOCTEST_OPTION...]
+    programs.py --files   prints the test files that TEST_PROGRAM must contain
+
+Those tests find what they run by relative paths, so they are started in a copy of that release's files. The copy is
+first patched with differences.diff, which explains itself.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+FOLDER = Path(__file__).resolve().parent
+ROOT = FOLDER.parents[1]
+DIFFERENCES = FOLDER / "differences.diff"
+DRIVERS = [f"tests/{name}.cpp" for name in ("cli/examples", "cli/examples_folder", "cli/first_page", "cli/transcripts",
+                                            "cli/permissions", "api/sdk", "amazon/amazon")]
+
+
+def apply_differences(tree):
+    manual = " ".join((ROOT / "man/upgrading.md").read_text().split())
+    for entry in re.split(r"^Listed as: ", DIFFERENCES.read_text(), flags=re.MULTILINE)[1:]:
+        words, _, patch = entry.partition("\n")
+        if not words.strip() or words not in manual:
+            sys.exit(f"{DIFFERENCES.name}: man/upgrading.md does not say: {words}")
+        alone = {**os.environ, "GIT_CEILING_DIRECTORIES": str(tree.parent)}
+        subprocess.run(["git", "apply"], input=patch, text=True, cwd=tree, env=alone, check=True)
+        print("expected difference:", words, flush=True)
+
+
+def write_examples(tree):
+    """Returns a folder with the examples of each command's --help, which its man page repeats."""
+    folder = tree / "examples"
+    folder.mkdir()
+    for page in tree.glob("man/man1/cmq-*.1"):
+        section = page.read_text().partition(".SH EXAMPLES\n")[2].partition("\n.SH ")[0]
+        lines = "".join(re.findall(r"^\.B (.*\n)", section, re.MULTILINE))
+        escapes = {r"\-": "-", r"\(dq": '"', r"\&": "", r"\e": "\\"}
+        for escape, text in escapes.items():
+            lines = lines.replace(escape, text)
+        (folder / page.stem).write_text(lines)
+    return folder
+
+
+def cases_for(tree):
+    """Yields doctest's filter for each case, except those that run a script which is newer than the release."""
+    for driver in DRIVERS:
+        for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
+            if all((tree / script).exists() for script in re.findall(r'"(tests/[\w/.]+)"', case)):
+                yield "*" + case.split('"')[1].replace(",", "?") + "*"
+
+
+def main(program, *options):
+    release = (FOLDER / "releases.txt").read_text().split()[-1]
+    with tempfile.TemporaryDirectory() as place:
+        tree = Path(place).resolve()
+        archive = subprocess.check_output(["git", "archive", release, "README.md", "man", "tests"], cwd=ROOT)
+        subprocess.run(["tar", "--extract", "--directory", tree], input=archive, check=True)
+        (tree / "build").symlink_to(ROOT / "build")  # for the npm packages
+        apply_differences(tree)
+        environment = {**os.environ, "CMQ_BINARY": os.path.abspath(os.environ["CMQ_BINARY"]), "AMAZON_CASES": "all",
+                       "CMQ_EXAMPLES": str(write_examples(tree))}
+        filters = ["--source-file=" + ",".join(f"*{driver}" for driver in DRIVERS),
+                   "--test-case=" + ",".join(cases_for(tree))]
+        print(f"running the programs of {release}", flush=True)
+        return subprocess.run([os.path.abspath(program), *filters, *options], cwd=tree, env=environment).returncode
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["--files"]:
+        print(*DRIVERS)
+    else:
+        sys.exit(main(*sys.argv[1:]) if sys.argv[1:] else __doc__)
