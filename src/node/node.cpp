@@ -96,6 +96,7 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     CMQ_TRY(check_place({options.peer_address, options.advertise, options.zone}));
     auto parts = std::make_unique<Parts>(std::move(options));
     CMQ_TRY(parts->start_neighbours());
+    CMQ_TRY(parts->prepare_listeners());
     parts->open_keys();
     CMQ_TRY(parts->start_engine());
     CMQ_TRY(parts->start_listeners());
@@ -142,6 +143,18 @@ Status Node::Parts::start_neighbours() {
         std::make_unique<Sharding>(Sharding::Options{identity.node, identity.cluster, options.data,
                                                      options.replicas, options.timer_speedup},
                                    *files, clock);
+    return {};
+}
+
+/// Comes before the engine, which may raise the format: after a start that fails, the previous
+/// release must still open the directory.
+Status Node::Parts::prepare_listeners() {
+    CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
+    if (options.https_port || options.tcps_port)
+        tls = CMQ_TRY(net::Tls::load(options.certificate, options.key));
+    for (const auto& listener : listeners)
+        if (const auto port = options.*listener.port)
+            CMQ_TRY(net::Server::probe(*loops, {options.listen, *port, nullptr}));
     return {};
 }
 
@@ -276,9 +289,6 @@ Status Node::Parts::start_listeners() {
         [this](cluster::JoinRequest request, server::JoinApi::Done done) {
             on_join(request, done);
         });
-    CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
-    if (options.https_port || options.tcps_port)
-        tls = CMQ_TRY(net::Tls::load(options.certificate, options.key));
     show_engine(registry, *engine);
     show_cluster(registry, identity.cluster);
     show_process(registry, started, options.version);

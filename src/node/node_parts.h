@@ -74,6 +74,7 @@ struct Node::Parts {
     KeyCalls key_calls() {
         return {*keys, *router, neighbours.get(), chores.sharding.get(), clock};
     }
+    Status prepare_listeners();
     Status start_engine();
     void connect_sharding();
     void on_removed(raft::NodeId by);

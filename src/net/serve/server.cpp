@@ -169,6 +169,11 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
 
+Status Server::probe(Loops& loops, const Options& options) {
+    CMQ_TRY(Parts().listen(loops, options));
+    return {};
+}
+
 std::uint16_t Server::port() const { return parts_->listener->port; }
 
 void Server::advertise(std::string alt_svc) {

@@ -65,6 +65,8 @@ public:
 
     /// Listens when it returns. errors  busy: the port is taken; invalid: the address; io.
     static Result<std::unique_ptr<Server>> open(Loops& loops, Options options, Handler handler);
+    /// Returns the error that `open` would have now, and leaves the port free.
+    static Status probe(Loops& loops, const Options& options);
     ~Server();
 
     std::uint16_t port() const;
