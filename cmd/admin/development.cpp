@@ -129,7 +129,8 @@ struct Chaos final : Command {
             .option(
                 "--action", action,
                 "affect only requests with this action, such as SendMessage, and its batch variant")
-            .placeholder("NAME");
+            .placeholder("NAME")
+            .never_empty();
         arguments.option("--code", code,
                          "error code for --fail-next; see man cmq-errors (default: 6000)");
         arguments.option("--by", by, "delay for --delay-next (default: 1s)");

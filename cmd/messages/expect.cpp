@@ -200,6 +200,8 @@ struct Expect final : Command {
 
     Status run(Context& context) override {
         const auto all = CMQ_TRY(expectations());
+        for (const auto& expectation : all)
+            for (const auto& condition : expectation.conditions) condition.warn(context.err);
         // Files of an earlier run would mislead programs that wait for this one, or read its
         // report.
         std::error_code none;

@@ -161,7 +161,7 @@ struct DeleteMessages final : Command {
 
 private:
     Status delete_selected(Context& context) const {
-        CMQ_TRY(selection.check());
+        CMQ_TRY(selection.check(context.err));
         const auto& queue = deletion.queue;
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());

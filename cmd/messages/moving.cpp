@@ -67,7 +67,7 @@ struct QueueRedrive final : Command {
     }
 
     Status run(Context& context) override {
-        CMQ_TRY(selection.check());
+        CMQ_TRY(selection.check(context.err));
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         const auto details = CMQ_TRY(explain(client, "redrive", queue, client.queue(queue)));
@@ -180,11 +180,13 @@ struct Destination {
         arguments
             .optional("to", queue,
                       "destination queue; with --to-context, defaults to the same name")
+            .never_empty()
             .offers(Offer::queue);
         arguments
             .option("--to-context", context,
                     "context of the destination broker; see cmq context list")
             .placeholder("NAME")
+            .never_empty()
             .offers(Offer::context);
     }
 

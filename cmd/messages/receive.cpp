@@ -302,6 +302,7 @@ struct Subscribe final : Taking {
 
     Status run(Context& context) override {
         auto options = CMQ_TRY(checked(given));
+        warn_of_secret(options.secret, given, context.err);
         if (!name &&
             options != client::SubscribeOptions{.tags = options.tags, .bindings = options.bindings})
             return fail(Code::invalid, "--to and what belongs to it need a NAME: cmq subscribe " +

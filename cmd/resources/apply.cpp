@@ -238,8 +238,8 @@ enum class Others { stay, go };  // what the file does not name
 /// before something changes.
 class Planning {
 public:
-    Planning(client::Client& client, const Description& wanted, Others others)
-        : client_(client), wanted_(wanted), others_(others) {}
+    Planning(client::Client& client, const Description& wanted, Others others, std::ostream& err)
+        : client_(client), wanted_(wanted), others_(others), err_(err) {}
 
     /// A queue is made before, and deleted after, whatever sends messages to it.
     Result<Steps> steps() {
@@ -539,6 +539,7 @@ private:
         if (options && (is_new || !options->tags.empty() || !options->bindings.empty()))
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
         if (!options) return wanted_.wrong(wish.place, options.error());
+        warn_of_secret(options->secret, wish.given, err_);
         auto after = changed(before, *options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, *options)));
@@ -680,6 +681,7 @@ private:
     client::Client& client_;
     const Description& wanted_;
     const Others others_;
+    std::ostream& err_;
     std::map<std::string, broker::Attributes> queues_;  // that the file names, as they will be
     std::map<std::string, bool> topics_;                // the same; whether by routing key
     std::map<std::string, Steps> queue_steps_;   // of each queue, until they are put in order
@@ -936,7 +938,7 @@ private:
                                            ": names nothing, and --prune would delete all that "
                                            "the broker has");
         auto client = CMQ_TRY(context.connect());
-        Planning planning(client, wanted, prunes ? Others::go : Others::stay);
+        Planning planning(client, wanted, prunes ? Others::go : Others::stay, context.err);
         const auto steps = CMQ_TRY(planning.steps());
         if (compares) return compare(context, steps);
         if (!is_sure) CMQ_TRY(ask(context, steps));
@@ -979,10 +981,9 @@ private:
 
 }  // namespace
 
-Status apply_file(Context& context, const fs::path& file) {
-    const auto wanted = CMQ_TRY(read_description(file));
+Status apply_file(Context& context, const Description& wanted) {
     auto client = CMQ_TRY(context.connect());
-    const auto steps = CMQ_TRY(Planning(client, wanted, Others::stay).steps());
+    const auto steps = CMQ_TRY(Planning(client, wanted, Others::stay, context.err).steps());
     return carry_out(context, client, steps);
 }
 

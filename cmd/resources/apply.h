@@ -15,14 +15,13 @@
 // with _ in place of -. What exists is changed where it differs; what the file does not name stays.
 #pragma once
 
-#include <filesystem>
-
 #include "cli/cli.h"
+#include "cli/description.h"
 
 namespace cmq::cmd {
 
 /// Applies the file, and prints each step to context.out. errors  invalid, with file, line and
 /// column: mistakes in the file alone are found before anything is changed; those of the commands.
-Status apply_file(Context& context, const std::filesystem::path& file);
+Status apply_file(Context& context, const Description& wanted);
 
 }  // namespace cmq::cmd

@@ -338,6 +338,7 @@ protected:
         std::vector<expect::Condition> wanted;
         for (const auto& text : conditions)
             wanted.push_back(CMQ_TRY(expect::Condition::parse(text)));
+        for (const auto& condition : wanted) condition.warn(context.err);
         MessagePrinter printer(context.out, form, Separator::line);
         Progress progress(context.err, context.progress_beside_results(), "printed");
         const auto asked = phase.empty()          ? "undeleted"

@@ -2,6 +2,7 @@
 #include "cli/attributes.h"
 #include "cli/errors.h"
 #include "cli/print.h"
+#include "cli/webhook.h"
 #include "cmd/commands.h"
 
 namespace cmq::cmd {
@@ -116,7 +117,12 @@ struct SubscriptionSet final : SubscriptionCommand {
     Status run(Context& context) override {
         CMQ_TRY(check_names());
         auto options = CMQ_TRY(checked(given));
-        wants_all |= take_empty_tag(options);
+        warn_of_secret(options.secret, given, context.err);
+        if (take_empty_tag(options)) {
+            context.err
+                << "cmq: warning: an empty --tag selects every message, as --all-tags does\n";
+            wants_all = true;
+        }
         if (wants_all && !(options.tags.empty() && options.bindings.empty()))
             return fail(Code::invalid, "--all-tags goes without --tag and --binding-key");
         if (!wants_all && options == client::SubscribeOptions{})

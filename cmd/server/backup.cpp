@@ -494,7 +494,8 @@ struct Restore final : Command {
             .option(
                 "--to-time", until,
                 "use the latest backup taken at or before this time, such as 2026-11-23T10:00:00Z")
-            .placeholder("TIME");
+            .placeholder("TIME")
+            .never_empty();
         arguments
             .option("--secrets", secrets,
                     "for a backup without secrets: the file of cluster.secrets, or "

@@ -152,6 +152,29 @@ Status reopen_as_spare(StartedBroker& started) {
     return {};
 }
 
+Result<Description> read_seed(const fs::path& seed) {
+    if (seed.empty()) return Description{};
+    return read_description(seed);
+}
+
+Status check_queue_names(const Words& queues) {
+    for (const auto& queue : queues)
+        if (!broker::is_queue_name(queue))
+            return fail(
+                Code::invalid,
+                "could not create the queue " + in_quotes(queue) +
+                    ": a name has up to 80 letters, digits, '-' or '_', and may end in .fifo");
+    return {};
+}
+
+Status check_can_create(const fs::path& port_file) {
+    if (port_file.empty() || ::access(port_file.c_str(), F_OK) == 0 ||
+        ::access((port_file.parent_path() / ".").c_str(), W_OK) == 0)
+        return {};
+    return fail(Code::io, "--port-file " + port_file.string() + ": " +
+                              std::generic_category().message(errno));
+}
+
 struct Serve final : Command {
     Serve() : Command("serve", "Run the broker") {}
 
@@ -408,7 +431,8 @@ struct Serve final : Command {
                                                        "\": " + made.error().message);
             }
         }
-        return announce(context, served);
+        const auto wanted = CMQ_TRY(read_seed(seed));
+        return announce(context, served, wanted);
     }
 
     /// Returns the options for addresses and keys that disagree with the running broker.
@@ -447,6 +471,10 @@ struct Serve final : Command {
         if (dev) log::set_level(log::Level::warn);
         if (verbose) log::set_level(log::Level::all);
         auto options = CMQ_TRY(choose());
+        // What can fail comes first: once the node is open, the format may have risen.
+        const auto wanted = CMQ_TRY(read_seed(seed));
+        CMQ_TRY(check_queue_names(queues));
+        if (CMQ_TRY(files->exists(options.data))) CMQ_TRY(check_can_create(port_file));
         const auto pause = [this] {
             service.still_starting();
             return goes_on();
@@ -464,7 +492,7 @@ struct Serve final : Command {
         if (keeps_ports) CMQ_TRY(store_ports(options, node->ports()));
         for (const auto& queue : queues) CMQ_TRY(node->create_queue(queue));
         auto served = CMQ_TRY(served_by(options, *node));
-        CMQ_TRY(announce(context, served));
+        CMQ_TRY(announce(context, served, wanted));
         if (dev) record_running(served);
         return StartedBroker{std::move(node), std::move(served), signals, std::move(options)};
     }
@@ -717,11 +745,11 @@ struct Serve final : Command {
                       queues, node.others(), ::getpid(), options.console};
     }
 
-    Status announce(Context& context, const Served& served) const {
+    Status announce(Context& context, const Served& served, const Description& wanted) const {
         auto access = served.access;
         if (!seed.empty()) {
             auto client = client_of(context, access);
-            CMQ_TRY(apply_file(client, seed));
+            CMQ_TRY(apply_file(client, wanted));
         }
         const auto stop = how_to_stop(served.data);
         if (!port_file.empty()) CMQ_TRY(write_port_file(*files, port_file, served, goes_on));

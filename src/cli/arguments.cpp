@@ -266,6 +266,14 @@ Argument& Argument::goes_with(std::string option) {
     return *this;
 }
 
+Argument& Argument::never_empty() {
+    assign = [take = std::move(assign)](const std::string& text) -> Status {
+        if (text.empty()) return fail(Code::invalid, "a value is needed");
+        return take(text);
+    };
+    return *this;
+}
+
 Argument& Argument::offers(Offer what) {
     offer = what;
     return *this;
@@ -332,12 +340,11 @@ Argument& Arguments::setting(std::string name, std::string help) {
     // Shared, because the arguments may be moved after they were described.
     argument.assign = [given = given_,
                        key = setting_name(argument.name)](const std::string& text) -> Status {
-        if (text.empty()) return fail(Code::invalid, "a value is needed");
         given->emplace_back(key, text);
         return {};
     };
     all_.push_back(std::move(argument));
-    return all_.back();
+    return all_.back().never_empty();
 }
 
 void Arguments::connects(Schemes schemes) {

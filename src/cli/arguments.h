@@ -185,6 +185,9 @@ struct Argument {
     Argument& from_environment();  // CMQ_ and the option's name
     /// On a command line it is an error without that option, or the variable of that option.
     Argument& goes_with(std::string option);
+    /// Refuses an empty value, as an unset shell variable leaves it, where that would count as
+    /// absent and so widen or redirect the command.
+    Argument& never_empty();
     Argument& offers(Offer what);
     Argument& placeholder(std::string text);
     Argument& one_of(std::vector<std::string> values);

@@ -39,9 +39,13 @@ void describe_retention(Arguments& arguments, const std::string& name,
     bounds.text += ", or forever";
     auto& option = arguments.option(name, value, help, std::move(bounds));
     option.assign = [&value, finite = option.assign](const std::string& text) -> Status {
-        if (text != "forever") return finite(text);
-        value = std::chrono::seconds{broker::forever};
-        return {};
+        if (text == "forever") {
+            value = std::chrono::seconds{broker::forever};
+            return {};
+        }
+        if (const auto duration = config::parse_duration(text); !duration)
+            return fail(Code::invalid, duration.error().message + "; for no limit, write forever");
+        return finite(text);
     };
 }
 
@@ -91,6 +95,21 @@ Result<std::string> read_secret_text(const std::string& file) {
     if (!bytes) return tl::unexpected(bytes.error());
     std::string text(bare_value(decode_text(*bytes)));
     if (text.empty()) return fail(Code::invalid, file + " is empty");
+    return text;
+}
+
+/// Empties the lines that begin with #, so that errors still name the right line.
+Result<std::string> without_comments(std::string headers) {
+    if (headers.starts_with('#')) headers = with_lf_line_ends(headers);  // it may end with CR
+    std::string text;
+    for (std::size_t begin = 0; begin < headers.size();) {
+        const auto end = std::min(headers.find('\n', begin), headers.size() - 1) + 1;
+        const auto line = std::string_view(headers).substr(begin, end - begin);
+        text += trimmed(line).starts_with('#') ? "\n" : line;
+        begin = end;
+    }
+    if (text.find_first_not_of("\r\n") == text.npos)
+        return fail(Code::invalid, "the file has only comments");
     return text;
 }
 
@@ -185,9 +204,11 @@ void TextOption::describe(Arguments& arguments, std::string_view name, std::stri
     const bool is_file = secrecy == broker::Secrecy::secret;
     auto& option = arguments.option(std::string(name), text_, std::string(help));
     if (is_file) option.placeholder("PATH").offers(Offer::file);
-    option.assign = [this, is_file, bytes_max](const std::string& word) -> Status {
+    option.assign = [this, is_file, bytes_max,
+                     has_comments = name == "--header-file"](const std::string& word) -> Status {
         auto text = word;
         if (is_file && !word.empty()) text = CMQ_TRY(read_secret_text(word));
+        if (has_comments && !word.empty()) text = CMQ_TRY(without_comments(text));
         if (text.size() > bytes_max)
             return fail(Code::invalid, "the value has " + std::to_string(text.size()) +
                                            " bytes; the limit is " + std::to_string(bytes_max));
@@ -423,7 +444,8 @@ void describe_target(Arguments& arguments, SubscribeOptions& options) {
     arguments
         .option("--filter-policy", options.policy,
                 "select messages that match this SNS filter policy; {} for none")
-        .placeholder("JSON");
+        .placeholder("JSON")
+        .never_empty();
     arguments
         .option("--filter-scope", options.scope,
                 "part of the message that the filter policy applies to")
@@ -449,6 +471,8 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
     client::SubscribeOptions all = options;
     all.attributes = options.rows.changes();
     if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));
+    if (all.secret.starts_with("whsec_") && !is(to_function))
+        all.secret = std::string(trimmed(all.secret));
     if (all.secret.size() > broker::secret_bytes_max)
         return fail(Code::invalid, "--secret-file holds " + std::to_string(all.secret.size()) +
                                        " bytes, and may hold " +

@@ -1,6 +1,9 @@
 #include "cli/webhook.h"
 
+#include <ostream>
+
 #include "api/webhook.h"
+#include "base/text.h"
 
 namespace cmq::cmd {
 namespace {
@@ -37,6 +40,16 @@ std::vector<Difference> secret_differences(const client::SubscriptionDetails& pr
     compare("header_file", present.headers_digest, options.attributes.headers);
     compare("basic_auth_file", present.basic_auth_digest, options.attributes.basic_auth);
     return all;
+}
+
+void warn_of_secret(std::string_view secret, const SubscribeOptions& given, std::ostream& err) {
+    if (!given.secret_file || secret.starts_with("whsec_")) return;
+    const bool has_prefix = secret.find("whsec_") != secret.npos;
+    const bool is_quoted = secret.find_first_of("\"'") == 0 && secret.back() == secret.front();
+    if (!has_prefix && !is_quoted) return;
+    err << "cmq: warning: " << printable(given.secret_file->string())
+        << (has_prefix ? ": whsec_ is not at the start" : ": quotes are not removed")
+        << ", so the whole text is the key; put only the secret in the file\n";
 }
 
 Status check_webhook(const client::SubscriptionDetails& present,

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
+#include <ostream>
 
 #include "base/text.h"
 
@@ -50,6 +51,20 @@ tl::unexpected<Error> without_operand(std::string_view text) {
     return not_a_condition(text,
                            "the pattern or value after the operator is empty; to match any value, "
                            "write /POINTER exists");
+}
+
+/// An empty variable turns ^$NAME or $A|$B into a pattern that matches every text. One that does so
+/// on purpose has a repetition, as in .*
+bool lacks_a_part(const re2::RE2& pattern) {
+    const auto matches = [&](const char* text) { return re2::RE2::PartialMatch(text, pattern); };
+    return pattern.pattern().find_first_of("*?{") == std::string::npos && matches("") &&
+           matches("\x01") && matches("a");
+}
+
+/// Word processors put these in place of straight quotes.
+bool starts_with_curly_quote(std::string_view text) {
+    constexpr std::array quotes{"“", "”", "„", "‘", "’"};
+    return std::ranges::any_of(quotes, [text](const char* one) { return text.starts_with(one); });
 }
 
 /// Whether `text` is in quotes as a whole. `"a":"b"` is not.
@@ -169,6 +184,10 @@ Status Condition::parse_pattern() {
     if (value_.empty()) return without_operand(text_);
     pattern_ = std::make_shared<const re2::RE2>(value_, RE2::Quiet);
     if (!pattern_->ok()) return not_a_condition(text_, pattern_->error());
+    if (lacks_a_part(*pattern_))
+        return not_a_condition(text_,
+                               "a part of the pattern is empty, so it matches everything; to match "
+                               "any value, write .*");
     return {};
 }
 
@@ -177,6 +196,8 @@ Status Condition::parse_value() {
     auto value = Json::parse(value_, nullptr, false);
     if (is_about_body() && !value.is_number())
         return not_a_condition(text_, "<, <=, > and >= compare the whole body with a number");
+    if (starts_with_curly_quote(value_))
+        return not_a_condition(text_, "write straight quotes (\") in place of the curly quotes");
     if (value.is_discarded())
         return not_a_condition(text_,
                                "a JSON value is needed; a text has quotes: \"" + value_ + '"');
@@ -185,6 +206,13 @@ Status Condition::parse_value() {
     if (value.is_number()) number_ = number_of(value, value_, {});
     json_ = std::make_shared<const Json>(std::move(value));
     return {};
+}
+
+void Condition::warn(std::ostream& err) const {
+    if (!starts_with_curly_quote(value_) || trimmed(text_).ends_with('"')) return;
+    err << "cmq: warning: " << printable(text_)
+        << ": the curly quotes count as part of the text; remove them unless messages contain "
+           "them\n";
 }
 
 bool Condition::is_ordering() const {

@@ -15,6 +15,7 @@
 #pragma once
 
 #include <compare>
+#include <iosfwd>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
@@ -52,6 +53,8 @@ public:
     std::optional<Fault> fault_in(const std::string& body, const nlohmann::json& json,
                                   Attributes attributes = {}) const;
     const std::string& text() const { return text_; }
+    /// Prints a warning if the condition is valid, but probably not what was meant.
+    void warn(std::ostream& err) const;
 
 private:
     enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };

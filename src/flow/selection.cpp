@@ -78,9 +78,10 @@ void Selection::describe(Arguments& arguments) {
         .placeholder("CONDITION");
 }
 
-Status Selection::check() const {
+Status Selection::check(std::ostream& err) const {
     CMQ_TRY(distinct_ids(*this));
-    CMQ_TRY(parsed_conditions(*this));
+    const auto parsed = CMQ_TRY(parsed_conditions(*this));
+    for (const auto& condition : parsed) condition.warn(err);
     return {};
 }
 

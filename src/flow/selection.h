@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <span>
 #include <string>
 #include <vector>
@@ -21,8 +22,8 @@ struct Selection {
 
     void describe(Arguments& arguments);
     bool is_given() const { return !ids.empty() || !conditions.empty(); }
-    /// errors  invalid: an id or a condition is malformed.
-    Status check() const;
+    /// Warns on `err` of doubtful conditions. errors  invalid: an id or a condition is malformed.
+    Status check(std::ostream& err) const;
 };
 
 /// Messages that were selected, in queue order.

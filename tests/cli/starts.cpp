@@ -383,6 +383,9 @@ TEST_SUITE("cli") {
             << "keys:\n  - id: a\n    secret_key: \"b\n    namespace: 2\n";
         broker.signal(SIGHUP);
         home.await_log("broker", "keys.yaml:3:17: this quote is never closed");
+        std::ofstream(home.place("broker/keys.yaml")) << "";
+        broker.signal(SIGHUP);
+        home.await_log("broker", "with a list is needed");
         auto changed = before;
         const std::string limit = "messages_per_second: ";
         changed.replace(changed.find(limit), limit.size() + 1, limit + "7");

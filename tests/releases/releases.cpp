@@ -1,6 +1,7 @@
 // What programs and data directories of earlier releases can rely on (tests/README.md).
 #include <doctest/doctest.h>
 
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -114,5 +115,38 @@ TEST_SUITE("releases") {
         CHECK(read_file(file) == port_line(second, {"https", "http", "peer"}));
         const auto third = ports_of_a_start(home.path());
         CHECK(port_line(third, {"tcp", "tcps"}) == port_line(second, {"tcp", "tcps"}));
+    }
+
+    SCENARIO("after a first start that fails, the previous release still opens the directory") {
+        const Broker other;
+        const TemporaryDirectory home;
+        const ProcessOptions options{.environment = {{"HOME", home.path()}},
+                                     .directory = home.path()};
+        REQUIRE(run({cmq_binary(), "init", "."}, options).status == 0);
+        const auto serve = [&](const std::string& binary, const std::string& settings,
+                               const std::string& option) {
+            std::ofstream(home.path() / "cmq.yaml") << "keys: keys.yaml\nhttp_port: 0\n"
+                                                    << settings;
+            Process broker({binary, "serve", "--config", "cmq.yaml", "--print-env", option},
+                           options);
+            if (broker.read_line().starts_with("export")) broker.signal(SIGTERM);
+            return broker.finish();
+        };
+        REQUIRE(serve(cmq_previous_binary(), "", "--queue=q").status == 0);
+        home.write("seed.yaml", "queues: [");
+        const auto taken = other.http().substr(other.http().rfind(':') + 1);
+        for (const auto& [settings, option, cause] : std::vector<std::array<std::string, 3>>{
+                 {"tcp_port: " + taken, "--queue=q", "the port is taken"},
+                 {"https_port: 0\ntls: {certificate: no.pem, key: no.pem}", "--queue=q", "no.pem"},
+                 {"", "--seed=seed.yaml", "seed.yaml:"},
+                 {"", "--queue=no name", "no name"},
+                 {"", "--port-file=no/ports", "no/ports"}}) {
+            const auto failed = serve(cmq_binary(), settings, option);
+            CHECK_MESSAGE((failed.status != 0 && failed.err.find(cause) != std::string::npos),
+                          failed.err);
+        }
+        CHECK(serve(cmq_previous_binary(), "", "--queue=q").status == 0);
+        CHECK(serve(cmq_binary(), "", "--queue=q").status == 0);
+        CHECK(serve(cmq_previous_binary(), "", "--queue=q").status == 7);
     }
 }
