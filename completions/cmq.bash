@@ -1222,7 +1222,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--description --allow --role --expires --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--description --allow --role --expires --yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
@@ -1256,7 +1256,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;

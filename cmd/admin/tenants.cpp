@@ -1,6 +1,7 @@
 // `cmq namespace ...` and `cmq key ...` manage the tenants of a broker, and what they may do.
 #include <algorithm>
 #include <filesystem>
+#include <set>
 
 #include "api/cluster.h"
 #include "base/text.h"
@@ -452,8 +453,9 @@ struct KeyCreate final : Command {
             "and cannot give more rights than that has.");
         arguments.about(
             "With --ttl, any permanent key can create a temporary one, by default with all its "
-            "rights. That key loses what its parent loses, and ends with it. It cannot manage keys "
-            "or create subscriptions, dead-letter links or schedules.");
+            "rights. That key loses what its parent loses, and ends with it. It cannot manage "
+            "keys, "
+            "or create join tokens, backups, subscriptions, dead-letter links or schedules.");
         arguments.optional("description", key.description, "what the key is for");
         namespace_option(arguments, key.space, namespace_of_new_key);
         terms.describe(arguments);
@@ -461,7 +463,7 @@ struct KeyCreate final : Command {
                          seconds_within(broker::temporary_key_lifetime));
         arguments
             .flag("--console", key.for_console,
-                  "for a person's session: let the temporary key also manage keys and create links")
+                  "for a person's session: let the temporary key also revoke keys and create links")
             .goes_with("--ttl");
         delivery.describe(arguments);
         describe_key_change(arguments);
@@ -483,6 +485,12 @@ struct KeyCreate final : Command {
     }
 };
 
+bool is_weak_secret(const std::string& secret) {
+    constexpr std::size_t bytes_min = 16, distinct_min = 8;
+    return secret.size() < bytes_min ||
+           std::set<char>(secret.begin(), secret.end()).size() < distinct_min;
+}
+
 struct KeyImport final : Command {
     KeyImport() : Command("key import", "Add a key whose id and secret exist already") {}
     std::string id, source;
@@ -492,7 +500,7 @@ struct KeyImport final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Lets clients keep the key that they use elsewhere. The secret is sent to the broker, "
-            "so use an endpoint with TLS.");
+            "so use an endpoint with TLS. A secret that is short or repetitive causes a warning.");
         arguments.required("id", id, "secret id of the key");
         arguments.option("--from", source, "file with the secret key; - reads standard input")
             .placeholder("PATH")
@@ -514,6 +522,10 @@ struct KeyImport final : Command {
         const auto changed = CMQ_TRY(attempted("import the key " + in_quotes(id),
                                                client.tenants().import_key(key, id, secret)));
         print_changed_key(context, form, client, "imported " + id, changed);
+        if (secret == id || is_weak_secret(secret))
+            context.err << "cmq: warning: this secret is weak and can be guessed; replace it: cmq "
+                           "key rotate "
+                        << printable(shell_word(id)) << '\n';
         return {};
     }
 
@@ -553,16 +565,44 @@ struct KeyRotate final : Command {
     }
 };
 
+/// Runs `change`. If that would leave no operator, asks the user, and runs it again with force.
+template <class Change>
+Result<broker::KeyChanged> confirming_last_operator(Context& context, bool is_sure, Change change) {
+    auto changed = change(false);
+    if (changed || !client::is_last_operator(changed.error())) return changed;
+    if (!is_sure)
+        CMQ_TRY(context.confirm(
+            "it is the last operator key, and only the cluster secrets could replace it. Go on?"));
+    changed = change(true);
+    if (changed)
+        context.err << "cmq: warning: this was the last operator key; to get another, see: cmq key "
+                       "owner --help\n";
+    return changed;
+}
+
+Result<broker::KeyChanged> change_key(Context& context, client::Client& client,
+                                      broker::SetKey command, bool is_sure) {
+    return confirming_last_operator(context, is_sure, [&](bool force) {
+        command.force = force;
+        return client.tenants().set_key(command);
+    });
+}
+
+constexpr auto yes_for_last_operator =
+    "do not ask for confirmation if no operator key would be left";
+
 struct KeySet final : Command {
     KeySet() : Command("key set", "Change a key's rights, expiry or description") {}
     broker::SetKey command;
     KeyTerms terms;
+    bool is_sure = false;
 
     void describe(Arguments& arguments) override {
         arguments.about("--allow and --role replace all the rights that the key had.");
         key_argument(arguments, command.id);
         arguments.option("--description", command.description, "what the key is for");
         terms.describe(arguments);
+        arguments.flag("--yes", is_sure, yes_for_last_operator);
         describe_key_change(arguments);
         arguments.example("cmq key set AKIDbilling --allow send:invoices --expires 90d",
                           "narrow the key to one queue, and let it expire in 90 days");
@@ -576,20 +616,21 @@ struct KeySet final : Command {
         if (!command.description && !command.rights && !command.expires)
             return fail(Code::invalid, "nothing to change. See: cmq key set --help");
         const auto changed = CMQ_TRY(attempted("change the key " + in_quotes(command.id),
-                                               client.tenants().set_key(command)));
+                                               change_key(context, client, command, is_sure)));
         print_changed_key(context, form, client, "changed " + command.id, changed);
         return {};
     }
 };
 
 /// `verb` is enable or disable.
-Status switch_key(Context& context, const std::string& id, const std::string& verb) {
+Status switch_key(Context& context, const std::string& id, const std::string& verb,
+                  bool is_sure = false) {
     const auto form = CMQ_TRY(context.form());
     auto client = CMQ_TRY(context.connect());
     broker::SetKey command{id};
     command.enabled = verb == "enable";
-    const auto changed =
-        CMQ_TRY(attempted(verb + " the key " + in_quotes(id), client.tenants().set_key(command)));
+    const auto changed = CMQ_TRY(attempted(verb + " the key " + in_quotes(id),
+                                           change_key(context, client, command, is_sure)));
     print_changed_key(context, form, client, verb + "d " + id, changed);
     return {};
 }
@@ -597,6 +638,7 @@ Status switch_key(Context& context, const std::string& id, const std::string& ve
 struct KeyDisable final : Command {
     KeyDisable() : Command("key disable", "Refuse all requests with a key") {}
     std::string id;
+    bool is_sure = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -604,12 +646,13 @@ struct KeyDisable final : Command {
             "keys, and ends their long polls and TCP connections. Subscriptions, dead-letter links "
             "and schedules that the key created go on working; the command lists them.");
         key_argument(arguments, id);
+        arguments.flag("--yes", is_sure, yes_for_last_operator);
         describe_key_change(arguments);
         arguments.example("cmq key disable AKIDbilling",
                           "revoke the key; cmq key enable undoes it");
     }
 
-    Status run(Context& context) override { return switch_key(context, id, "disable"); }
+    Status run(Context& context) override { return switch_key(context, id, "disable", is_sure); }
 };
 
 struct KeyEnable final : Command {
@@ -646,8 +689,10 @@ struct KeyDelete final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         if (!is_sure) CMQ_TRY(context.confirm("Delete key " + in_quotes(id) + '?'));
+        const auto deletion = [&](bool force) { return client.tenants().delete_key(id, force); };
         const auto changed =
-            CMQ_TRY(attempted("delete the key " + in_quotes(id), client.tenants().delete_key(id)));
+            CMQ_TRY(attempted("delete the key " + in_quotes(id),
+                              confirming_last_operator(context, is_sure, deletion)));
         print_changed_key(context, form, client, "deleted " + id, changed);
         return {};
     }

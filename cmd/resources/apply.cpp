@@ -8,6 +8,7 @@
 #include <set>
 #include <unordered_set>
 
+#include "api/webhook.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/text.h"
@@ -829,6 +830,8 @@ void note_omissions(Context& context, const std::string& name,
          "a secret" + add + "secret_file");
     note(!details.headers_digest.empty(), "a list of headers" + add + "header_file");
     note(!details.basic_auth_digest.empty(), "a password" + add + "basic_auth_file");
+    note(broker::is_redacted_url(details.to),
+         "a URL whose path only a key with the right manage sees; complete it");
     const std::string of_sns = " of SNS, which a file cannot set";
     note(!details.attributes.confirmation.empty(), "the confirmation and envelopes" + of_sns);
     note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);

@@ -550,9 +550,12 @@ struct Restore final : Command {
             context.err
                 << "cmq: messages that are older than their queue keeps them go ten minutes "
                    "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
-        if (new_secrets)
-            context.err << "cmq: the broker has a new CA and one new operator key; make all other "
-                           "keys again, and set the secrets of subscriptions again\n";
+        context.err
+            << (new_secrets
+                    ? "cmq: the broker has a new CA and one new operator key; make all other "
+                      "keys again, and set the secrets of subscriptions again\n"
+                    : "cmq: warning: keys that were revoked or narrowed after the backup work "
+                      "again as they did then; after the start, check: cmq key list\n");
         context.err << "cmq: so that the commands find it:\n"
                     << context_command(joining.data, configured.front().access) << '\n';
         for (const auto& one : configured)

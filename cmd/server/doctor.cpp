@@ -581,7 +581,7 @@ Status check_keys(client::Client& client, Findings& findings) {
     for (const auto& warning : listed.warnings)
         ignored.push_back(
             {"key-not-in-force", warning,
-             "clients that rely on it are refused, or have other rights",
+             "its clients have more or less access than that file gives them",
              "cmq key list   # change the key by command, or correct the file and reload"});
     add_some(std::move(ignored), "cmq key list", findings);
     std::vector<std::string> operators;

@@ -170,9 +170,10 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
         !options.development_key.empty() && !may_come_from_web_page(claim, request, options);
     auto known = credentials.share(claim.key_id);
     if (!known && takes_any) known = credentials.share(options.development_key);
+    // The text goes to logs, and an unknown id may be a secret.
     if (!known)
         return refuse(errors::unknown_key,
-                      "The broker has no key " + quoted_text(claim.key_id) + '.');
+                      "The broker has no key with this id. Are the id and the secret swapped?");
     if (takes_any && known->enabled) return auth::Caller(std::move(known));
     const auto time = time_in(claim.time);
     if (!time || claim.time.substr(0, 8) != claim.date)

@@ -8,6 +8,7 @@
 #include "amazon/kept.h"
 #include "amazon/link_token.h"
 #include "amazon/redrive_policy.h"
+#include "api/webhook.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "base/userinfo.h"
@@ -245,7 +246,9 @@ std::string shown_endpoint(const broker::SubscriptionView& view) {
     const auto& credentials = view.attributes.basic_auth;
     auto url = view.address;
     if (view.attributes.confirmation.empty() || credentials.empty()) return url;
-    const auto user = protocol::form_encode(credentials.substr(0, credentials.find(':')));
+    const auto user = credentials == broker::redacted
+                          ? credentials
+                          : protocol::form_encode(credentials.substr(0, credentials.find(':')));
     return url.insert(std::min(url.find("://") + 3, url.size()), user + ":****@");
 }
 

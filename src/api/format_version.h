@@ -41,6 +41,7 @@
 //         a subscription has its own retention; expired messages become dead letters; the rules of
 //         a queue hold for messages that waited or are moved (Admission); cancels are audited
 //         outboxes stop, count with their sources, and follow changed links
+//         rules that protect the keys of operators; keys that some files lack at an upgrade
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

@@ -95,9 +95,10 @@ enum class Reason : std::uint8_t {
     shard_missing,
     cannot_split,       // field: why
     shard_unavailable,  // field: which
+    last_operator,      // no operator's key would be left
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::shard_unavailable;
+inline constexpr auto last_reason = Reason::last_operator;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;

@@ -40,10 +40,13 @@ struct SetKey {
     std::optional<Rights> rights{};
     std::optional<bool> enabled{};
     std::optional<Stamp> expires{};  // 0: never
+    bool force = false;              // even if no operator is left. Since version 16
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
+        const auto needs = Needs(Role::admin).lasting();
+        return Traits(force ? ledger_format : tenant_format, Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::other, {}, no_payload,
+                      rights || expires || enabled.value_or(false) ? needs.granting() : needs);
     }
 };
 

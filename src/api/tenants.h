@@ -76,7 +76,7 @@ struct KeyDefinition {
     bool allow_sha1 = true, allow_unsigned_at = true;  // see auth::Credential
     std::optional<Stamp> expires{};
     std::string parent{};      // id of the key that made this temporary key; empty: it is permanent
-    bool for_console = false;  // a temporary key that may also manage keys and make links
+    bool for_console = false;  // a temporary key that may also revoke keys and make links
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
 };
 

@@ -80,6 +80,12 @@ struct Needs {
         needs.is_lasting = true;
         return needs;
     }
+    /// The call gives access that would outlive a temporary key, so not even the console's may.
+    constexpr Needs granting() const {
+        auto needs = *this;
+        needs.grants_access = true;
+        return needs;
+    }
     /// The command makes a link to `queue`, unless that is empty.
     constexpr Needs linking_to(std::string_view queue) const {
         auto needs = *this;
@@ -95,7 +101,7 @@ struct Needs {
     std::optional<Verb> verb{}, second{};        // both on the target
     std::optional<Verb> alternative{};           // will do instead of `verb`
     std::array<std::string_view, 3> sends_to{};  // queues; the key needs `send` on each
-    bool is_lasting = false;
+    bool is_lasting = false, grants_access = false;
 };
 inline constexpr Needs any_key = Role::none;
 

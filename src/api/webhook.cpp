@@ -78,6 +78,18 @@ Result<std::vector<WebhookHeader>> parse_webhook_headers(std::string_view text) 
     return headers;
 }
 
+std::string redact_url(std::string text) {
+    const auto scheme_end = text.find("://");
+    if (scheme_end == std::string::npos) return text;
+    auto end = std::min(text.find(' ', scheme_end), text.size());
+    if (end < text.size() && text[end - 1] == ':') --end;  // "URL: cause"
+    const auto path = std::min(text.find_first_of("/?", scheme_end + 3), end);
+    if (end - path > 1) text.replace(path, end - path, std::string("/").append(redacted));
+    return text;
+}
+
+bool is_redacted_url(std::string_view url) { return url.substr(url.rfind('/') + 1) == redacted; }
+
 Status check_basic_auth(std::string_view text) {
     if (text.find(':') != text.npos && is_utf8(text) && !has_control_characters(text)) return {};
     return fail(Code::invalid, "one line of the form USER:PASSWORD is expected");

@@ -14,6 +14,13 @@
 
 namespace cmq::broker {
 
+/// Stands for a value that is set, in answers to a key that may not see it.
+inline constexpr std::string_view redacted = "***";
+
+/// Returns `text` with `redacted` for the path and query of its URL; either may hold a token.
+std::string redact_url(std::string text);
+bool is_redacted_url(std::string_view url);
+
 struct WebhookHeader {
     std::string_view name{}, value{};
 };

@@ -12,9 +12,14 @@ namespace cmq::auth {
 inline std::optional<broker::Refusal> check_rights(const Credentials::Known& key,
                                                    const broker::Demand& demand) {
     if (auto refusal = broker::check_rights(key.rights, demand)) return refusal;
-    if (!demand.needs.is_lasting || !key.is_temporary || key.for_console) return std::nullopt;
+    if (!key.is_temporary) return std::nullopt;
+    if (demand.needs.is_lasting && !key.for_console)
+        return broker::Refusal{broker::Reason::not_permitted,
+                               "a temporary key manages no keys, and makes no links or schedules"};
+    if (!demand.needs.grants_access) return std::nullopt;
     return broker::Refusal{broker::Reason::not_permitted,
-                           "a temporary key manages no keys, and makes no links or schedules"};
+                           "only a permanent key makes keys, join tokens and backups, enables a "
+                           "key, or changes its rights or expiry"};
 }
 
 }  // namespace cmq::auth

@@ -251,6 +251,10 @@ struct PutFields {
 
     Encoder& tag(Tag value) const { return out.u8(value); }
     void fields(Tag value, const auto& command) const { FieldWriter{tag(value)}.put(command); }
+    void key_change(Tag value, const auto& command) const {
+        fields(value, command);
+        if (command.force) out.u8(1);
+    }
     void operator()(const CreateNamespace& command) const {
         fields(tag_create_namespace, command);
         if (command.home != ShardId{}) out.varint(command.home.value);
@@ -258,9 +262,9 @@ struct PutFields {
     void operator()(const SetNamespace& command) const { fields(tag_set_namespace, command); }
     void operator()(const DeleteNamespace& command) const { fields(tag_delete_namespace, command); }
     void operator()(const CreateKey& command) const { fields(tag_create_key, command); }
-    void operator()(const SetKey& command) const { fields(tag_set_key, command); }
+    void operator()(const SetKey& command) const { key_change(tag_set_key, command); }
     void operator()(const RotateKey& command) const { fields(tag_rotate_key, command); }
-    void operator()(const DeleteKey& command) const { fields(tag_delete_key, command); }
+    void operator()(const DeleteKey& command) const { key_change(tag_delete_key, command); }
     void operator()(const AdvanceRotation& command) const { fields(tag_advance_rotation, command); }
     void operator()(const Reseal& command) const { fields(tag_reseal, command); }
     void operator()(const DeclareKeys& command) const { fields(tag_declare_keys, command); }
@@ -788,6 +792,14 @@ Action get_create_namespace(Decoder& in, FormatVersion version) {
     return command;
 }
 
+template <class Change>
+Action get_key_change(Decoder& in, FormatVersion version) {
+    Change command;
+    FieldReader{in}.get(command);
+    if (version >= ledger_format) command.force = in.u8() != 0;
+    return command;
+}
+
 /// Commands that are new in `tenant_format`, or later.
 Result<Action> get_tenant_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
@@ -800,11 +812,11 @@ Result<Action> get_tenant_action(Decoder& in, unsigned tag, FormatVersion versio
         case tag_create_key:
             return get_fields<CreateKey>(in);
         case tag_set_key:
-            return get_fields<SetKey>(in);
+            return get_key_change<SetKey>(in, version);
         case tag_rotate_key:
             return get_fields<RotateKey>(in);
         case tag_delete_key:
-            return get_fields<DeleteKey>(in);
+            return get_key_change<DeleteKey>(in, version);
         case tag_advance_rotation:
             return get_fields<AdvanceRotation>(in);
         case tag_reseal:

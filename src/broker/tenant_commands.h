@@ -40,7 +40,7 @@ struct CreateKey {
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
                       Effect::other, {}, no_payload,
-                      lifetime == 0 ? Needs(Role::admin).lasting() : any_key.lasting());
+                      Needs(lifetime == 0 ? Role::admin : Role::none).lasting().granting());
     }
 };
 /// Creates a key with the rights of `id`, which expires after `grace`.
@@ -51,15 +51,16 @@ struct RotateKey {
 
     Traits traits() const {
         return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
+                      Effect::other, {}, no_payload, Needs(Role::admin).lasting().granting());
     }
 };
 struct DeleteKey {
     std::string id{};
+    bool force = false;  // as in SetKey
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Needs(Role::admin).lasting());
+        return Traits(force ? ledger_format : tenant_format, Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::other, {}, no_payload, Needs(Role::admin).lasting());
     }
 };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/limits.h"
+#include "api/webhook.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/text_input.h"
@@ -80,6 +81,10 @@ Status check_address(std::string_view to) {
         if (to.starts_with(kind)) to.remove_prefix(kind.size());
     if (const auto url = parse_url(to); !url)
         return fail(Code::invalid, "--to " + url.error().message);
+    if (broker::is_redacted_url(to))
+        return fail(Code::invalid,
+                    "--to has *** in place of its path, as shown to a key without the right "
+                    "manage; give the whole URL");
     if (to.size() <= broker::endpoint_bytes_max) return {};
     return fail(Code::invalid, "--to has an address of " + std::to_string(to.size()) +
                                    " bytes, and may have " +

@@ -11,6 +11,7 @@
 
 #include "api/attributes.h"
 #include "api/scale_rows.h"
+#include "api/webhook.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/text.h"
@@ -638,6 +639,7 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     if (has(fields, "basicAuthDigest"))
         subscription.basic_auth_digest = CMQ_TRY(text(fields, "basicAuthDigest"));
     if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
+    if (is_true(fields, "secretHidden")) subscription.secret = broker::redacted;
     if (has(fields, "failure")) {
         subscription.failure = CMQ_TRY(free_text(fields, "failure"));
         subscription.failing_since = CMQ_TRY(time(fields, "failingSince"));

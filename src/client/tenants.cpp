@@ -60,6 +60,8 @@ void append_page(std::vector<Item>& all, std::vector<Item>& page) {
 
 }  // namespace
 
+bool is_last_operator(const Error& error) { return error.message.ends_with("(11123)"); }
+
 Result<broker::NamespaceView> Tenants::create_namespace(const broker::CreateNamespace& command) {
     auth::Parameters parameters{{"namespaceName", command.name}};
     add_quotas(parameters, command.quotas);
@@ -119,6 +121,7 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     if (command.rights) add_rights(parameters, *command.rights);
     if (command.enabled) parameters.emplace_back("enabled", *command.enabled ? "true" : "false");
     if (command.expires) add_time(parameters, "expireTime", *command.expires);
+    if (command.force) parameters.emplace_back("force", "true");
     return decode_key_changed(CMQ_TRY(session_.call("SetKey", parameters)));
 }
 
@@ -128,8 +131,9 @@ Result<broker::KeyChanged> Tenants::rotate_key(const std::string& id, std::chron
     return decode_key_changed(CMQ_TRY(session_.call("RotateKey", parameters)));
 }
 
-Result<broker::KeyChanged> Tenants::delete_key(const std::string& id) {
-    const auth::Parameters parameters{{"keyId", id}};
+Result<broker::KeyChanged> Tenants::delete_key(const std::string& id, bool force) {
+    auth::Parameters parameters{{"keyId", id}};
+    if (force) parameters.emplace_back("force", "true");
     return decode_key_changed(CMQ_TRY(session_.call("DeleteKey", parameters)));
 }
 

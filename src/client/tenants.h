@@ -22,6 +22,9 @@ struct NewKey {
     bool for_console = false;
 };
 
+/// Whether a key was not changed or deleted because that needs `force`.
+bool is_last_operator(const Error& error);
+
 /// A namespace is given by its name or its number. Every call may also return the errors that all
 /// calls of Client share, forbidden, not_found, and exists while the cluster is being upgraded.
 class Tenants {
@@ -42,7 +45,7 @@ public:
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
     /// Returns the new key.
     Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace);
-    Result<broker::KeyChanged> delete_key(const std::string& id);
+    Result<broker::KeyChanged> delete_key(const std::string& id, bool force);  // as in SetKey
     /// Without `id`, returns the caller's.
     Result<broker::KeyView> key(const std::optional<std::string>& id = {});
     /// All pages. Without `space`, returns all keys that the caller may see.

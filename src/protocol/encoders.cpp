@@ -345,12 +345,16 @@ void subscription_id(JsonWriter& json, const broker::Answer& answer, const Encod
 void write_webhook_secrets(JsonWriter& json, std::string_view subscription_id,
                            const broker::SubscriptionAttributes& attributes) {
     const auto digest = [&](const char* name, const std::string& secret) {
-        if (!secret.empty())
-            json.text(name, auth::sign(subscription_id, auth::Digest::sha256, secret));
+        if (secret.empty()) return;
+        json.text(name, secret == broker::redacted
+                            ? secret
+                            : auth::sign(subscription_id, auth::Digest::sha256, secret));
     };
     digest("headersDigest", attributes.headers);
     digest("basicAuthDigest", attributes.basic_auth);
-    const auto headers = broker::parse_webhook_headers(attributes.headers);
+    auto headers = broker::parse_webhook_headers(attributes.headers);
+    if (attributes.headers == broker::redacted)
+        headers = std::vector{broker::WebhookHeader{broker::redacted, {}}};
     if (!headers || headers->empty()) return;
     json.begin_list("headerNames");
     for (const auto& header : *headers) json.element(header.name);
@@ -392,7 +396,8 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     if (view.policy_of_body) json.truth("filterBody", true);
     // The key for another cluster is not shown again.
     if (view.protocol != broker::Protocol::stream && !view.secret.empty())
-        json.text("secret", view.secret);
+        view.secret == broker::redacted ? json.truth("secretHidden", true)
+                                        : json.text("secret", view.secret);
     if (!view.failure.empty())
         json.text("failure", view.failure).number("failingSince", seconds_of(view.failed_at));
     if (view.failed > 0)

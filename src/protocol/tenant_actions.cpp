@@ -200,6 +200,7 @@ Decoded<Call> set_key(const Fields& fields, broker::Namespace space) {
     command.description = CMQ_TRY(text_or_empty(fields, "description"));
     command.rights = CMQ_TRY(rights_in(fields));
     command.enabled = CMQ_TRY(truth(fields, "enabled"));
+    command.force = CMQ_TRY(truth(fields, "force")).value_or(false);
     command.expires = CMQ_TRY(optional_time(fields, "expireTime"));
     return call_of(space, broker::Action{std::move(command)});
 }
@@ -215,6 +216,7 @@ Decoded<Call> rotate_key(const Fields& fields, broker::Namespace space) {
 Decoded<Call> delete_key(const Fields& fields, broker::Namespace space) {
     broker::DeleteKey command;
     command.id = CMQ_TRY(required_word(fields, "keyId"));
+    command.force = CMQ_TRY(truth(fields, "force")).value_or(false);
     return call_of(space, broker::Action{std::move(command)});
 }
 

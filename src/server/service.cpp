@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/attributes.h"
+#include "api/webhook.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "net/call/http_client.h"
@@ -65,18 +66,26 @@ std::optional<broker::Demand> own_demand(const What& what) {
         return track->queue.empty() ? broker::Demand{broker::any_key}
                                     : broker::Demand{broker::Verb::inspect, track->queue};
     if (std::holds_alternative<protocol::RouteQuery>(what)) return broker::Demand{broker::any_key};
+    // A node that joins, as that of a backup does, gets the cluster secrets.
+    if (call && std::holds_alternative<broker::CreateJoinToken>(*call))
+        return broker::Demand{broker::Needs(broker::Role::cluster_operator).granting()};
     if (std::holds_alternative<protocol::InjectFault>(what) || own_call(what))
         return broker::Demand{broker::Role::cluster_operator};
     return std::nullopt;
 }
 
-/// A message may have passed through queues that `client` may not inspect.
+/// A message may have passed through queues that `client` may not inspect, and to URLs that it may
+/// not see.
 broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
                              const cluster::Router& router) {
     if (!answer.outcome) return answer;
-    std::erase_if(std::get<broker::TrackFound>(*answer.outcome).lines, [&](const auto& line) {
+    auto& lines = std::get<broker::TrackFound>(*answer.outcome).lines;
+    std::erase_if(lines, [&](const auto& line) {
         return router.objection_to(client, {broker::Verb::inspect, line.event.queue}).has_value();
     });
+    for (auto& line : lines)
+        if (router.objection_to(client, {broker::Verb::manage, line.event.queue}))
+            line.event.detail = broker::redact_url(std::move(line.event.detail));
     return answer;
 }
 

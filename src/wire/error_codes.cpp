@@ -115,6 +115,7 @@ constexpr std::array reason_rows{
     ReasonRow{key_missing, 4440, 11120, "key does not exist"},
     ReasonRow{key_exists, 4460, 11121, "a key with this id exists already"},
     ReasonRow{too_many_keys, 4450, 11122, "number of keys has reached the limit"},
+    ReasonRow{last_operator, 4460, 11123, "no operator key would be left; confirm with force=true"},
     ReasonRow{rotation, 4460, 11140, "the cluster secrets cannot be rotated now"},
     ReasonRow{moved, 6000, 10092, "no leader, try again"},
     ReasonRow{moving, 6000, 10092, "no leader, try again"},

@@ -158,7 +158,8 @@ def temporary_keys_make_nothing_that_lasts():
             ("SetQueueAttributes", {"queueName": "t-1", "deadLetterQueueName": "t-2", "maxReceiveCount": 2}),
             ("CreateSchedule", {"scheduleName": "t", "queueName": "t-1", "msgBody": "m", "intervalSeconds": 3600}),
             ("MoveMessages", {"queueName": "t-1", "targetQueueName": "t-2"}),
-            ("CreateKey", {"allow__0": "send:t-1"})):
+            ("SetKey", {"keyId": key_with("send:t-1").id, "enabled": "false"}),
+            ("DeleteKey", {"keyId": key_with("send:t-1").id})):
         refused(temporary.cmq(action, **given), "makes no links or schedules")
         console.must(action, **given)
     temporary.must("Subscribe", protocol="pull", lifetimeSeconds=300, topicName="t-t", subscriptionName="brief")
@@ -167,6 +168,54 @@ def temporary_keys_make_nothing_that_lasts():
     temporary.must("SendMessage", queueName="t-1", msgBody="m")
     refused(temporary.cmq("SendMessage", queueName="t-2", msgBody="m"), "send:t-2")
     assert names(temporary.must("ListQueue")["queueList"], "queueName") == ["t-1"]
+
+
+def temporary_keys_obtain_no_access():
+    other = key_with("send:a")
+    for console in "false", "true":
+        key = key_from(operator, ttlSeconds=600, console=console)
+        for action, given in (
+                ("CreateJoinToken", {}), ("CreateKey", {"role": "admin"}), ("CreateKey", {"ttlSeconds": 3600}),
+                ("ImportKey", {"keyId": "AKIDkept", "keySecret": "known", "role": "admin"}),
+                ("RotateKey", {"keyId": other.id}), ("SetKey", {"keyId": other.id, "role": "operator"}),
+                ("SetKey", {"keyId": other.id, "enabled": "true"}),
+                ("SetKey", {"keyId": key.id, "expireTime": int(time.time()) + 3600})):
+            for call in key.cmq, key.cmq_over_tcp:
+                assert call(action, **given).error == FORBIDDEN, (console, action, given)
+        key.must("DescribeCluster")
+
+
+def operators_are_protected():
+    admin, second = key_from(operator, role="admin"), key_from(operator, role="operator")
+    endings = (("DeleteKey", {}), ("SetKey", {"enabled": "false"}), ("SetKey", {"role": "admin"}),
+               ("SetKey", {"expireTime": int(time.time()) + 86_400}))
+    for action, given in (*endings, ("RotateKey", {})):
+        refused(admin.cmq(action, keyId=second.id, force="true", **given), "the caller's lacks")
+    operator.must("SetKey", keyId=second.id, enabled="false")
+    for action, given in endings:
+        assert operator.cmq(action, keyId=operator.id, **given).error == 11123, given
+    operator.must("SetKey", keyId=operator.id, force="true", **endings[-1][1])
+    operator.must("SetKey", keyId=operator.id, expireTime=0)
+
+
+def urls_are_shown_only_to_managers():
+    create(topics="hooks")
+    topic, arn = {"topicName": "hooks"}, ARN.format("sns", "hooks")
+    for name, protocol, path in ("a", "http", "/T0KEN"), ("b", "function", "?key=T0KEN"):
+        operator.must("Subscribe", subscriptionName=name, protocol=protocol, endpoint=f"http://{host}{path}", **topic)
+    sent = operator.must("PublishMessage", msgBody="m", **topic)["msgId"]
+    while str(operator.must("QueryMessageTrace", msgId=sent)).count("T0KEN") < 2:
+        time.sleep(0.02)
+    for verb in "inspect", "receive", "manage":
+        key = key_with(f"{verb}:hooks", "manage:other")
+        for answer in (key.cmq("GetSubscriptionAttributes", subscriptionName="b", **topic),
+                       key.cmq("ListSubscriptionByTopic", **topic), key.cmq("MatchSubscriptions", **topic),
+                       key.cmq("ListSubscriptionByTopic", allTopics="true"), key.cmq("QueryMessageTrace", msgId=sent),
+                       key.v3("cmq", "DescribeSubscriptionDetail", TopicName="hooks"),
+                       key.sns("ListSubscriptions"), key.sns("ListSubscriptionsByTopic", TopicArn=arn),
+                       key.sns("GetSubscriptionAttributes", SubscriptionArn=arn + ":a")):
+            text = str(answer.content)
+            assert ("T0KEN" in text, f"http://{host}/***" in text) == (verb == "manage", verb != "manage"), answer
 
 
 def only_senders_are_asked_about_transactions():
@@ -185,6 +234,7 @@ def only_senders_are_asked_about_transactions():
 if leads():
     operator.must("TransferLead")
 for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, lists_show_what_may_be_inspected,
+             temporary_keys_obtain_no_access, operators_are_protected, urls_are_shown_only_to_managers,
              temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions):
     print(case.__name__, flush=True)
     case()

@@ -123,6 +123,7 @@ Json lease_new(const Broker& broker, const std::string& queue) {
 void check_restored(const Broker& from, const fs::path& backups, const Json& expected) {
     const auto data = from.directory() / "restored";
     const auto restored = good(from.cmq({"restore", backups.string(), "--data", data.string()}));
+    CHECK(restored.err.find("warning: keys that were revoked") != std::string::npos);
     CHECK(restored.err.find("cmq serve --config " + (data / "cmq.yaml").string()) !=
           std::string::npos);
     Broker broker(data);

@@ -108,6 +108,10 @@ TEST_SUITE("cli") {
                                        "\nConfirmTransaction msgId=" + foreign + " state=2\n");
     }
 
+    SCENARIO("the secret of a client that swaps it with its id is not logged") {
+        good(run({python(), "tests/api/swapped_key.py", cmq_binary()}));
+    }
+
     SCENARIO("a producer and a consumer need only their own verb") {
         for (const auto* queue : {"jobs", "secrets"}) good({"queue", "create", queue});
         const WithGrants producer({"send:jobs"}), consumer({"receive:jobs"});

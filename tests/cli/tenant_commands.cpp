@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
+#include <fstream>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -89,6 +90,64 @@ TEST_SUITE("cli") {
         const auto unused = broker().directory() / "unused.key";
         CHECK(broker().cmq({"key", "rotate", "AKIDnobody", "--save-secret", unused}).status == 3);
         CHECK_FALSE(fs::exists(unused));
+    }
+
+    SCENARIO("an import warns of a weak secret") {
+        const auto warning = [](const std::string& id, const std::string& secret) {
+            return good({"key", "import", id, "--from", "-", "--allow", "send:a"}, secret).err;
+        };
+        CHECK(has(warning("AKIDshort", "Xk3vQ9tLm2Zr7Bw"), "weak"));
+        CHECK(has(warning("AKIDdull", std::string(40, 'a')), "weak"));
+        CHECK(has(warning("AKIDXk3vQ9tLm2Zr7Bw", "AKIDXk3vQ9tLm2Zr7Bw"), "weak"));
+        CHECK(warning("AKIDstrong", "Xk3vQ9tLm2Zr7Bw5").empty());
+    }
+
+    SCENARIO("a temporary operator key gets no join token and no backup") {
+        const auto key = json_of({"key", "create", "--ttl", "1h", "--console"});
+        for (const auto& words : std::vector<Words>{{"cluster", "token"},
+                                                    {"backup", "copy"},
+                                                    {"backup", "copy", "--without-secrets"}}) {
+            const auto outcome = with_key(key, words);
+            CHECK(outcome.status == 6);
+            CHECK_MESSAGE(has(outcome.err, "only a permanent key"), outcome.err);
+        }
+    }
+
+    SCENARIO("the last operator key goes only with a confirmation") {
+        for (auto words : std::vector<Words>{
+                 {"key", "disable"}, {"key", "set", "--role", "admin"}, {"key", "delete"}}) {
+            const Broker own;
+            words.push_back(own.environment().at("CMQ_SECRET_ID"));
+            const auto refused = own.cmq(words);
+            CHECK(refused.status == 2);
+            CHECK_MESSAGE(has(refused.err, "--yes"), refused.err);
+            words.emplace_back("--yes");
+            CHECK(has(good(own.cmq(words)).err, "the last operator key"));
+            CHECK(own.cmq({"cluster", "token"}).status == 6);
+        }
+    }
+
+    SCENARIO("a key that inspects learns that a webhook has secrets, but not their values") {
+        const auto file = (broker().directory() / "hook-secret").string();
+        std::ofstream(file) << "X-Key: T0KEN";
+        good({"topic", "create", "hooks"});
+        good({"subscribe", "hooks", "web", "--to", broker().http() + "/in?key=T0KEN",
+              "--secret-file", file, "--header-file", file, "--basic-auth-file", file});
+        const auto key = json_of({"key", "create", "--allow", "inspect:hooks"});
+        const auto shown = Json::parse(
+            good(with_key(key, {"subscription", "show", "hooks.web", "-o", "json"})).out);
+        CHECK(shown.at("to") == broker().http() + "/***");
+        CHECK(shown.at("secret") == "***");
+        CHECK(shown.at("headers") == Json::array({"***"}));
+        CHECK(shown.at("basic_auth") == true);
+        const auto exported = good(with_key(key, {"apply", "--export"}));
+        CHECK_FALSE(has(exported.out, "T0KEN"));
+        for (const auto* omitted : {"a URL", "a secret", "headers", "a password"})
+            CHECK(has(exported.err, omitted));
+        std::ofstream(file) << exported.out;
+        const auto applied = broker().cmq({"apply", file});
+        CHECK(applied.status == 2);
+        CHECK_MESSAGE(has(applied.err, "give the whole URL"), applied.err);
     }
 
     SCENARIO("an imported key keeps its secret, and can be changed, disabled and enabled") {

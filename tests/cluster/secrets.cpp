@@ -380,7 +380,7 @@ TEST_SUITE("cluster") {
         const auto file = broker.data() / "identity/secrets.pem";
         const auto owner = admin.as(admin.json({"key", "owner", file}));
         const auto id = admin.environment.at("CMQ_SECRET_ID");
-        good(owner({"key", "disable", id}));
+        good(owner({"key", "disable", id, "--yes"}));
         CHECK(admin({"queue", "list"}).status == 6);
         CHECK(owner({"key", "disable", owner.environment.at("CMQ_SECRET_ID")}).status != 0);
         good(owner({"key", "enable", id}));

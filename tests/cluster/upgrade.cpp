@@ -98,12 +98,14 @@ void check_single_message_early(const chaos::Nodes& nodes, const std::string& qu
 
 const client::Signer tenant{"AKIDtenant", "of all files"};
 
-/// Gives the nodes files that agree about `tenant`, and differ about two more keys.
+/// Gives the nodes files that agree about `tenant`, and differ about more keys.
 void declare_old_keys(chaos::Nodes& nodes) {
     for (chaos::Number node = 0; node < nodes.count(); ++node) {
         const std::string enabled = node == 2 ? "false" : "true";
         nodes.write_keys(
             node, {"{id: AKIDtenant, secret_key: of all files, namespace: 2}",
+                   std::string("{secret_key: same, namespace: 2, id: ") +
+                       (node == 0 ? "AKIDnew}" : "AKIDremoved}"),
                    "{id: AKIDoff, secret_key: same, namespace: 2, enabled: " + enabled + '}',
                    "{id: AKIDdiffers, secret_key: s" + std::to_string(node) + ", namespace: 3}"});
         replace_program(nodes, node, nodes.place(node).program);
@@ -126,9 +128,12 @@ void check_imported_keys(const chaos::Nodes& nodes) {
             return knows(node, tenant) && knows(node, {"AKIDdiffers", "s0"}) &&
                    !knows(node, {"AKIDdiffers", "s1"}) && !knows(node, {"AKIDoff", "same"});
         });
-    await("doctor names the key", [&] {
+    await("doctor and the log name the keys", [&] {
+        constexpr auto removed = "key AKIDremoved is not in the file of node 1";
         const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
-        return findings.out.find("AKIDdiffers") != std::string::npos;
+        return findings.out.find("AKIDdiffers") != std::string::npos &&
+               findings.out.find(removed) != std::string::npos &&
+               (nodes.log(0) + nodes.log(1) + nodes.log(2)).find(removed) != std::string::npos;
     });
 }
 

@@ -70,6 +70,33 @@ OrRefusal<KeyRow> key_for(const Core& core, const Authority& who, std::string_vi
     return *row;
 }
 
+OrRefusal<> check_may_change(const Authority& who, const KeyDefinition& key) {
+    if (who.rights.covers(key.rights)) return {};
+    return refuse(Reason::not_permitted, "that key has rights that the caller's lacks");
+}
+
+/// Returns the time until which `key` is an operator of its own; `wall` if it is none.
+Stamp operator_until(const KeyDefinition& key, Stamp wall) {
+    if (!key.enabled || !key.parent.empty() || key.rights.role != Role::cluster_operator)
+        return wall;
+    return std::max(wall, key.expires.value_or(Stamp::max()));
+}
+
+/// Refuses to end an operator's key sooner, unless another operator outlasts it. `changed` is what
+/// would become of the key with its id.
+OrRefusal<> check_operator_remains(const Core& core, const KeyDefinition& changed, Stamp now) {
+    if (core.format < ledger_format) return {};
+    const auto wall = wall_time(core, now), end = operator_until(changed, wall);
+    bool ends_sooner = false;
+    for (const auto* row : core.tenants.keys()) {
+        if (operator_until(row->key, wall) <= end) continue;
+        if (row->key.id != changed.id) return {};
+        ends_sooner = true;
+    }
+    if (ends_sooner) return refuse(Reason::last_operator);
+    return {};
+}
+
 // Checks of values.
 
 OrRefusal<> check_namespace_name(const Core& core, std::string_view name, Namespace own) {
@@ -350,15 +377,14 @@ Outcome on(Core& core, const Context& context, const CreateKey& command) {
     return key_changed(core, context, row);
 }
 
-/// Disabling takes rights away, so an admin may do that to any key of its namespace.
+/// Before `ledger_format`, an admin may disable or delete any key of its namespace.
 Outcome on(Core& core, const Context& context, const SetKey& command) {
     const auto who = CMQ_TRY(as_key_manager(core, context));
     auto row = CMQ_TRY(key_for(core, who, command.id, context.now));
     auto& key = row.key;
     const bool only_disables = !command.enabled.value_or(true) && !command.description &&
                                !command.rights && !command.expires;
-    if (!only_disables && !who.rights.covers(key.rights))
-        return refuse(Reason::not_permitted, "that key has rights that the caller's lacks");
+    if (!only_disables || core.format >= ledger_format) CMQ_TRY(check_may_change(who, key));
     if (command.description) CMQ_TRY(check_description(*command.description));
     if (command.rights) {
         CMQ_TRY(check_rights(*command.rights));
@@ -372,6 +398,7 @@ Outcome on(Core& core, const Context& context, const SetKey& command) {
     key.description = command.description.value_or(key.description);
     key.rights = command.rights.value_or(key.rights);
     key.enabled = command.enabled.value_or(key.enabled);
+    if (!command.force) CMQ_TRY(check_operator_remains(core, key, context.now));
     row.source = {};
     core.tenants.put(row);
     return key_changed(core, context, row);
@@ -405,6 +432,8 @@ Outcome on(Core& core, const Context& context, const RotateKey& command) {
 Outcome on(Core& core, const Context& context, const DeleteKey& command) {
     const auto who = CMQ_TRY(as_key_manager(core, context));
     const auto row = CMQ_TRY(key_for(core, who, command.id, context.now));
+    if (core.format >= ledger_format) CMQ_TRY(check_may_change(who, row.key));
+    if (!command.force) CMQ_TRY(check_operator_remains(core, {.id = command.id}, context.now));
     core.tenants.remove_key(command.id);
     return key_changed(core, context, row);
 }
@@ -421,9 +450,12 @@ Outcome on(Core& core, const Context& context, const DeclareKeys& command) {
         if (key.sealed_secret.empty() || key.fingerprint.empty())
             return refuse(Reason::out_of_range, "keySecret");
     }
-    declare_keys(core.tenants, command, core.directory.nodes(), wall_time(core, context.now));
+    declare_keys(core.tenants, command, core.directory.nodes(), wall_time(core, context.now),
+                 core.format);
     core.tenants.finish(core.shards.version_at(context.index));
-    return KeysDeclared{core.tenants.as_of(), ignored_entries(core.tenants, command.node)};
+    auto ignored = ignored_entries(core.tenants, command.node);
+    for (auto& sentence : ignored_omissions(core.tenants)) ignored.push_back(std::move(sentence));
+    return KeysDeclared{core.tenants.as_of(), std::move(ignored)};
 }
 
 Outcome list_namespaces(Core& core, std::string_view key, Stamp now,
@@ -456,6 +488,7 @@ Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& q
             is_on_page(list.total, question.offset, question.limit))
             list.keys.push_back(effective_view_of(core, *row));
     if (!who.is_operator() || question.offset > 0) return list;
+    list.warnings = ignored_omissions(core.tenants);
     for (const auto& [node, file] : core.tenants.files().all())
         for (auto& sentence : ignored_entries(core.tenants, NodeId{node}))
             if (list.warnings.size() < tenant_page_max)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "api/webhook.h"
+
 namespace cmq::broker {
 namespace {
 
@@ -34,12 +36,12 @@ void hide_in(QueueView& view, const Rights& rights) {
     });
 }
 
-/// With the secret, one could pose as the broker.
+/// With the secret, or a token in the URL, one could pose as the broker.
 void hide_in(SubscriptionView& view, const Rights& rights) {
     if (permits(rights, Verb::manage, view.queue.name)) return;
-    view.secret.clear();
-    view.attributes.headers.clear();
-    view.attributes.basic_auth.clear();
+    for (auto* secret : {&view.secret, &view.attributes.headers, &view.attributes.basic_auth})
+        if (!secret->empty()) *secret = redacted;
+    if (is_webhook(view.protocol)) view.address = redact_url(view.address);
 }
 
 }  // namespace
@@ -72,7 +74,12 @@ std::optional<Refusal> check_change(const Rights& rights, const SetSubscription&
     return check_rights(rights, {needs_after(command, subscription), command.topic});
 }
 
-void hide_forbidden(Reply& reply, const Rights& rights) {
+void hide_forbidden(Core& core, Reply& reply, const Rights& rights) {
+    if (auto* list = std::get_if<SubscriptionList>(&reply))
+        for (auto& item : list->subscriptions)
+            if (is_webhook(item.protocol) &&
+                !permits(rights, Verb::manage, core.find(item.id)->name))
+                item.address = redact_url(item.address);
     if (auto* queue = std::get_if<QueueView>(&reply)) hide_in(*queue, rights);
     if (auto* subscription = std::get_if<SubscriptionView>(&reply)) hide_in(*subscription, rights);
     if (auto* described = std::get_if<Described>(&reply)) {

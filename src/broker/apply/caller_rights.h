@@ -26,6 +26,6 @@ std::optional<Refusal> check_change(const Rights& rights, const SetSubscription&
                                     const Subscription& subscription);
 
 /// Removes from the answer to a query the names and secrets that `rights` do not cover.
-void hide_forbidden(Reply& reply, const Rights& rights);
+void hide_forbidden(Core& core, Reply& reply, const Rights& rights);
 
 }  // namespace cmq::broker

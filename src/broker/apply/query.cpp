@@ -660,7 +660,7 @@ Outcome answer_for_key(Core& core, const Query& query, Stamp now, const Asked& q
     } else {
         outcome = on(core, query.space, now, question);
     }
-    if (outcome) hide_forbidden(*outcome, *rights);
+    if (outcome) hide_forbidden(core, *outcome, *rights);
     return outcome;
 }
 

@@ -20,8 +20,9 @@ void forget_lost_entries(Tenants& tenants, std::vector<std::string>& forgotten) 
     for (const auto& [node, item] : tenants.files().all()) {
         auto file = item.value;
         for (const auto& [id, entry] : item.value.entries) {
-            if (entry.ignored != Ignored::no || tenants.find_key(id) || tenants.was_deleted(id))
-                continue;
+            const bool was_in_force =
+                entry.ignored == Ignored::no || entry.ignored == Ignored::omitted_elsewhere;
+            if (!was_in_force || tenants.find_key(id) || tenants.was_deleted(id)) continue;
             forgotten.push_back("changes to key " + id + ": it comes back as its file has it");
             file.entries.erase(id);
         }

@@ -1,6 +1,7 @@
 #include "broker/tenants/key_files.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 namespace cmq::broker {
@@ -15,13 +16,30 @@ Declaration declaration_of(const KeyRow& row) {
     return {key.space, row.fingerprint, key.enabled, key.allow_sha1, key.allow_unsigned_at};
 }
 
+/// Returns the first node whose file was read and lacks the key.
+std::optional<NodeId> node_without(const Tenants& tenants, const std::string& id) {
+    for (const auto& [node, item] : tenants.files().all())
+        if (item.value.is_read && !item.value.entries.contains(id)) return NodeId{node};
+    return std::nullopt;
+}
+
+void mark_omitted_keys(Tenants& tenants) {
+    for (const auto& [node, item] : tenants.files().all()) {
+        auto file = item.value;
+        for (auto& [id, entry] : file.entries)
+            if (entry.ignored == Ignored::no && node_without(tenants, id))
+                entry.ignored = Ignored::omitted_elsewhere;
+        tenants.put(NodeId{node}, std::move(file));
+    }
+}
+
 /// Applies one node's file.
 class FileReading {
 public:
     FileReading(Tenants& tenants, NodeId node, const std::vector<NodeEntry>& nodes, Stamp now)
         : tenants_(tenants), node_(node), nodes_(nodes), now_(now) {}
 
-    void run(const std::vector<DeclaredKey>& keys) {
+    void run(const std::vector<DeclaredKey>& keys, FormatVersion format) {
         const auto* stored = tenants_.files().find(node_.value);
         const auto before = stored ? *stored : KeyFile{};
         is_upgrade_ = stored && !before.is_read;
@@ -39,6 +57,7 @@ public:
             if (!after.entries.contains(id) && tenants_.find_key(id)) tenants_.remove_key(id, true);
         note_overruled();
         tenants_.put(node_, std::move(after));
+        if (is_upgrade_ && format >= ledger_format) mark_omitted_keys(tenants_);
     }
 
 private:
@@ -156,6 +175,7 @@ std::string why_ignored(const FileEntry& entry, const KeyRow* row) {
                    " was deleted, or created for someone else";
         case Ignored::joined:
             return row ? "" : "the node joined with a key that the cluster does not have";
+        case Ignored::omitted_elsewhere:
         case Ignored::no:
             break;
     }
@@ -165,8 +185,8 @@ std::string why_ignored(const FileEntry& entry, const KeyRow* row) {
 }  // namespace
 
 void declare_keys(Tenants& tenants, const DeclareKeys& command, const std::vector<NodeEntry>& nodes,
-                  Stamp now) {
-    FileReading(tenants, command.node, nodes, now).run(command.keys);
+                  Stamp now, FormatVersion format) {
+    FileReading(tenants, command.node, nodes, now).run(command.keys, format);
 }
 
 std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node) {
@@ -178,6 +198,25 @@ std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node) {
         if (entry.ignored == Ignored::no) continue;
         if (const auto why = why_ignored(entry, tenants.find_key(id)); !why.empty())
             sentences.push_back(std::string("key ").append(id).append(place).append(why));
+    }
+    return sentences;
+}
+
+std::vector<std::string> ignored_omissions(const Tenants& tenants) {
+    std::set<std::string> ids;
+    for (const auto& [node, item] : tenants.files().all())
+        for (const auto& [id, entry] : item.value.entries)
+            if (entry.ignored == Ignored::omitted_elsewhere) ids.insert(id);
+    std::vector<std::string> sentences;
+    for (const auto& id : ids) {
+        const auto* row = tenants.find_key(id);
+        const auto node = node_without(tenants, id);
+        if (!node || !row || !row->key.enabled || row->source == NodeId{}) continue;
+        sentences.push_back("key " + id + " is not in the file of node " +
+                            std::to_string(number_of(*node)) +
+                            ", but works on every node: another file had it at the upgrade; revoke "
+                            "it with cmq key disable, or keep it with cmq key enable");
+        if (sentences.size() == tenant_page_max) break;
     }
     return sentences;
 }

@@ -22,10 +22,14 @@ namespace cmq::broker {
 
 /// Applies a command that has been checked. `nodes` are the members of the cluster.
 void declare_keys(Tenants& tenants, const DeclareKeys& command, const std::vector<NodeEntry>& nodes,
-                  Stamp now);
+                  Stamp now, FormatVersion format);
 
 /// Returns a sentence for each entry of the node's file that was ignored, and that the cluster's
 /// keys still contradict.
 std::vector<std::string> ignored_entries(const Tenants& tenants, NodeId node);
+
+/// Returns a sentence for each key that only some files had at the upgrade, up to a page of them,
+/// until the files agree or a command changes the key. It may have been taken out to revoke it.
+std::vector<std::string> ignored_omissions(const Tenants& tenants);
 
 }  // namespace cmq::broker

@@ -46,7 +46,14 @@ struct Declaration {
     friend bool operator==(const Declaration&, const Declaration&) = default;
 };
 /// Why a declaration had no effect. Values are part of the format.
-enum class Ignored : std::uint8_t { no, by_command, by_other_file, bad_namespace, joined };
+enum class Ignored : std::uint8_t {
+    no,
+    by_command,
+    by_other_file,
+    bad_namespace,
+    joined,
+    omitted_elsewhere,  // it is in force, although another file lacked the key at the upgrade
+};
 struct FileEntry {
     Declaration declared{};
     Ignored ignored = Ignored::no;

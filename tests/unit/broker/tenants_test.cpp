@@ -47,8 +47,8 @@ struct Site : test::Broker {
         REQUIRE(added);
         return std::get<NodeAdded>(*added).node;
     }
-    void upgrade() {
-        RaiseFormat raise{tenant_format, {}};
+    void upgrade(FormatVersion to = tenant_format) {
+        RaiseFormat raise{to, {}};
         for (const auto& member : state->nodes()) raise.heard.push_back(member.node);
         REQUIRE(apply(raise));
     }
@@ -135,7 +135,9 @@ Rights some_rights(std::mt19937_64& chance) {
 /// The rules of key commands once more, in two namespaces.
 class KeyComparison {
 public:
-    explicit KeyComparison(std::uint64_t seed) : chance_(seed) {
+    KeyComparison(std::uint64_t seed, FormatVersion format)
+        : chance_(seed), site_(1, false), guards_operators_(format >= ledger_format) {
+        site_.upgrade(format);
         REQUIRE(site_.as(owner, CreateNamespace{"team"}));
     }
 
@@ -183,6 +185,13 @@ private:
         return who.powers[20] && (who.parent.empty() || who.for_console) &&
                (who.powers[21] || who.space == space);
     }
+    bool is_last_operator(const std::string& id) const {
+        Texts operators;
+        for (const auto& [its_id, key] : keys_)
+            if (key.parent.empty() && caller(its_id).powers[21]) operators.push_back(its_id);
+        return guards_operators_ && operators == Texts{id};
+    }
+    bool some_force() { return guards_operators_ && chance_() % 2 == 0; }
     bool agree(const Outcome& outcome, bool is_allowed) {
         REQUIRE(outcome.has_value() == is_allowed);
         accepted += is_allowed;
@@ -207,18 +216,20 @@ private:
             keys_[id] = key;
     }
     void change(const std::string& by, const std::string& id) {
-        SetKey command{id};
+        SetKey command{.id = id, .force = some_force()};
         if (chance_() % 2 == 0) command.rights = some_rights(chance_);
         if (!command.rights) command.enabled = chance_() % 3 != 0;
         auto key = keys_.contains(id) ? keys_.at(id) : ModelKey{};
         bool may = keys_.contains(id) && manages(by, key.space);
-        if (command.enabled.value_or(true)) may = may && covers(caller(by).powers, key.powers);
+        if (guards_operators_ || command.enabled.value_or(true))
+            may = may && covers(caller(by).powers, key.powers);
         key.enabled = command.enabled.value_or(key.enabled);
         if (command.rights) {
             key.powers = powers_of(*command.rights);
             may = may && covers(caller(by).powers, key.powers) &&
                   (key.parent.empty() || covers(keys_.at(key.parent).powers, key.powers));
         }
+        if (is_last_operator(id) && (!key.enabled || !key.powers[21])) may = may && command.force;
         if (agree(site_.as(by, command), may)) keys_[id] = key;
     }
     void rotate(const std::string& by, const std::string& id) {
@@ -231,8 +242,11 @@ private:
         keys_[id].expires = std::min<Stamp>(old.expires, site_.now + 20s);
     }
     void remove(const std::string& by, const std::string& id) {
-        const bool may = keys_.contains(id) && manages(by, keys_.at(id).space);
-        if (!agree(site_.as(by, DeleteKey{id}), may)) return;
+        const bool force = some_force();
+        const bool may = keys_.contains(id) && manages(by, keys_.at(id).space) &&
+                         (!guards_operators_ || covers(caller(by).powers, keys_.at(id).powers)) &&
+                         (force || !is_last_operator(id));
+        if (!agree(site_.as(by, DeleteKey{id, force}), may)) return;
         keys_.erase(id);
         std::erase_if(keys_, [&](const auto& one) { return one.second.parent == id; });
     }
@@ -267,6 +281,7 @@ private:
 
     std::mt19937_64 chance_;
     Site site_;
+    bool guards_operators_;
     std::map<std::string, ModelKey> keys_;
 };
 
@@ -463,6 +478,26 @@ TEST_SUITE("unit/broker") {
         } while (std::ranges::next_permutation(order).found);
     }
 
+    TEST_CASE("key files: a key that one file lacks at the upgrade is named until it is decided") {
+        const std::vector fewer{entry("a", "a")},
+            all{entry("a", "a"), entry("b", "b"), entry("c", "c")};
+        std::array order{first, second, third};
+        do {
+            Site site(3, false);
+            site.upgrade(ledger_format);
+            Texts logged;
+            for (const auto node : order) logged = site.declare(node, node == second ? fewer : all);
+            site.restart();
+            REQUIRE(logged.size() == 2);
+            CHECK(logged[0].starts_with("key b is not in the file of node 2"));
+            CHECK(site.declare(first, all) == logged);
+            REQUIRE(site.as(owner, SetKey{.id = "b", .enabled = true}));
+            CHECK(site.keys(owner).warnings == Texts{logged[1]});
+            CHECK(
+                site.declare(second, {entry("a", "a"), entry("c", "c"), entry("d", "d")}).empty());
+        } while (std::ranges::next_permutation(order).found);
+    }
+
     TEST_CASE("key files: a late import does not enter a namespace that a command has made") {
         Site site(2);
         site.declare(first, {entry("a", "a")});
@@ -572,7 +607,7 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("tenants: random key commands give what the model gives, across restarts") {
         for (std::uint64_t seed = 1; seed <= 8; ++seed) {
             CAPTURE(seed);
-            KeyComparison comparison(seed);
+            KeyComparison comparison(seed, seed % 2 == 0 ? tenant_format : ledger_format);
             for (int step = 0; step < 600; ++step) comparison.step();
             CHECK(comparison.accepted > 50);
         }
