@@ -53,12 +53,19 @@ tl::unexpected<Error> without_operand(std::string_view text) {
                            "write /POINTER exists");
 }
 
-/// An empty variable turns ^$NAME or $A|$B into a pattern that matches every text. One that does so
-/// on purpose has a repetition, as in .*
+/// An empty variable turns ^$NAME or $A|$B into a pattern that matches the empty start or end of
+/// every text. One that does so on purpose has a repetition, as in .*
 bool lacks_a_part(const re2::RE2& pattern) {
-    const auto matches = [&](const char* text) { return re2::RE2::PartialMatch(text, pattern); };
-    return pattern.pattern().find_first_of("*?{") == std::string::npos && matches("") &&
-           matches("\x01") && matches("a");
+    if (re2::RE2::PartialMatch(pattern.pattern(), R"([*{]|[^(]\?)")) return false;
+    bool at_start = true, at_end = true;
+    for (const std::string text : {"", "a", " ", "\n"}) {  // all that ^, $ and \b tell apart
+        const auto matches_at = [&](std::size_t at) {
+            return pattern.Match(text, at, at, re2::RE2::ANCHOR_BOTH, nullptr, 0);
+        };
+        at_start = at_start && matches_at(0);
+        at_end = at_end && matches_at(text.size());
+    }
+    return at_start || at_end;
 }
 
 /// Word processors put these in place of straight quotes.

@@ -32,7 +32,7 @@ TEST_SUITE("cli") {
     SCENARIO("typed input: an empty value selects nothing") {
         good({"apply", "-"},
              "{queues: {kept: {messages: ['{\"a\":1}']}, other: {}}, topics: {t: {}}}");
-        for (const auto* condition : {"/a ~ ^", "/a ~ $", "/a ~ ann|", "~ ^(|ann)"})
+        for (const auto* condition : {"/a ~ ^", "/a ~ $", "/a ~ ann|", "~ ^(|ann)", "/a ~ (?i)"})
             check_refused({"delete", "kept", "--match", condition},
                           "a part of the pattern is empty");
         for (const auto& words :
@@ -48,7 +48,8 @@ TEST_SUITE("cli") {
         check_refused({"key", "list", "--namespace", ""}, "namespace");
         check_refused({"apply", "-", "--prune", "--yes"}, "names nothing", "queues:\n");
         CHECK(good({"queue", "peek", "kept", "--match", "/a ~ .*"}).out == "{\"a\":1}\n");
-        CHECK(good({"export", "kept", "--match", "/a ~ ^$"}).out.empty());
+        for (const auto* condition : {"/a ~ ^$", "/a ~ ^$|[^0-9]", "/a ~ ^([^1]|$)"})
+            CHECK(good({"export", "kept", "--match", condition}).out.empty());
 
         good({"subscribe", "t", "s", "--tag", "paid"});
         CHECK(has(good({"subscription", "set", "t.s", "--tag", ""}).err, "selects every message"));
