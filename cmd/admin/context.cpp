@@ -223,7 +223,6 @@ struct ContextShow final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.optional("name", name, "context name; by default the settings now in effect")
-            .never_empty()
             .offers(Offer::context);
         arguments.flag("--reveal", reveals, "include the secret key");
         auto keys = keys_of(context_record(config::NamedContext{}));

@@ -40,9 +40,9 @@ TEST_SUITE("cli") {
                                 {"queue", "copy", "kept", "", "--to-context", "dev"},
                                 {"subscribe", "t", "s", "--filter-policy", ""},
                                 {"restore", "backups", "--data", "restored", "--to-time", ""},
-                                {"chaos", "--fail-next", "1", "--action", ""},
-                                {"context", "show", "", "--reveal"}})
+                                {"chaos", "--fail-next", "1", "--action", ""}})
             check_refused(words, "a value is needed");
+        CHECK(good({"context", "show", ""}).out == good({"context", "show"}).out);
         check_refused({"queue", "redrive", "kept", "--id", ""}, "not a message id");
         check_refused({"key", "create", "--allow", "send:"}, "--allow");
         check_refused({"key", "list", "--namespace", ""}, "namespace");
