@@ -145,6 +145,11 @@ Error error_of(int code, std::string_view message) {
     constexpr std::string_view forbidden = "no cam authentication: ";
     if (text.starts_with(forbidden))
         return {Code::forbidden, numbered(text.substr(forbidden.size()), number)};
+    constexpr std::string_view too_large = "exceed maximum message size: ";
+    if (text.starts_with(too_large))
+        return {Code::invalid, numbered(std::string(text.substr(too_large.size())) +
+                                            "; raise its --max-message-size",
+                                        number)};
     constexpr std::string_view general = "request parameters error: ";
     if (text.starts_with(general)) text.remove_prefix(general.size());
     if (const auto cause = text.find("the namespace has reached its quota of ");
