@@ -256,8 +256,8 @@ struct QueueDrain final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Moves the messages that are ready at the start, in order. In-flight and delayed "
-            "messages stay. Within one broker, a message keeps its id and may exceed the "
-            "destination's --max-message-size.");
+            "messages stay. Within one broker, a message keeps its id. The command stops at a "
+            "message that exceeds the destination's --max-message-size.");
         arguments.about(
             "With --to-context, a message is deleted from the source only after the other broker "
             "has stored it, and is hidden from other consumers in the meantime. If the command "

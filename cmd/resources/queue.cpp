@@ -361,10 +361,10 @@ protected:
             return true;
         };
         auto next = from;
-        const auto sample = [&] { return look_through(client, queue, asked, next, take); };
+        const auto sample = [&] { return sample_queue(client, queue, asked, next, take); };
         const auto is_over = [&] { return seen.is_reader_gone || seen.count == extent.most; };
         if (!extent.follows) {
-            CMQ_TRY(sample());
+            CMQ_TRY(look_through(client, queue, asked, next, take));
         } else if (phase.empty() || phase == "all") {
             CMQ_TRY(watch(context, client, take, is_over));
         } else {

@@ -90,6 +90,8 @@ inline constexpr std::size_t basic_auth_bytes_max = 1'024;
 inline constexpr std::size_t content_type_bytes_max = 256;
 inline constexpr std::size_t stream_source_bytes_max = 200;
 inline constexpr std::size_t streams_max = 1'000;  // per queue; long silent ones do not count
+/// Clients see the sequences of a source's nth outbox, counted from 1, raised by n times this.
+inline constexpr std::uint64_t outbox_sequences = std::uint64_t{1} << 44;
 /// In the outbox of a subscription or schedule. Further ones wait under the subscription's limits.
 inline constexpr std::int64_t outbox_backlog_max = 10'000;
 inline constexpr std::size_t outbox_read_max = 512;    // messages that are delivered at once

@@ -1,5 +1,6 @@
 #include "flow/observing.h"
 
+#include "api/limits.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "cli/attributes.h"
@@ -25,6 +26,19 @@ Status look_through(client::Client& client, const std::string& queue, const std:
         if (!page.next) return {};
         next = *page.next;
     }
+}
+
+Status sample_queue(client::Client& client, const std::string& queue, const std::string& phase,
+                    std::uint64_t& next, const TakePeeked& take) {
+    const auto take_own = [&](const client::PeekedMessage& message) -> Result<bool> {
+        if (message.sequence >= broker::outbox_sequences) return false;
+        next = message.sequence + 1;
+        return take(message);
+    };
+    auto reached = next;
+    CMQ_TRY(look_through(client, queue, phase, reached, take_own));
+    if (reached < broker::outbox_sequences) next = reached;
+    return {};
 }
 
 Status check_interval(std::chrono::milliseconds interval) {

@@ -23,6 +23,11 @@ using TakePeeked = std::function<Result<bool>(const client::PeekedMessage& messa
 Status look_through(client::Client& client, const std::string& queue, const std::string& phase,
                     std::uint64_t& next, const TakePeeked& take);
 
+/// The same for repeated calls. It stops before the queue's outboxes, whose sequences are higher
+/// than those of all later messages.
+Status sample_queue(client::Client& client, const std::string& queue, const std::string& phase,
+                    std::uint64_t& next, const TakePeeked& take);
+
 /// The --interval of commands that ask the broker again and again. errors  invalid.
 Status check_interval(std::chrono::milliseconds interval);
 

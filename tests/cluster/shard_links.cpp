@@ -114,9 +114,20 @@ void check_waiting_subscription(const FarQueue& far) {
     far.purge("near");
 }
 
+/// "jobs" has a message in its outbox.
+void check_tail_beside_outbox(const FarQueue& far) {
+    Process tail({cmq_binary(), "tail", "jobs", "--phase", "ready", "-o", "template={body}"},
+                 {.environment = far.shards.nodes().environment()});
+    for (const auto* body : {"first", "second"}) {
+        far.out({"send", "jobs", body});
+        REQUIRE(tail.read_line().starts_with(body));
+    }
+}
+
 void check_waiting_dead_letters(const FarQueue& far) {
     far.out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "far"});
     far.fail("jobs", "purged");
+    check_tail_beside_outbox(far);
     far.purge("jobs");
     for (const auto* body : {"deleted", "redirected"}) far.fail("jobs", body);
     CHECK(far.out({"queue", "show", "jobs", "-o", "template={ready}"}) == "2\n");

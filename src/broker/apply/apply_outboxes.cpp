@@ -334,6 +334,12 @@ Queue* earlier_way(Core& core, const Queue& source, std::string_view target) {
     return nullptr;
 }
 
+/// `refusal` comes from check_parcel, or from the courier if it cannot read the body.
+Ending ending_of_refusal(std::string_view refusal) {
+    if (refusal.starts_with("its body is damaged")) return Ending::damage;
+    return refusal.ends_with("retention") ? Ending::retention : Ending::size;
+}
+
 /// Carries out one ConfirmOutbox.
 class Confirming {
 public:
@@ -349,8 +355,7 @@ public:
         while (has_first() && first_position() < command_.next) remove_delivered();
         redirect_stranded(core_, outbox_);
         if (!command_.refusal.empty() && has_first() && first_position() == command_.next)
-            give_up(command_.refusal.ends_with("retention") ? Ending::retention : Ending::size,
-                    command_.refusal);
+            give_up(ending_of_refusal(command_.refusal), command_.refusal);
         while (command_.is_target_missing && has_first() &&
                first_position() <= command_.last_read && !waits_for_missing_target())
             give_up(Ending::missing_target, "there is no queue " + std::string(name_.target));

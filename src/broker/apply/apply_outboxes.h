@@ -46,8 +46,6 @@ std::string_view obstacle_of(const Queue& outbox);
 
 /// Returns the outboxes whose messages count as those of `source`, oldest first.
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);
-/// Clients see the sequences of the nth of these, counted from 1, raised by n times this.
-inline constexpr std::uint64_t outbox_sequences = std::uint64_t{1} << 44;
 /// Whether a message of `outbox` with this origin is on its way to a dead-letter queue.
 bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
 std::uint64_t count_under_way(Core& core, const Queue& source);
