@@ -120,7 +120,7 @@ run-test-console run-test-console-short: $(BUILD)/cmq
 # tests/README.md describes the tests of releases.
 .PHONY: test-programs test-upgrade interface manual
 test-programs:
-	+@$(MAKE) --no-print-directory only RUNNER='$(PYTHON) -B tests/releases/programs.py' \
+	+@$(MAKE) --no-print-directory --output-sync=none only RUNNER='$(PYTHON) -B tests/releases/programs.py' \
 	    FILES="$$($(PYTHON) -B tests/releases/programs.py --files)"
 test-upgrade:
 	+@release=$$(tests/releases/build.sh $(RELEASE)) && CMQ_RELEASE_BINARY=$$release $(MAKE) --no-print-directory only \
