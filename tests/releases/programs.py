@@ -61,6 +61,7 @@ def main(program, *options):
         archive = subprocess.check_output(["git", "archive", release, "README.md", "man", "tests"], cwd=ROOT)
         subprocess.run(["tar", "--extract", "--directory", tree], input=archive, check=True)
         (tree / "build").symlink_to(ROOT / "build")  # for the npm packages
+        (tree / "src").symlink_to(ROOT / "src")  # for comparisons with what the binary embeds
         apply_differences(tree)
         environment = {**os.environ, "CMQ_BINARY": os.path.abspath(os.environ["CMQ_BINARY"]), "AMAZON_CASES": "all",
                        "CMQ_EXAMPLES": str(write_examples(tree))}
