@@ -58,18 +58,23 @@ void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeC
     add_texts_and_booleans(parameters, broker::topic_table, changes);
 }
 
-/// An older broker ignores the settings that it does not know. It is also the one without counts.
+/// An older broker ignores the settings that it does not know. The oldest have no counts.
 Status check_not_ignored(Topics& topics, std::string_view topic, std::string_view name,
                          const broker::SubscriptionChanges& wanted) {
     const auto is_on = [](std::optional<std::string_view> value) {
         return value && !value->empty();
     };
-    if (!is_on(wanted.dead_letters) && !is_on(wanted.headers) && !is_on(wanted.basic_auth) &&
-        !is_on(wanted.content_type) && !wanted.max_receives && !wanted.final_4xx.value_or(false))
-        return {};
+    const bool needs_counts = is_on(wanted.dead_letters) || is_on(wanted.headers) ||
+                              is_on(wanted.basic_auth) || is_on(wanted.content_type) ||
+                              wanted.max_receives || wanted.final_4xx.value_or(false);
+    if (!needs_counts && !wanted.retention) return {};
     // Without an answer here, the change is still made.
     const auto present = topics.subscription(topic, name);
-    if (!present || present->counts) return {};
+    if (present && wanted.retention && present->attributes.retention != *wanted.retention)
+        return fail(Code::invalid,
+                    "the broker runs an older release. It has the subscription, but ignored its "
+                    "retention; upgrade the broker, and set it again");
+    if (!present || present->counts || !needs_counts) return {};
     return fail(Code::invalid,
                 "the broker runs an older release. It has the subscription, but ignored the "
                 "settings for dead letters, final 4xx answers, headers, credentials and the "
