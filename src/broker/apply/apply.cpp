@@ -33,7 +33,7 @@ void clear(Core& core, Queue& queue, Stamp now, Ending ending = Ending::purged) 
 }
 
 /// Drops the messages that wait for room in `queue` under Amazon's rules, so that a later queue of
-/// the same name does not get them.
+/// the same name does not get them. With a redrive policy, ticks make them dead letters instead.
 void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
     for (auto* subscription : core.topics.delivering_to(queue.name)) {
         auto& waiting = core.waiting_for(*subscription);
@@ -41,6 +41,11 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
         if (!subscription->attributes.sns_rules || count == 0 || waiting.is_foreign() ||
             space_of(waiting.space, Kind::queue) != queue.space)
             continue;
+        if (waiting.due.keeps_expired) {
+            core.topics.move_at(*subscription, now);
+            core.attend_later(*subscription);
+            continue;
+        }
         core.track(waiting, {}, Happening::dropped, "all ", count, ": queue ", queue.name,
                    " was deleted");
         count_dropped(core, *subscription, count);

@@ -236,12 +236,17 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
                          : !takes(*target, {Group::none}) ? "the queue is full"
                                                           : "",
                          now);
-    for (; target && budget > 0 && takes(*target, {Group::none}); --budget) {
+    const bool has_redrive_policy = waiting.due.keeps_expired;
+    for (; budget > 0 && (target ? takes(*target, {Group::none}) : has_redrive_policy); --budget) {
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
-        deliver_waiting(core, waiting, *message, *target);
+        if (target)
+            deliver_waiting(core, waiting, *message, *target);
+        else
+            give_up_waiting(core, waiting, *message, Ending::missing_target,
+                            "there is no queue " + subscription.address);
     }
-    const bool goes_on = budget == 0 && target;
+    const bool goes_on = budget == 0 && (target || has_redrive_policy);
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
                                       : goes_on                    ? now
                                                                    : now + move_pause);

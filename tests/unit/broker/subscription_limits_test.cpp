@@ -216,6 +216,22 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.show().dropped == 1);
     }
 
+    SCENARIO("a redrive policy of SNS takes what waited for a queue that is deleted") {
+        Limited broker(backlog_bytes.usual);
+        REQUIRE(broker.create({.max_messages = 1, .any_range = true}));
+        REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+        SetSubscription link{
+            .topic = "news", .name = "s", .to = Endpoint{Protocol::queue, "q", {}}};
+        link.attributes.redrive_queue = "dead";
+        link.attributes.sns_rules = true;
+        REQUIRE(broker.apply(link));
+        for (int count = 0; count < 3; ++count) broker.publish(1);
+        REQUIRE(broker.apply(DeleteQueue{"q"}));
+        broker.settle();
+        CHECK(broker.show().dead_lettered == 2);
+        CHECK(broker.show().dropped == 0);
+    }
+
     SCENARIO("messages that expire count as dropped, once the format allows it") {
         for (const auto format : {skip_format, push_format}) {
             const std::uint64_t each = format == push_format ? 1 : 0;
