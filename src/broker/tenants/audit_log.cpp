@@ -73,32 +73,51 @@ const AuditRecord& AuditLog::add(AuditRecord record, ShardId shard, Stamp wall) 
     auto& entry = entries_.try_emplace(number, Key{space.value, number}).first->second;
     entry.record = std::move(record);
     flush_.add(entry);
-    hashes_ += entry.hash();
-    by_space_[space].push_back(number);
+    index(entry);
     trim(space);
     return entry.record;
 }
 
-void AuditLog::drop_oldest(Namespace space) {
-    auto& numbers = by_space_.at(space);
-    auto& entry = entries_.at(numbers.front());
-    hashes_ -= entry.hash();
-    flush_.forget(entry);
-    entries_.erase(numbers.front());
-    numbers.pop_front();
-    if (numbers.empty()) by_space_.erase(space);
+void AuditLog::index(const Entry& entry) {
+    const auto& record = entry.record;
+    hashes_ += entry.hash();
+    by_space_[record.space].push_back(record.number);
+    if (record.action == "CancelMessage" || record.action == "ConfirmTransaction")
+        of_producers_[record.space].push_back(record.number);
 }
 
+void AuditLog::drop(std::uint64_t number) {
+    auto& entry = entries_.at(number);
+    for (auto* lists : {&by_space_, &of_producers_}) {
+        const auto found = lists->find(entry.record.space);
+        if (found == lists->end()) continue;
+        auto& numbers = found->second;
+        const auto at = std::ranges::lower_bound(numbers, number);
+        if (at != numbers.end() && *at == number) numbers.erase(at);
+        if (numbers.empty()) lists->erase(found);
+    }
+    hashes_ -= entry.hash();
+    flush_.forget(entry);
+    entries_.erase(number);
+}
+
+/// Producers may cancel messages all day, so their records displace others only up to half the
+/// limit.
 void AuditLog::trim(Namespace space) {
-    for (auto count = std::ssize(by_space_.at(space)); count > limits().records_max; --count)
-        drop_oldest(space);
+    const auto& all = by_space_.at(space);
+    while (std::ssize(all) > limits().records_max) {
+        const auto theirs = of_producers_.find(space);
+        const bool are_many =
+            theirs != of_producers_.end() && std::ssize(theirs->second) > limits().records_max / 2;
+        drop(are_many ? theirs->second.front() : all.front());
+    }
 }
 
 void AuditLog::expire(Stamp time, std::int64_t most) {
     for (; most > 0 && !entries_.empty(); --most) {
         const auto& oldest = entries_.begin()->second.record;
         if (oldest.at > time) return;
-        drop_oldest(oldest.space);
+        drop(oldest.number);
     }
 }
 
@@ -144,8 +163,7 @@ Status AuditLog::load(Rows& rows) {
         if (!is_new || !entry.decode(*row.value)) return damaged();
         if (head_ && row.key.minor >= head_->next) return damaged();
         flush_.loaded(entry);
-        hashes_ += entry.hash();
-        by_space_[entry.record.space].push_back(row.key.minor);
+        index(entry);
     }
     return {};
 }

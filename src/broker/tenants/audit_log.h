@@ -61,14 +61,16 @@ private:
     };
 
     Head& changed_head();
-    void drop_oldest(Namespace space);
+    void index(const Entry& entry);
+    void drop(std::uint64_t number);
     void trim(Namespace space);
 
     Flush& flush_;
-    std::optional<Head> head_;                                 // nothing: no row was needed yet
-    std::map<std::uint64_t, Entry> entries_;                   // by number, and so by time
-    std::map<Namespace, std::deque<std::uint64_t>> by_space_;  // rising numbers; none is empty
-    std::uint64_t hashes_ = 0;                                 // the sum over all entries
+    std::optional<Head> head_;                                     // nothing: no row was needed yet
+    std::map<std::uint64_t, Entry> entries_;                       // by number, and so by time
+    std::map<Namespace, std::deque<std::uint64_t>> by_space_;      // rising numbers; none is empty
+    std::map<Namespace, std::deque<std::uint64_t>> of_producers_;  // a part of those
+    std::uint64_t hashes_ = 0;                                     // the sum over all entries
     std::vector<AuditRecord> announced_;
 };
 

@@ -157,6 +157,24 @@ TEST_SUITE("unit/broker") {
                                     "AddNode 131073 address=n:2"});
     }
 
+    TEST_CASE("audit log: a busy producer does not displace the other records") {
+        Audited site(ledger_format);
+        site.run(SetAuditRetention{{}, 100});
+        site.run(CreateQueue{"q", {}});
+        const auto sent = site.as(owner_key_id, Send{"q", 60, {}, {"a body"}});
+        REQUIRE(sent);
+        for (int count = 1; count <= 150; ++count) {
+            site.run(CancelMessage{"q", std::get<Sent>(*sent).first, count});
+            if (count != 120) continue;
+            site.flush();
+            REQUIRE(site.reload());
+        }
+        const auto kept = site.lines({.space = "default"});
+        REQUIRE(kept.size() == 100);
+        CHECK(kept.front() == "CreateQueue q");
+        CHECK(kept[1].ends_with("delaySeconds=52"));
+    }
+
     TEST_CASE("audit log: a busy namespace loses only its own records") {
         Audited site;
         site.add_team();
