@@ -11,6 +11,7 @@
 #include "tests/support/good.h"
 #include "tests/support/needs.h"
 #include "tests/support/raw_server.h"
+#include "tests/support/readiness.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
 
@@ -89,7 +90,7 @@ TEST_SUITE("cli") {
         site.cmq({"queue", "create", "small", "--max-message-size", "1024"});
         site.cmq({"topic", "create", "shop"});
         site.cmq({"subscribe", "shop", "small", "--to", "queue:small"});
-        site.cmq({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx"});
+        site.cmq({"subscribe", "shop", "web", "--to", server.url(), "--final-4xx", "on"});
         site.cmq({"publish", "shop", std::string(2'000, 'x')});
         auto connection = server.accept();
         CHECK(has(connection.read_request(), "xxx"));
@@ -104,14 +105,25 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a stream of drops does not flood the log") {
-        const Site site;
-        site.cmq({"topic", "create", "ticks"});
-        site.cmq({"subscribe", "ticks", "slow", "--max-messages", "1"});
+        const TemporaryDirectory home;  // Broker runs with --verbose, which suppresses no line.
+        const ProcessOptions user{.environment = {{"HOME", home.path()}}};
+        Readiness ready;
+        auto options = user;
+        options.error_file = home.path() / "log";
+        options.inherited = ready.descriptor();
+        const Process server({cmq_binary(), "serve", "--dev", "--data", home.path() / "data",
+                              "--port", "0", "--ready-fd", std::to_string(ready.descriptor())},
+                             options);
+        REQUIRE(ready.wait());
+        good(run({cmq_binary(), "topic", "create", "ticks"}, user));
+        good(run({cmq_binary(), "subscribe", "ticks", "slow", "--max-messages", "1"}, user));
         std::string lines;
         for (int batch = 1; batch <= 16; ++batch)
-            site.cmq({"publish", "ticks", "--lines"}, lines += "tick\n");
-        site.expect_drops("ticks.slow", "backlog_limit", 135);
-        const auto log = site.broker.log();
+            good(run({cmq_binary(), "publish", "ticks", "--lines"}, user, lines += "tick\n"));
+        CHECK(has(good(run({cmq_binary(), "subscription", "show", "ticks.slow"}, user)).out,
+                  "backlog_limit=135\n"));
+        const auto log = read_file(home.path() / "log");
+        CHECK(has(log, "queue=ticks.slow reason=backlog_limit"));
         int written = 0;
         for (auto at = log.find(" dropped="); at != std::string::npos;
              at = log.find(" dropped=", at + 1))
