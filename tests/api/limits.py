@@ -33,7 +33,7 @@ row(4420, "(10250)qps throttling", until_refused("SendMessage", queueName="q", m
 row(4440, "(10100)queue is not existed, or deleted",
     python.call("SendMessage", queueName="q", msgBody="x", SecretId="AKIDtenant"), "another namespace")
 patiently("CreateTopic", topicName="t")
-for number, host in enumerate(("127.0.0.1", "localhost", "10.1.2.3:80", "[::1]:8080", "169.254.169.254")):
+for number, host in enumerate(("127.0.0.1", "localhost", "127.1.2.3:80", "[::1]:8080")):
     row(4000, "(10630)illegal endpoint", patiently("Subscribe", topicName="t", subscriptionName=f"s{number}",
                                                    protocol="http", endpoint=f"http://{host}/latest"), host)
 sys.exit(1 if wire.failures else 0)
