@@ -97,6 +97,7 @@ MadeCommand make_cluster_drain();
 MadeCommand make_cluster_set();
 MadeCommand make_cluster_add_shard();
 MadeCommand make_cluster_split();
+MadeCommand make_cluster_outboxes();
 MadeCommand make_cluster_replace();
 MadeCommand make_cluster_rotate();
 MadeCommand make_key_owner();

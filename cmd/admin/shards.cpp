@@ -1,4 +1,5 @@
-// `cmq cluster set`, `add-shard` and `split` make a cluster grow by shards.
+// `cmq cluster set`, `add-shard` and `split` make a cluster grow by shards. `cmq cluster outboxes`
+// shows what waits between them.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -322,10 +323,60 @@ private:
     }
 };
 
+const std::vector<Column> outbox_columns{{"shard", "SHARD"},        {"namespace", "NAMESPACE"},
+                                         {"kind", "KIND", 0, true}, {"source", "SOURCE"},
+                                         {"target", "TARGET"},      {"messages", "MESSAGES"},
+                                         {"oldest_age", "OLDEST"},  {"failure", "LAST ERROR"}};
+
+struct ClusterOutboxes final : Command {
+    ClusterOutboxes()
+        : Command("cluster outboxes", "List the messages that wait for other shards") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Messages for a queue in another shard wait in an outbox of their source. The command "
+            "lists the outboxes "
+            "that hold messages, in all shards and namespaces, the oldest first. It needs an "
+            "operator's key.");
+        arguments.about(
+            "If a shard does not answer, the command lists the outboxes of the others, and exits "
+            "with status 12.");
+        arguments.output({Format::table, Format::plain, Format::json}, keys_of(outbox_columns));
+        arguments.connects();
+        arguments.example("cmq cluster outboxes", "show what waits, since when, and why");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        auto client = CMQ_TRY(context.connect());
+        const auto list = CMQ_TRY(client.admin().outboxes());
+        const auto now = client.broker_time();
+        Table table{"outboxes", outbox_columns, {}, outbox_columns.size()};
+        for (const auto& outbox : list.outboxes) {
+            const auto age =
+                std::chrono::floor<std::chrono::seconds>(now - std::min(now, outbox.oldest));
+            table.rows.push_back({outbox.shard.value, outbox.namespace_name, outbox.kind,
+                                  outbox.source, outbox.target, outbox.messages, age,
+                                  or_none(outbox.failure)});
+        }
+        print(context.out, table, form);
+        if (list.total > list.outboxes.size())
+            context.err << "cmq: these are the oldest " << list.outboxes.size() << " of "
+                        << list.total << " outboxes\n";
+        for (const auto shard : list.unlisted_shards) {
+            context.err << "cmq: shard " << shard.value
+                        << " does not answer, so its outboxes are not listed\n";
+            context.status = exit_code::unavailable;
+        }
+        return {};
+    }
+};
+
 }  // namespace
 
 MadeCommand make_cluster_set() { return std::make_unique<ClusterSet>(); }
 MadeCommand make_cluster_add_shard() { return std::make_unique<ClusterAddShard>(); }
 MadeCommand make_cluster_split() { return std::make_unique<ClusterSplit>(); }
+MadeCommand make_cluster_outboxes() { return std::make_unique<ClusterOutboxes>(); }
 
 }  // namespace cmq::cmd

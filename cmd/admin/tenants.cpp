@@ -296,6 +296,11 @@ Record changed_key_record(const broker::KeyChanged& changed, Stamp now) {
     record.fields.emplace_back(Column{"secret_key", "secret key"}, or_none(changed.secret));
     record.fields.emplace_back(Column{"links", "links"}, links_of_key(changed));
     record.fields.emplace_back(Column{"lacking", "lacking"}, node_ids_of(changed.lacking));
+    std::vector<std::string> unlisted;
+    unlisted.reserve(changed.unlisted_shards.size());
+    for (const auto shard : changed.unlisted_shards)
+        unlisted.push_back(std::to_string(shard.value));
+    record.fields.emplace_back(Column{"unlisted_shards", ""}, std::move(unlisted));
     return record;
 }
 
@@ -306,6 +311,9 @@ void print_changed_key(Context& context, const Form& form, const client::Client&
     if (!changed.links.empty())
         context.err << "cmq: warning: these were set up with the key, and go on working:\n";
     for (const auto& link : links_of_key(changed)) context.err << "  " << printable(link) << '\n';
+    for (const auto shard : changed.unlisted_shards)
+        context.err << "cmq: warning: shard " << shard.value
+                    << " did not list what was set up there with the key\n";
     warn_of_lacking(context, changed.lacking);
 }
 

@@ -63,8 +63,11 @@ struct Trace final : Command {
         auto client = CMQ_TRY(context.connect());
         const auto from = id ? Stamp{} : client.broker_time() - since;
         const auto most = static_cast<std::uint32_t>(broker::track_page.most);
-        auto events = folded(CMQ_TRY(client.track(id.value_or(""), queue, from, most)));
+        auto events = CMQ_TRY(client.track(id.value_or(""), queue, from, most));
         if (events.empty()) return nothing(client);
+        if (events.size() == most)
+            context.err << "cmq: only the latest " << most << " events were read\n";
+        events = folded(std::move(events));
         if (events.size() > count) {
             context.err << "cmq: " << events.size() - count << " earlier lines are left out; see "
                         << "--count\n";

@@ -438,8 +438,7 @@ void check_shard(const client::ClusterDetails& cluster, const client::ClusterSha
         findings.push_back({"outbox-backlog",
                             counted(shard.outbox_messages, "message") + " of " + name +
                                 " wait for queues in other shards",
-                            "a target is full, missing or unavailable",
-                            "cmq cluster status   # and: cmq subscription list"});
+                            "a target is full, missing or unavailable", "cmq cluster outboxes"});
     const auto down = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& node) {
         return node.shard == shard.id && node.state == "down" && node.duty != "released";
     });

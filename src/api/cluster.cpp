@@ -1,5 +1,6 @@
 #include "api/cluster.h"
 
+#include <algorithm>
 #include <set>
 #include <string_view>
 
@@ -13,6 +14,11 @@ bool would_leave_one_zone(const ClusterView& cluster, NodeId removed) {
         if (node.id != removed) then.insert(node.zone);
     }
     return now.size() > 1 && then.size() == 1;
+}
+
+void OutboxList::keep_oldest() {
+    std::ranges::stable_sort(outboxes, {}, &OutboxSummary::oldest);
+    outboxes.resize(std::min(outboxes.size(), listed_outboxes_max));
 }
 
 }  // namespace cmq::broker

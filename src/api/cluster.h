@@ -145,6 +145,27 @@ struct ClusterView {
     std::vector<ShardSummary> shards{};  // by id; none while `settings.replicas` is 0
     ScaleSettings settings{};
 };
+
+/// Messages that are on their way to another shard.
+struct OutboxSummary {
+    ShardId shard{};  // of the source
+    std::string namespace_name{};
+    std::string kind{};  // of the source: "queue", "subscription", "schedule"
+    std::string source{}, target{};
+    std::uint64_t messages = 0;
+    Stamp oldest{};         // when the first of them entered the outbox
+    std::string failure{};  // why the target does not take them; empty: they are being sent
+};
+inline constexpr std::size_t listed_outboxes_max = 1'000;
+struct OutboxList {
+    std::uint64_t total = 0;
+    std::vector<OutboxSummary> outboxes{};   // up to listed_outboxes_max, the oldest first
+    std::vector<ShardId> unlisted_shards{};  // that did not answer
+
+    /// Sorts the outboxes, and removes those beyond the limit.
+    void keep_oldest();
+};
+
 struct JoinToken {
     std::string text;
 };

@@ -84,6 +84,7 @@ struct KeyDefinition {
 struct LinkView {
     std::string kind{};  // "subscription", "dead-letter queue", "schedule"
     std::string from{}, to{};
+    friend bool operator==(const LinkView&, const LinkView&) = default;
 };
 
 struct KeyView {
@@ -106,8 +107,9 @@ struct KeyChanged {
     LogIndex index{};               // of the command: a table of keys as of then has the change
     std::vector<LinkView> links{};  // that remain, if the key was disabled or deleted
     // Filled in by the node that the client asked:
-    std::string secret{};                  // of a new key; it is never shown again
-    std::vector<std::uint64_t> lacking{};  // nodes that were not seen to have the change
+    std::string secret{};                    // of a new key; it is never shown again
+    std::vector<std::uint64_t> lacking{};    // nodes that were not seen to have the change
+    std::vector<ShardId> unlisted_shards{};  // that did not answer, and may have more links
 };
 
 /// The answer to DeclareKeys.

@@ -667,7 +667,8 @@ struct MatchSubscriptions {
 using AnyQuestion =
     std::variant<ListQueues, GetQueue, Peek, PeekRewind, ListNodes, GetTopic, GetSubscription,
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
-                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions>;
+                 FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
+                 ListOutboxes, ListKeyLinks, ProbeTargets>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

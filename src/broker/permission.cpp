@@ -47,6 +47,9 @@ Demand demand_for(const FindMessages& find) { return {Verb::receive, find.queue}
 Demand demand_for(const Watch& watch) { return {Verb::receive, watch.queue}; }
 Demand demand_for(const ListNodes&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListNamespaces&) { return {any_key}; }
+Demand demand_for(const ListOutboxes&) { return {Role::cluster_operator}; }
+Demand demand_for(const ListKeyLinks&) { return {Role::cluster_operator}; }
+Demand demand_for(const ProbeTargets&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListAudit&) { return {Role::admin}; }
 Demand demand_for(const ReadOutbox&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListKeys&) { return {any_key}; }

@@ -218,7 +218,8 @@ using AnyReply =
                  QueueView, QueueList, Peeked, RewindPeeked, NodeAdded, NodeList, ClusterView,
                  JoinToken, TopicView, SubscriptionView, SubscriptionList, Described, Tested, Moved,
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
-                 KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan>;
+                 KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
+                 TargetsProbed>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

@@ -332,6 +332,25 @@ struct OutboxView {
     Intake intake = Intake::moved;
 };
 
+// Nodes forward the next three questions once `ledger_format` is in force.
+
+/// The outboxes of all namespaces that have messages. The answer is OutboxList.
+struct ListOutboxes {};
+
+/// The links in one shard that a key made. The answer is KeyChanged, with only `links`.
+struct ListKeyLinks {
+    std::string key{};
+};
+
+/// What one shard knows about queues as the targets of links.
+struct ProbeTargets {
+    std::vector<std::string> queues{};
+};
+struct TargetsProbed {
+    std::vector<std::string> missing{};  // The shard owns these names, and has no such queues.
+    std::vector<std::string> taking_dead_letters{};  // from sources in the shard
+};
+
 /// A name that could depart, for choose_departure.
 struct NameLoad {
     OwnedName name{};

@@ -59,6 +59,10 @@ Result<PlannedShard> Admin::plan_shard(const ShardWish& wish) {
     return decode_shard_plan(CMQ_TRY(session_.call("PlanShard", parameters)));
 }
 
+Result<broker::OutboxList> Admin::outboxes() {
+    return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
+}
+
 Status Admin::move_clock(std::chrono::milliseconds by, std::optional<bool> still) {
     auth::Parameters parameters{{"milliseconds", std::to_string(by.count())}};
     if (still) parameters.emplace_back("standStill", *still ? "1" : "0");

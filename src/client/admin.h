@@ -45,6 +45,7 @@ public:
     /// Returns once the plan is committed; the cluster then carries it out.
     /// errors  not_found: the parent; exists: says why it cannot be done now.
     Result<PlannedShard> plan_shard(const ShardWish& wish);
+    Result<broker::OutboxList> outboxes();
 
     // Only for a broker in development. errors  invalid: this one is not.
     /// Moves the broker's clock forward by `by`. Afterwards the clock stands still (true), runs

@@ -475,6 +475,31 @@ Result<broker::KeyView> key_view_of(const Json& fields) {
     return view;
 }
 
+Result<std::vector<ShardId>> unlisted_shards_in(const Json& fields) {
+    std::vector<ShardId> shards;
+    if (!has(fields, "unlistedShardList")) return shards;
+    const auto listed = CMQ_TRY(texts(fields, "unlistedShardList"));
+    for (const auto& digits : listed) {
+        const auto shard = parse_digits(digits);
+        if (!shard) return odd("unlistedShardList holds what is not a number");
+        shards.push_back({*shard});
+    }
+    return shards;
+}
+
+Result<broker::OutboxSummary> outbox_of(const Json& fields) {
+    broker::OutboxSummary outbox;
+    outbox.shard.value = CMQ_TRY(count(fields, "shard"));
+    outbox.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
+    outbox.kind = CMQ_TRY(text(fields, "kind"));
+    outbox.source = CMQ_TRY(text(fields, "source"));
+    outbox.target = CMQ_TRY(text(fields, "target"));
+    outbox.messages = CMQ_TRY(count(fields, "msgCount"));
+    outbox.oldest = stamp_of(CMQ_TRY(number(fields, "minMsgTimeMs")));
+    outbox.failure = CMQ_TRY(text(fields, "failure"));
+    return outbox;
+}
+
 Result<broker::LinkView> link_view_of(const Json& fields) {
     broker::LinkView link;
     link.kind = CMQ_TRY(text(fields, "kind"));
@@ -490,6 +515,7 @@ Result<broker::KeyChanged> changed_key_in(const Json& fields) {
     changed.view = CMQ_TRY(key_view_of(*key));
     if (has(fields, "secretKey")) changed.secret = CMQ_TRY(text(fields, "secretKey"));
     changed.links = CMQ_TRY(all_of(fields, "linkList", link_view_of));
+    changed.unlisted_shards = CMQ_TRY(unlisted_shards_in(fields));
     const auto nodes = CMQ_TRY(texts(fields, "lackingNodeList"));
     for (const auto& node : nodes) {
         const auto id = parse_digits(node);
@@ -760,6 +786,15 @@ Result<PlannedShard> decode_shard_plan(std::string_view answer) {
     plan.departing = CMQ_TRY(all_of(fields, "departingList", shard_name_of));
     plan.bytes_to_copy = CMQ_TRY(count(fields, "bytesToCopy"));
     return plan;
+}
+
+Result<broker::OutboxList> decode_outboxes(std::string_view answer) {
+    const auto fields = CMQ_TRY(fields_of(answer));
+    broker::OutboxList list;
+    list.total = CMQ_TRY(count(fields, "totalCount"));
+    list.outboxes = CMQ_TRY(all_of(fields, "outboxList", outbox_of));
+    list.unlisted_shards = CMQ_TRY(unlisted_shards_in(fields));
+    return list;
 }
 
 Result<std::string> decode_join_token(std::string_view answer) {

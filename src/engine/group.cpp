@@ -49,21 +49,35 @@ Overloaded(Cases...) -> Overloaded<Cases...>;
 /// when no more answers can come, so also when this group ends first.
 class Gathering {
 public:
-    Gathering(std::uint64_t limit, Continuation done) : limit_(limit), done_(std::move(done)) {}
+    Gathering(std::uint64_t limit, raft::Configuration members, Continuation done)
+        : limit_(limit), members_(std::move(members)), done_(std::move(done)) {}
     Gathering(const Gathering&) = delete;
     Gathering& operator=(const Gathering&) = delete;
-    ~Gathering() { done_({broker::Reply{merged(std::move(lines_), limit_)}, {}}); }
+    ~Gathering() { done_({outcome(), {}}); }
 
-    /// A node that does not answer contributes nothing.
-    void hear(const Result<BulkAnswer>& answer) {
+    void hear(raft::NodeId node, const Result<BulkAnswer>& answer) {
         const std::lock_guard lock(mutex_);
         const auto* found = answer ? std::get_if<broker::TrackFound>(&*answer) : nullptr;
-        if (found) lines_.insert(lines_.end(), found->lines.begin(), found->lines.end());
+        if (!found) return;
+        lines_.insert(lines_.end(), found->lines.begin(), found->lines.end());
+        if (raft::is_voter(members_, node)) ++voters_heard_;
     }
 
 private:
+    /// A minority may have missed any number of events.
+    broker::Outcome outcome() {
+        if (voters_heard_ >= raft::majority_of(members_))
+            return broker::Reply{merged(std::move(lines_), limit_)};
+        return tl::unexpected(broker::Refusal{broker::Reason::shard_unavailable,
+                                              "too few replicas of shard " +
+                                                  std::to_string(members_.shard.value) +
+                                                  " returned their traces"});
+    }
+
     std::mutex mutex_;
     const std::uint64_t limit_;
+    const raft::Configuration members_;
+    std::size_t voters_heard_ = 0;
     Continuation done_;
     std::vector<broker::TrackLine> lines_;
 };
@@ -532,10 +546,16 @@ void Group::find_track(broker::QueryTrack query, BulkReply reply) const {
 
 /// Asks all replicas, as one that was away lacks what happened meanwhile.
 void Group::look_back(LookBack event) {
-    const auto all = std::make_shared<Gathering>(event.query.limit, std::move(event.done));
-    const auto hear = [all](const Result<BulkAnswer>& answer) { all->hear(answer); };
-    for (const auto other : consensus_.others()) context_.ask(other, event.query, hear);
-    find_track(std::move(event.query), hear);
+    const auto self = consensus_.raft().self;
+    const auto& members = consensus_.raft().configuration();
+    // A node that is joining has no traces, and one that founds a shard only those of its parent.
+    if (!raft::is_member(members, self)) return turn_away(std::move(event), {});
+    const auto all = std::make_shared<Gathering>(event.query.limit, members, std::move(event.done));
+    const auto hear = [all](raft::NodeId node) {
+        return [all, node](const Result<BulkAnswer>& answer) { all->hear(node, answer); };
+    };
+    for (const auto other : consensus_.others()) context_.ask(other, event.query, hear(other));
+    find_track(std::move(event.query), hear(self));
 }
 
 void turn_away(const Event& event, raft::NodeId leader) {

@@ -4,6 +4,7 @@
 #include <array>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "protocol/http_actions.h"
 #include "wire/json.h"
@@ -32,6 +33,9 @@ std::string_view name_of(broker::Happening what);  // `event` of QueryMessageTra
 /// Returns an id as clients see it, "queue-s2h2vh03"; `kind` is its prefix, "queue-".
 std::string id_text(const char* kind, broker::QueueId id);
 
+/// Names the shards whose part of an answer is missing; writes nothing if there are none.
+void write_unlisted_shards(JsonWriter& json, const std::vector<ShardId>& shards);
+
 /// The parameters in `text`, with long values cut if `parse` may do so.
 Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_view text);
 /// What the request says about its signature; nothing is verified yet.
@@ -56,7 +60,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
 Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
-Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscriptions;
+Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscriptions, list_outboxes;
 }  // namespace decoders
 
 namespace encoders {
@@ -65,7 +69,7 @@ Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message
     topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
     subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
     join_token, rotated, moved, deleted_count, track, schedules, watched;
-Encoder namespace_list, key_list, key_changed, audit_page, shard_plan;
+Encoder namespace_list, key_list, key_changed, audit_page, shard_plan, outbox_list;
 }  // namespace encoders
 
 namespace actions {
@@ -130,6 +134,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"DrainNode", in::drain_node, out::nothing},
     {"SetScale", in::set_scale, out::nothing},
     {"PlanShard", in::plan_shard, out::shard_plan},
+    {"ListOutboxes", in::list_outboxes, out::outbox_list},
     {"CreateNamespace", in::create_namespace, out::namespace_list},
     {"SetNamespace", in::set_namespace, out::namespace_list},
     {"DeleteNamespace", in::delete_namespace, out::nothing},

@@ -138,6 +138,10 @@ Decoded<Call> plan_shard(const Fields& fields, broker::Namespace space) {
     return cluster_call(std::move(wish));
 }
 
+Decoded<Call> list_outboxes(const Fields&, broker::Namespace space) {
+    return call_of(space, broker::Question{broker::ListOutboxes{}});
+}
+
 Decoded<Call> move_clock(const Fields& fields, broker::Namespace space) {
     const auto by = CMQ_TRY(within(fields, "milliseconds", broker::clock_move));
     const auto still = CMQ_TRY(truth(fields, "standStill"));

@@ -126,6 +126,13 @@ std::string_view name_of(broker::NodeState state) {
     return "down";
 }
 
+void write_unlisted_shards(JsonWriter& json, const std::vector<ShardId>& shards) {
+    if (shards.empty()) return;
+    json.begin_list("unlistedShardList");
+    for (const auto shard : shards) json.element(std::to_string(shard.value));
+    json.end_list();
+}
+
 namespace encoders {
 
 void cluster(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
@@ -158,6 +165,21 @@ void shard_plan(JsonWriter& json, const broker::Answer& answer, const EncodeOpti
     json.end_list().begin_list("departingList");
     for (const auto& load : plan.departing) write_departing(json, load);
     json.end_list().count("bytesToCopy", plan.bytes_to_copy);
+}
+
+void outbox_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
+    const auto& list = std::get<broker::OutboxList>(*answer.outcome);
+    json.count("totalCount", list.total).begin_list("outboxList");
+    for (const auto& outbox : list.outboxes) {
+        json.begin_object().count("shard", outbox.shard.value);
+        json.text("namespaceName", outbox.namespace_name).text("kind", outbox.kind);
+        json.text("source", outbox.source).text("target", outbox.target);
+        json.count("msgCount", outbox.messages)
+            .number("minMsgTimeMs", milliseconds_of(outbox.oldest));
+        json.text("failure", outbox.failure).end_object();
+    }
+    json.end_list();
+    write_unlisted_shards(json, list.unlisted_shards);
 }
 
 void join_token(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -293,6 +293,7 @@ void key_changed(JsonWriter& json, const broker::Answer& answer, const EncodeOpt
     json.end_list().begin_list("lackingNodeList");
     for (const auto node : changed.lacking) json.element(std::to_string(node));
     json.end_list();
+    write_unlisted_shards(json, changed.unlisted_shards);
 }
 
 void audit_page(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {

@@ -288,6 +288,9 @@ void use_shards(Session& cmq) {
          {"queue create orders -o json", "queue create invoices -o json", "cluster set -o json",
           "cluster add-shard --dry-run -o json", "cluster split --queue orders -o json",
           "cluster status -o json", "namespace list -o json",
+          "queue set orders --max-messages 1 -o json", "send orders full -o json",
+          "topic create news -o json", "subscribe news all --to queue:orders -o json",
+          "publish news waits -o json", "cluster outboxes -o json",
           "top --shards --count 1 --interval 100ms -o ndjson"})
         cmq(cluster, line);
 }

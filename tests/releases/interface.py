@@ -284,6 +284,10 @@ class Tour:
         for line in ("cluster add-shard --dry-run", "cluster split --queue orders", "cluster status",
                      "namespace create elsewhere --shard 2", "top --shards --count 1 --interval 100ms"):
             self(line)
+        if self.has("cluster outboxes"):
+            for line in ("queue set orders --max-messages 1", "send orders full", "topic create news",
+                         "subscribe news all --to queue:orders", "publish news waits", "cluster outboxes"):
+                self(line)
         for broker in reversed(brokers):
             broker.stop()
 

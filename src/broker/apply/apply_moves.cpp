@@ -73,7 +73,7 @@ bool bury(Core& core, Queue& queue, Held& held, Stamp now, const std::string& wh
     const bool was_full = !has_room(queue, 1);
     ++core.dead_letters;
     if (auto* subscription = core.topics.subscription(queue.id())) {
-        core.topics.count_dead_letter(*subscription);
+        count_dead_letter(core, *subscription, *to);
         core.wake(queue);  // It may have held up others.
     }
     core.track(queue, held.stored.id, Happening::dead, "to ", target, ": ", why);

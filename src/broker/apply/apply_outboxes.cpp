@@ -287,16 +287,16 @@ void redirect_dead_letter(Core& core, Queue& outbox, const Feeder& feeder, Held&
     auto& source = *feeder.queue;
     auto* to =
         way_to(core, source, space_of(source.space, Kind::queue), feeder.dead_letter_queue());
-    if (to && takes(*to, {Group::none})) return core.move(outbox, held, *to, core.clock, origin);
+    if (to && takes(*to, {Group::none})) {
+        if (feeder.subscription) count_dead_letter(core, *feeder.subscription, *to);
+        return core.move(outbox, held, *to, core.clock, origin);
+    }
     core.move(outbox, held, source, core.clock);
     auto& returned = backdate_last(core, source, origin->born);
     returned.receives = origin->receives;
     note_failure(core, source, returned, origin->reason);
     source.due.age = core.clock;
     core.reschedule(source);
-    if (feeder.subscription == nullptr || feeder.subscription->dead_lettered == 0) return;
-    core.store.flush.touch(*feeder.subscription);
-    --feeder.subscription->dead_lettered;
 }
 
 /// Takes stranded messages out of an outbox that has no delivery under way. Those of a subscription
@@ -357,8 +357,10 @@ public:
         if (!command_.refusal.empty() && has_first() && first_position() == command_.next)
             give_up(ending_of_refusal(command_.refusal), command_.refusal);
         while (command_.is_target_missing && has_first() &&
-               first_position() <= command_.last_read && !waits_for_missing_target())
-            give_up(Ending::missing_target, "there is no queue " + std::string(name_.target));
+               first_position() <= command_.last_read &&
+               !(waits_for_missing_target() && is_within_retention()))
+            give_up(waits_for_missing_target() ? Ending::retention : Ending::missing_target,
+                    "there is no queue " + std::string(name_.target));
         while (command_.is_target_full && has_first() && first_position() <= command_.last_read &&
                !waits_for_room())
             feeder_.schedule ? give_up(Ending::backlog_limit, std::string(target_is_full))
@@ -394,19 +396,20 @@ private:
                                       ? feeder_.subscribes(name_.target)
                                       : feeder_.subscription && !first_block().origin(first_);
         if (is_published) core_.topics.count_delivered(*feeder_.subscription);
+        if (!is_published && feeder_.subscription && core_.format >= ledger_format)
+            core_.topics.count_dead_letter(*feeder_.subscription);
         finish(core_.store, outbox_, take_first(), Ending::moved);
     }
 
     /// Within a shard, the message would wait in its source until that lets it expire.
     bool waits_for_missing_target() const {
         if (feeder_.queue == nullptr) return false;
-        if (const auto* subscription = feeder_.subscription) {
-            const auto& its = subscription->attributes;
-            if (its.sns_rules || !its.redrive_queue.empty()) return false;
-        } else if (!is_dead_letter_in(outbox_, first_block().origin(first_).get())) {
-            return false;  // A redrive leaves it in the source.
-        }
-        return is_within_retention();
+        const auto* subscription = feeder_.subscription;
+        if (subscription == nullptr)  // A redrive leaves it in the source.
+            return is_dead_letter_in(outbox_, first_block().origin(first_).get());
+        if (subscription->protocol == Protocol::pull && core_.format >= ledger_format) return true;
+        return !subscription->attributes.sns_rules &&
+               subscription->attributes.redrive_queue.empty();
     }
 
     /// An expired message stays while its redrive queue is full, too.
@@ -458,7 +461,7 @@ private:
             return drop(held, reason);
         }
         ++core_.dead_letters;
-        core_.topics.count_dead_letter(subscription);
+        count_dead_letter(core_, subscription, *to);
         core_.track(waiting, held.stored.id, Happening::dead, "to ", redrive_queue, ": ", why);
         core_.move(outbox_, held, *to, core_.clock,
                    std::make_shared<const Origin>(
@@ -586,6 +589,10 @@ std::vector<Queue*> outboxes_of(Core& core, const Queue& source) {
 bool is_dead_letter_in(const Queue& outbox, const Origin* origin) {
     const auto name = ends_of(outbox);
     return origin != nullptr && name.kind != OutboxSource::move && origin->queue == name.source;
+}
+
+void count_dead_letter(Core& core, Subscription& subscription, const Queue& to) {
+    if (core.format < ledger_format || !is_outbox(to)) core.topics.count_dead_letter(subscription);
 }
 
 std::uint64_t count_under_way(Core& core, const Queue& source) {

@@ -48,6 +48,8 @@ std::string_view obstacle_of(const Queue& outbox);
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source);
 /// Whether a message of `outbox` with this origin is on its way to a dead-letter queue.
 bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
+/// Counts a dead letter that goes into `to`. One in an outbox counts when it has arrived.
+void count_dead_letter(Core& core, Subscription& subscription, const Queue& to);
 std::uint64_t count_under_way(Core& core, const Queue& source);
 void purge_under_way(Core& core, const Queue& source);
 /// Call it before `source` ends. Removes the messages that would still be in it on a single broker.

@@ -371,7 +371,7 @@ void give_up_on(Core& core, Subscription& subscription, Arrival message,
         return count_dropped(core, subscription, 1);
     }
     ++core.dead_letters;
-    core.topics.count_dead_letter(subscription);
+    count_dead_letter(core, subscription, *to);
     core.track(waiting, message.first.id, Happening::dead, "to ", redrive_queue, ": ", why);
     core.track(*to, message.first.id, Happening::arrived, "from ", waiting.name);
     message.origin = std::make_shared<const Origin>(

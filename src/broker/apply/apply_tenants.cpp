@@ -274,11 +274,7 @@ std::optional<LinkView> link_view_of(Core& core, Namespace space, std::uint64_t 
 KeyChanged key_changed(Core& core, const Context& context, const KeyRow& row) {
     KeyChanged answer{key_view_of(core, row), core.shards.version_at(context.index)};
     if (row.key.enabled && core.tenants.find_key(row.key.id)) return answer;
-    for (const auto owner : core.tenants.links_of(row.key.id)) {
-        if (answer.links.size() == listed_links_max) break;
-        if (auto link = link_view_of(core, row.key.space, owner))
-            answer.links.push_back(*std::move(link));
-    }
+    answer.links = links_made_by(core, row.key.space, row.key.id);
     return answer;
 }
 
@@ -494,6 +490,15 @@ Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& q
             if (list.warnings.size() < tenant_page_max)
                 list.warnings.push_back(std::move(sentence));
     return list;
+}
+
+std::vector<LinkView> links_made_by(Core& core, Namespace space, std::string_view key) {
+    std::vector<LinkView> links;
+    for (const auto owner : core.tenants.links_of(key)) {
+        if (links.size() == listed_links_max) break;
+        if (auto link = link_view_of(core, space, owner)) links.push_back(*std::move(link));
+    }
+    return links;
 }
 
 void begin_tenants(Core& core) {

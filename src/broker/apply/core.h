@@ -44,6 +44,9 @@ struct SameQueueName {
 class DeadLetterSources {
 public:
     const std::set<QueueId>& of(const Queue& target) const;
+    bool has(Namespace space, const std::string& target) const {
+        return by_target_.contains({space, target});
+    }
     void add(const Queue& source);     // as its attributes say
     void remove(const Queue& source);  // call it before its attributes change
 

@@ -85,7 +85,9 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
 Outcome on(Core& core, Namespace space, Stamp, const ListQueues& question, const Rights& rights) {
     if (question.limit == 0) return refuse(Reason::out_of_range, "limit");
     const auto& to = question.dead_letters_to;
-    if (!to.empty() && !core.find(space, to) && core.shards.serves(space, to))
+    const auto targets =
+        kind_of(space) == Kind::subscription ? space_of(space, Kind::queue) : space;
+    if (!to.empty() && !core.find(targets, to) && core.shards.serves(targets, to))
         return refuse(Reason::queue_missing, "deadLetterQueueName");
     const auto& matches = find_all(core, space, question.search, rights);
     std::vector<Queue*> sources;
@@ -643,6 +645,44 @@ Outcome on(Core& core, Namespace space, Stamp now, const PeekRewind& question) {
     const auto from = rewind_start(core, queue, floors, *to, now);
     if (!from) return tl::unexpected(from.error());
     return RewindPeeked{*to, count_in(core.store, queue, *from, queue.next).done};
+}
+
+Outcome on(Core& core, Namespace, Stamp now, const ListOutboxes&) {
+    OutboxList list;
+    for (const auto& entry : core.shards.outboxes.all()) {
+        auto& outbox = core.queues.at(entry.second.value);
+        const auto name = parse_outbox_name(outbox.space, outbox.name);
+        if (!name || outbox.tally.undeleted == 0) continue;
+        if (auto objection = core.shards.objection_to(outbox.space, outbox.name)) {
+            if (objection->reason == Reason::moved) continue;
+            return tl::unexpected(*std::move(objection));
+        }
+        const auto* space = core.tenants.find(space_of(outbox.space, Kind::queue));
+        const auto* kind = name->kind == OutboxSource::schedule ? "schedule"
+                           : subscription_in(name->source)      ? "subscription"
+                                                                : "queue";
+        list.outboxes.push_back({core.shards.id(), space ? space->name : "", kind,
+                                 std::string(name->source), std::string(name->target),
+                                 outbox.tally.undeleted,
+                                 oldest_born(core, outbox, view_at(core.store, outbox, now), now),
+                                 std::string(obstacle_of(outbox))});
+    }
+    list.total = list.outboxes.size();
+    list.keep_oldest();
+    return list;
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ListKeyLinks& question) {
+    return KeyChanged{.links = links_made_by(core, space, question.key)};
+}
+
+Outcome on(Core& core, Namespace space, Stamp, const ProbeTargets& question) {
+    TargetsProbed probed;
+    for (const auto& name : question.queues) {
+        if (!may_exist(core, space, name)) probed.missing.push_back(name);
+        if (core.dead_letter_sources.has(space, name)) probed.taking_dead_letters.push_back(name);
+    }
+    return probed;
 }
 
 Outcome on(Core& core, Namespace, Stamp, const ListNodes&) {

@@ -44,6 +44,9 @@ struct ToWall {
     void operator()(QueuesCounted& all) const {
         for (auto& queue : all.queues) turn(queue.created, queue.modified, queue.oldest);
     }
+    void operator()(OutboxList& all) const {
+        for (auto& outbox : all.outboxes) turn(outbox.oldest);
+    }
     void operator()(TopicView& view) const { (*this)(view.queue); }
     void operator()(SubscriptionView& view) const {
         (*this)(view.queue);

@@ -56,6 +56,8 @@ auto members(is<broker::Properties> auto& q) {
 auto members(is<broker::MatchSubscriptions> auto& q) {
     return std::tie(q.topic, q.properties, q.body);
 }
+auto members(is<broker::ListKeyLinks> auto& q) { return std::tie(q.key); }
+auto members(is<broker::ProbeTargets> auto& q) { return std::tie(q.queues); }
 auto members(is<broker::ListSchedulePage> auto& q) { return std::tie(q.offset, q.limit); }
 auto members(is<broker::Query> auto& q) { return std::tie(q.space, q.question); }
 auto members(is<broker::CountQueues> auto& q) { return std::tie(q.search, q.offset, q.limit); }
@@ -143,6 +145,16 @@ auto first_members(is<broker::NodeView> auto& r) {
 }
 auto members(is<broker::ClusterView> auto& r) {
     return std::tie(r.nodes, r.copies_in_sync, r.leader, r.term, r.commit, r.format);
+}
+auto members(is<broker::OutboxSummary> auto& r) {
+    return std::tie(r.shard, r.namespace_name, r.kind, r.source, r.target, r.messages, r.oldest,
+                    r.failure);
+}
+auto members(is<broker::OutboxList> auto& r) {
+    return std::tie(r.total, r.outboxes, r.unlisted_shards);
+}
+auto members(is<broker::TargetsProbed> auto& r) {
+    return std::tie(r.missing, r.taking_dead_letters);
 }
 auto members(is<broker::JoinToken> auto& r) { return std::tie(r.text); }
 auto members(is<broker::Tested> auto& r) {

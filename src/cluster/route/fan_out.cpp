@@ -24,11 +24,19 @@ using AskPart = std::function<void(Call, engine::Continuation)>;
 constexpr std::uint64_t whole_list = UINT32_MAX;  // as a limit
 /// The view of a queue must not fail with another shard, so it goes without that shard's sources.
 constexpr std::chrono::seconds sources_timeout{1};
+/// For the parts of an answer that names the shards which it lacks.
+constexpr std::chrono::seconds optional_part_timeout{5};
 
 template <class Asked>
 const Asked* question_in(const Call& call) {
     const auto* query = std::get_if<broker::Query>(&call.what);
     return query ? std::get_if<Asked>(&query->question) : nullptr;
+}
+
+template <class Wanted>
+const Wanted* action_in(const Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    return command ? std::get_if<Wanted>(&command->action) : nullptr;
 }
 
 /// Returns null if `answer` is a refusal.
@@ -125,9 +133,45 @@ std::optional<NamedLink> link_named_by(const Call& call) {
     return link.target.empty() ? std::nullopt : std::optional(link);
 }
 
-bool moves_clock(const Call& call) {
-    const auto* command = std::get_if<broker::Command>(&call.what);
-    return command && std::holds_alternative<broker::MoveClock>(command->action);
+bool moves_clock(const Call& call) { return action_in<broker::MoveClock>(call) != nullptr; }
+
+bool changes_key(const Call& call) {
+    return action_in<broker::SetKey>(call) != nullptr ||
+           action_in<broker::DeleteKey>(call) != nullptr;
+}
+
+/// Whether one shard serves `call`, and its answer shows links whose other ends may lie elsewhere.
+bool shows_links(const Call& call) {
+    if (question_in<broker::GetQueue>(call))
+        return broker::kind_of(std::get<broker::Query>(call.what).space) == broker::Kind::queue;
+    return question_in<broker::GetSubscription>(call) != nullptr ||
+           question_in<broker::ListSubscriptions>(call) != nullptr ||
+           question_in<broker::MatchSubscriptions>(call) != nullptr ||
+           question_in<broker::Describe>(call) != nullptr;
+}
+
+/// A subscription in an answer that delivers to a queue, and shows no failure. It points into that
+/// answer.
+struct ShownSubscription {
+    const std::string* target = nullptr;
+    std::string* failure = nullptr;
+    broker::SubscriptionView* view = nullptr;  // null: it is an item of a list
+};
+
+std::vector<ShownSubscription> subscriptions_shown_in(broker::Reply& reply) {
+    std::vector<ShownSubscription> shown;
+    const auto add = [&shown](const auto& one, std::string& failure,
+                              broker::SubscriptionView* view) {
+        if (one.protocol == broker::Protocol::queue && failure.empty())
+            shown.push_back({&one.address, &failure, view});
+    };
+    if (auto* view = std::get_if<broker::SubscriptionView>(&reply)) add(*view, view->failure, view);
+    if (auto* described = std::get_if<broker::Described>(&reply))
+        for (auto& view : described->subscriptions) add(view, view.failure, &view);
+    if (auto* list = std::get_if<broker::SubscriptionList>(&reply))
+        for (auto& item : list->subscriptions)
+            if (auto& counts = item.counts) add(item, counts->failure, nullptr);
+    return shown;
 }
 
 /// Returns null unless `call` deletes a queue; the same command also deletes topics.
@@ -228,6 +272,13 @@ std::vector<std::vector<Item>> lists_in(PartAnswers& answers, std::vector<Item> 
     return lists;
 }
 
+std::set<std::string> probed_in(PartAnswers& answers,
+                                std::vector<std::string> broker::TargetsProbed::*member) {
+    std::set<std::string> all;
+    for (const auto& names : lists_in(answers, member)) all.insert(names.begin(), names.end());
+    return all;
+}
+
 template <class Item>
 void keep_page(std::vector<Item>& all, std::uint64_t offset, std::uint64_t limit) {
     const auto skipped = std::min<std::uint64_t>(offset, all.size());
@@ -288,6 +339,15 @@ broker::TrackFound merged_trace(PartAnswers& answers, std::uint64_t limit) {
     return {std::move(lines)};
 }
 
+/// `answers` has one for each of `shards`.
+std::vector<ShardId> unlisted_among(const std::vector<ShardId>& shards,
+                                    const PartAnswers& answers) {
+    std::vector<ShardId> unlisted;
+    for (std::size_t place = 0; place < shards.size(); ++place)
+        if (!answers[place].outcome) unlisted.push_back(shards[place]);
+    return unlisted;
+}
+
 /// Keys are not added: every shard has them all.
 void add_shard_usage(broker::NamespaceList& all, const broker::NamespaceList& part) {
     for (const auto& view : part.namespaces) {
@@ -318,12 +378,20 @@ private:
     /// Returns a call to each of `asked_` for its part of a list.
     std::vector<Call> parts_of_list(broker::Namespace space,
                                     const broker::Question& question) const;
+    /// Returns the node's own call to each of `shards`.
+    std::vector<Call> own_calls(const std::vector<ShardId>& shards, broker::Query part,
+                                std::chrono::seconds timeout) const;
+    /// Takes the client's call to its one shard. A refusal ends it; otherwise `reply_` is set.
+    void ask_owner(std::function<void()> then);
     void ask_each(const std::vector<Call>& calls, Then then);
     /// The same, but a refusal ends the call, or begins its list anew with one more shard.
     void ask_all(const std::vector<Call>& calls, Then then);
     bool widen(const broker::Answer& answer);
     void finish(broker::Reply reply) const { ports_.done(broker::Answer{std::move(reply), {}}); }
     void refuse(Reason reason, std::string field) const;
+    void refuse_without(ShardId shard) const {
+        refuse(Reason::shard_unavailable, "shard " + std::to_string(shard.value));
+    }
     /// Ends a check: without a refusal, the client's call goes on to its shard.
     void conclude(std::optional<broker::Refusal> refusal) const;
 
@@ -332,13 +400,18 @@ private:
     void on_listed(const WantedPage& page, PartAnswers& answers);
     void fetch_page(const WantedPage& page, std::vector<std::size_t> order, std::uint64_t total);
     void describe_named(const broker::Describe& question);
-    void finish_with_sources(broker::Reply reply);
+    void finish_with_links(broker::Reply reply);
     void add_sources(broker::Namespace space, const std::vector<broker::QueueView*>& views,
                      std::function<void()> then);
-    void list_namespaces();
+    void finish_counts(broker::QueuesCounted counted);
+    void add_missing_targets();
+    void add_usage();
+    void add_key_links();
+    void list_outboxes();
     void remove_node(const broker::RemoveNode& removal);
 
     void check_target(const NamedLink& link);
+    void check_kept_dead_letter_queue(const NamedLink& link, const broker::SetSubscription& change);
     void check_dead_letter_queue(const NamedLink& link);
     void follow_chain(const NamedLink& link, std::string next);
     void check_link(const NamedLink& link, broker::DeadLetterLink facts);
@@ -364,12 +437,11 @@ void FanOut::begin() {
         asked_ = routes.shards_of(query().space);
         return list();
     }
-    if (question_in<broker::ListNamespaces>(*call_)) return list_namespaces();
-    if (question_in<broker::GetQueue>(*call_))
-        return ask_each({*call_}, [this](PartAnswers& answers) {
-            if (!answers.front().outcome) return ports_.done(answers.front());
-            finish_with_sources(*std::move(answers.front().outcome));
-        });
+    if (question_in<broker::ListNamespaces>(*call_) || action_in<broker::SetNamespace>(*call_))
+        return ask_owner([this] { add_usage(); });
+    if (changes_key(*call_)) return ask_owner([this] { add_key_links(); });
+    if (shows_links(*call_)) return ask_owner([this] { finish_with_links(std::move(reply_)); });
+    if (question_in<broker::ListOutboxes>(*call_)) return list_outboxes();
     // What happened before a split stays with the parent, so any shard may have records of it.
     std::vector<Call> calls;
     for (const auto shard : routes.live_shards()) calls.push_back(part_for(shard));
@@ -399,6 +471,25 @@ std::vector<Call> FanOut::parts_of_list(broker::Namespace space,
     calls.reserve(asked_.size());
     for (const auto shard : asked_) calls.push_back(part_for(shard, {space, question, {}, asked_}));
     return calls;
+}
+
+std::vector<Call> FanOut::own_calls(const std::vector<ShardId>& shards, broker::Query part,
+                                    std::chrono::seconds timeout) const {
+    part.is_follow_up = true;
+    std::vector<Call> calls;
+    calls.reserve(shards.size());
+    for (const auto shard : shards)
+        calls.push_back(
+            {.what = part, .shard = shard, .deadline = ports_.clock->steady() + timeout});
+    return calls;
+}
+
+void FanOut::ask_owner(std::function<void()> then) {
+    ask_each({*call_}, [this, next = std::move(then)](PartAnswers& answers) {
+        if (!answers.front().outcome) return ports_.done(answers.front());
+        reply_ = *std::move(answers.front().outcome);
+        next();
+    });
 }
 
 /// Lists of queues are read to their limit, however many pages that takes.
@@ -440,8 +531,7 @@ void FanOut::ask_all(const std::vector<Call>& calls, Then then) {
         for (std::size_t place = 0; place < answers.size(); ++place) {
             const auto& answer = answers[place];
             if (is_unanswered(answer) || is_refused_for(answer, Reason::moved))
-                return refuse(Reason::shard_unavailable,
-                              "shard " + std::to_string(shards[place].value));
+                return refuse_without(shards[place]);
             if (!answer.outcome) return ports_.done(answer);
         }
         next(answers);
@@ -523,7 +613,7 @@ void FanOut::on_listed(const WantedPage& page, PartAnswers& answers) {
         return fetch_page(page, std::move(order), total);
     auto queues = in_merge_order(std::move(lists), order);
     keep_page(queues, page.offset, page.limit);
-    if (has_counts) return finish(broker::QueuesCounted{total, std::move(queues)});
+    if (has_counts) return finish_counts({total, std::move(queues)});
     broker::QueueList names{total, {}};
     for (auto& queue : queues) names.queues.emplace_back(queue.id, std::move(queue.name));
     finish(std::move(names));
@@ -554,13 +644,14 @@ void FanOut::fetch_page(const WantedPage& page, std::vector<std::size_t> order,
     ask_all(calls, [this, order, total](PartAnswers& answers) {
         if (question_in<broker::ListSubscriptions>(*call_)) {
             auto lists = lists_in(answers, &broker::SubscriptionList::subscriptions);
-            return finish(broker::SubscriptionList{total, in_merge_order(std::move(lists), order)});
+            return finish_with_links(
+                broker::SubscriptionList{total, in_merge_order(std::move(lists), order)});
         }
         broker::Described all;
         all.total = total;
         all.queues = in_merge_order(lists_in(answers, &broker::Described::queues), order);
         all.topics = in_merge_order(lists_in(answers, &broker::Described::topics), order);
-        finish_with_sources(std::move(all));
+        finish_with_links(std::move(all));
     });
 }
 
@@ -579,17 +670,17 @@ void FanOut::describe_named(const broker::Describe& question) {
         all.total = all.queues.size() + all.topics.size();
         keep_page(all.queues, question.offset, question.limit);
         keep_page(all.topics, question.offset, question.limit);
-        finish_with_sources(std::move(all));
+        finish_with_links(std::move(all));
     });
 }
 
-void FanOut::finish_with_sources(broker::Reply reply) {
+void FanOut::finish_with_links(broker::Reply reply) {
     reply_ = std::move(reply);
     std::vector<broker::QueueView*> views;
     if (auto* one = std::get_if<broker::QueueView>(&reply_)) views.push_back(one);
     if (auto* described = std::get_if<broker::Described>(&reply_))
         for (auto& view : described->queues) views.push_back(&view);
-    add_sources(query().space, views, [this] { finish(std::move(reply_)); });
+    add_sources(query().space, views, [this] { add_missing_targets(); });
 }
 
 /// Queues and subscriptions both have dead letters. `views` point into this object.
@@ -631,37 +722,125 @@ void FanOut::add_sources(broker::Namespace space, const std::vector<broker::Queu
     });
 }
 
-/// The first shard has the list; the other owners add what the namespaces use there.
-void FanOut::list_namespaces() {
-    ask_each({part_for(broker::first_shard)}, [this](PartAnswers& first) {
-        auto* listed = reply_in<broker::NamespaceList>(first.front());
-        if (!listed) return ports_.done(first.front());
-        std::set<ShardId> owners;
-        for (const auto& view : listed->namespaces) {
-            const auto known = ports_.routes->shards_of(view.number);
-            owners.insert(known.begin(), known.end());
-            owners.insert(view.shards.begin(), view.shards.end());
+/// Marks the queues that take dead letters only from other shards. During an upgrade, these cannot
+/// be asked.
+void FanOut::finish_counts(broker::QueuesCounted counted) {
+    broker::ProbeTargets probe;
+    for (const auto& queue : counted.queues)
+        if (!queue.takes_dead_letters) probe.queues.push_back(queue.name);
+    if (probe.queues.empty() || broker::kind_of(query().space) != broker::Kind::queue)
+        return finish(std::move(counted));
+    ask_each(own_calls(asked_, {query().space, std::move(probe)}, optional_part_timeout),
+             [this, all = std::move(counted)](PartAnswers& answers) mutable {
+                 for (std::size_t place = 0; place < answers.size(); ++place)
+                     if (is_unanswered(answers[place])) return refuse_without(asked_[place]);
+                 const auto targets =
+                     probed_in(answers, &broker::TargetsProbed::taking_dead_letters);
+                 for (auto& queue : all.queues)
+                     queue.takes_dead_letters |= targets.contains(queue.name);
+                 finish(std::move(all));
+             });
+}
+
+/// A shard learns that a queue of another is missing only when it has a message for it.
+void FanOut::add_missing_targets() {
+    const auto space = broker::space_of(query().space, broker::Kind::queue);
+    const auto shown = subscriptions_shown_in(reply_);
+    broker::ProbeTargets probe;
+    std::set<ShardId> owners;
+    for (const auto& subscription : shown) {
+        probe.queues.push_back(*subscription.target);
+        owners.insert(ports_.routes->shard_of(look_up_call(space, *subscription.target)));
+    }
+    const auto calls =
+        own_calls({owners.begin(), owners.end()}, {space, std::move(probe)}, sources_timeout);
+    ask_each(calls, [this, shown](PartAnswers& answers) {
+        const auto missing = probed_in(answers, &broker::TargetsProbed::missing);
+        for (const auto& [target, failure, view] : shown) {
+            if (!missing.contains(*target)) continue;
+            *failure = "the queue does not exist";
+            if (view) view->failed_at = view->queue.oldest;
         }
-        owners.erase(broker::first_shard);
-        reply_ = std::move(*listed);
-        const std::vector<ShardId> shards(owners.begin(), owners.end());
-        std::vector<Call> calls;
-        calls.reserve(shards.size());
-        for (const auto shard : shards) calls.push_back(part_for(shard));
-        ask_each(calls, [this, shards](PartAnswers& answers) {
-            for (std::size_t place = 0; place < answers.size(); ++place) {
-                auto& answer = answers[place];
-                if (const auto* part = reply_in<broker::NamespaceList>(answer)) {
-                    add_shard_usage(std::get<broker::NamespaceList>(reply_), *part);
-                } else if (is_unanswered(answer)) {
-                    return refuse(Reason::shard_unavailable,
-                                  "shard " + std::to_string(shards[place].value));
-                } else if (!is_refused_for(answer, Reason::namespace_missing)) {  // not adopted yet
-                    return ports_.done(answer);
-                }
+        finish(std::move(reply_));
+    });
+}
+
+/// The first shard has the namespaces; their other owners add what they use there. A change that
+/// has been made does not fail for lack of that.
+void FanOut::add_usage() {
+    const auto& views = std::get<broker::NamespaceList>(reply_).namespaces;
+    std::set<ShardId> owners;
+    for (const auto& view : views) {
+        const auto known = ports_.routes->shards_of(view.number);
+        owners.insert(known.begin(), known.end());
+        owners.insert(view.shards.begin(), view.shards.end());
+    }
+    owners.erase(broker::first_shard);
+    const auto* change = std::get_if<broker::Command>(&call_->what);
+    const std::vector<ShardId> shards(owners.begin(), owners.end());
+    std::vector<Call> calls;
+    for (const auto shard : shards) {
+        auto& call = calls.emplace_back(part_for(shard));
+        if (!change) continue;
+        call.what = broker::Query{
+            .space = change->space,
+            .question = broker::ListNamespaces{std::to_string(views.front().number.value)},
+            .is_follow_up = true};
+        call.deadline = ports_.clock->steady() + optional_part_timeout;
+    }
+    ask_each(calls, [this, shards, change](PartAnswers& answers) {
+        for (std::size_t place = 0; place < answers.size(); ++place) {
+            auto& answer = answers[place];
+            if (const auto* part = reply_in<broker::NamespaceList>(answer)) {
+                add_shard_usage(std::get<broker::NamespaceList>(reply_), *part);
+            } else if (!change &&
+                       !is_refused_for(answer, Reason::namespace_missing)) {  // not adopted yet
+                return is_unanswered(answer) ? refuse_without(shards[place]) : ports_.done(answer);
             }
-            finish(std::move(reply_));
-        });
+        }
+        finish(std::move(reply_));
+    });
+}
+
+/// The node asks in its own name, as the client may have revoked its own key.
+void FanOut::add_key_links() {
+    auto& changed = std::get<broker::KeyChanged>(reply_);
+    const auto& key = changed.view.key;
+    if (key.enabled && action_in<broker::SetKey>(*call_)) return finish(std::move(reply_));
+    auto shards = ports_.routes->shards_of(key.space);
+    std::erase(shards, broker::first_shard);
+    const auto calls =
+        own_calls(shards, {key.space, broker::ListKeyLinks{key.id}}, optional_part_timeout);
+    ask_each(calls, [this, &changed, shards](PartAnswers& answers) {
+        changed.unlisted_shards = unlisted_among(shards, answers);
+        // Both sides of a split have a link until they are trimmed.
+        for (auto& links : lists_in(answers, &broker::KeyChanged::links))
+            for (auto& link : links)
+                if (std::ranges::count(changed.links, link) == 0)
+                    changed.links.push_back(std::move(link));
+        finish(std::move(reply_));
+    });
+}
+
+/// Outboxes fill while a shard is down, so the list goes without that shard, and names it.
+void FanOut::list_outboxes() {
+    const auto shards = ports_.routes->live_shards();
+    std::vector<Call> calls;
+    calls.reserve(shards.size());
+    for (const auto shard : shards)
+        calls.emplace_back(part_for(shard)).deadline =
+            ports_.clock->steady() + optional_part_timeout;
+    ask_each(calls, [this, shards](PartAnswers& answers) {
+        broker::OutboxList all{.unlisted_shards = unlisted_among(shards, answers)};
+        for (auto& answer : answers) {
+            if (is_unanswered(answer)) continue;
+            auto* part = reply_in<broker::OutboxList>(answer);
+            if (!part) return ports_.done(answer);
+            all.total += part->total;
+            std::ranges::move(part->outboxes, std::back_inserter(all.outboxes));
+        }
+        all.keep_oldest();
+        finish(std::move(all));
     });
 }
 
@@ -695,6 +874,25 @@ void FanOut::check_target(const NamedLink& link) {
         }
         if (target) return ports_.done(std::nullopt);
         if (!link.field.empty()) return refuse(Reason::queue_missing, std::string(link.field));
+        if (const auto* change = std::get_if<broker::SetSubscription>(&action))
+            return check_kept_dead_letter_queue(link, *change);
+        conclude(broker::dead_letter_queue_missing(link.target));
+    });
+}
+
+/// Under the rules of SNS, a subscription may name its dead-letter queue again after that was
+/// deleted.
+void FanOut::check_kept_dead_letter_queue(const NamedLink& link,
+                                          const broker::SetSubscription& change) {
+    const Call call{broker::Query{.space = link.space,
+                                  .question = broker::GetSubscription{change.topic, change.name},
+                                  .is_follow_up = true}};
+    ask_each({call}, [this, link, &change](PartAnswers& answers) {
+        if (has_failed(answers.front())) return;
+        const auto* present = reply_in<broker::SubscriptionView>(answers.front());
+        if (present && present->attributes.dead_letters == link.target &&
+            change.attributes.sns_rules.value_or(present->attributes.sns_rules))
+            return ports_.done(std::nullopt);
         conclude(broker::dead_letter_queue_missing(link.target));
     });
 }
@@ -776,16 +974,15 @@ bool needs_fan_out(const ShardRoutes& routes, const Call& call) {
     if (page_wanted_by(call)) return true;  // Only its shard knows whether there is another.
     if (!routes.has_several_shards()) return false;
     if (std::holds_alternative<broker::QueryTrack>(call.what) || moves_clock(call) ||
-        question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call))
+        question_in<broker::ListAudit>(call) || question_in<broker::ListNamespaces>(call) ||
+        question_in<broker::ListOutboxes>(call) || action_in<broker::SetNamespace>(call) ||
+        changes_key(call))
         return true;
     if (removal_in(call)) return routes.shard_of(call) != broker::first_shard;
     if (queue_deletion_in(call))
         return routes.shards_of(std::get<broker::Command>(call.what).space).size() > 1;
-    if (question_in<broker::GetQueue>(call)) {
-        const auto space = std::get<broker::Query>(call.what).space;
-        return call.client && broker::kind_of(space) == broker::Kind::queue &&
-               routes.shards_of(space).size() > 1;
-    }
+    if (shows_links(call))
+        return call.client && routes.shards_of(std::get<broker::Query>(call.what).space).size() > 1;
     const auto link = link_named_by(call);
     if (!link) return false;
     if (link->changes) return routes.shards_of(link->space).size() > 1;  // a chain may leave it

@@ -2,7 +2,9 @@
 //
 //     lists                       merged in the order that a single state would give
 //     audit log, trace, usage     merged from all shards that may have any
+//     outboxes, a key's links     the same; the answer names the shards that it lacks
 //     the view of a queue         gets the sources of dead letters that other shards have
+//     that of a subscription      says whether its queue in another shard is missing
 //     a link to another queue     is checked by queries before its command is sent
 //     the removal of a node       first from its shard, then from the directory
 //     a move of the clock         in every shard

@@ -46,10 +46,20 @@ Routing::Twice twice(const Call& call) {
     return command ? broker::traits_of(command->action).repetition : harmless;
 }
 
-bool is_about_tenants(const broker::Question& question) {
-    return std::holds_alternative<broker::ListNamespaces>(question) ||
-           std::holds_alternative<broker::ListKeys>(question) ||
-           std::holds_alternative<broker::ListAudit>(question);
+template <class... Kinds>
+bool is_any_of(const broker::Question& question) {
+    return (std::holds_alternative<Kinds>(question) || ...);
+}
+
+/// Returns the format from which on every leader can read `question`.
+broker::FormatVersion format_needed_by(const broker::Question& question) {
+    using namespace broker;
+    if (is_any_of<Watch>(question)) return watch_format;
+    if (is_any_of<FindMessages>(question)) return jobs_format;
+    if (is_any_of<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
+    if (is_any_of<MatchSubscriptions>(question)) return shard_format;
+    if (is_any_of<ListOutboxes, ListKeyLinks, ProbeTargets>(question)) return ledger_format;
+    return {};
 }
 
 /// Whether `answer` comes from an engine that began to lead while it held `request`, which changed
@@ -416,16 +426,7 @@ void Router::forward(const Shared& errand, raft::NodeId leader) {
     if (command && broker::version_of(command->action) > in_force)  // the leader could not read it
         return end(errand, refused(broker::Reason::format_too_old));
     const auto* query = std::get_if<broker::Query>(&call->what);
-    if (query && std::holds_alternative<broker::Watch>(query->question) &&
-        in_force < broker::watch_format)
-        return end(errand, refused(broker::Reason::format_too_old));
-    if (query && std::holds_alternative<broker::FindMessages>(query->question) &&
-        in_force < broker::jobs_format)
-        return end(errand, refused(broker::Reason::format_too_old));
-    if (query && std::holds_alternative<broker::MatchSubscriptions>(query->question) &&
-        in_force < broker::shard_format)
-        return end(errand, refused(broker::Reason::format_too_old));
-    if (query && is_about_tenants(query->question) && in_force < broker::tenant_format)
+    if (query && format_needed_by(query->question) > in_force)
         return end(errand, refused(broker::Reason::format_too_old));
     if (std::holds_alternative<broker::QueryTrack>(call->what) && in_force < broker::shard_format)
         return end(errand, refused(broker::Reason::not_leader));

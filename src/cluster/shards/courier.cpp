@@ -230,7 +230,8 @@ void Courier::Parts::finish(const OutboxRound& round, bool has_moved) {
     }
     const auto doubled = first_retry_pause * (1 << std::min(schedule.idle_rounds, 10U));
     const bool is_stuck = ++schedule.idle_rounds > stuck_after_rounds;
-    schedule.due += is_stuck ? stuck_retry_pause : std::min(doubled, retry_pause_max);
+    schedule.due +=
+        surroundings.shortened(is_stuck ? stuck_retry_pause : std::min(doubled, retry_pause_max));
 }
 
 Courier::Courier(Surroundings& surroundings) : parts_(std::make_unique<Parts>(surroundings)) {}

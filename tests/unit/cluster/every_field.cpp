@@ -50,6 +50,7 @@ void constrain(broker::ClusterView& view) {
 void constrain(broker::ShardState& state) {
     for (auto& member : state.report.members) member.view.health.reset();  // the same
 }
+void constrain(broker::KeyChanged& changed) { changed.unlisted_shards.clear(); }  // the same
 void constrain(broker::Query& query) { query.key = {}; }  // the leader sets it
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);

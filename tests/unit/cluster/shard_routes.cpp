@@ -201,6 +201,8 @@ struct TwoShards {
                 if (view.name == one->queue) return {broker::Reply{view}, {}};
             return refusal_of(Reason::queue_missing);
         }
+        if (std::holds_alternative<broker::ProbeTargets>(query.question))
+            return {broker::Reply{broker::TargetsProbed{}}, {}};
         if (const auto* views = std::get_if<broker::Describe>(&query.question))
             return {broker::Reply{broker::Described{all.size(), page(*views, 50), {}, {}}}, {}};
         if (const auto* names = std::get_if<broker::ListQueues>(&query.question)) {

@@ -1,0 +1,133 @@
+// A cluster of two shards behaves, and answers, as one broker does.
+
+#include <doctest/doctest.h>
+
+#include <cstdlib>
+#include <iterator>
+#include <nlohmann/json.hpp>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "tests/support/needs.h"
+#include "tests/support/shards.h"
+
+using namespace cmq;
+using support::good;
+using Json = nlohmann::json;
+using Words = std::vector<std::string>;
+
+namespace {
+
+Words words_in(const std::string& line) {
+    std::istringstream text(line);
+    return {std::istream_iterator<std::string>(text), {}};
+}
+
+void check_has(const std::string& text, const std::string& part) {
+    CHECK_MESSAGE(text.find(part) != std::string::npos, "no \"" << part << "\" in: " << text);
+}
+
+/// The queues "far" and "jobs" and the topic "remote" lie in shard 2.
+struct SplitCluster {
+    SplitCluster() { shards.split(words_in("1 --queue far --queue jobs --topic remote")); }
+
+    support::Outcome run(const std::string& line) const { return shards.cmq_at(0, words_in(line)); }
+    std::string out(const std::string& line) const { return good(run(line)).out; }
+    Json json(const std::string& line) const { return Json::parse(out(line + " -o json")); }
+    void await_output(const std::string& line, const std::string& expected) const {
+        shards.nodes().await(expected, [&] { return run(line).out == expected; });
+    }
+
+    support::Shards shards{6};
+};
+
+/// Returns the id of a key that has made a link in each shard.
+std::string link_with_new_key(const SplitCluster& cluster) {
+    const auto key = cluster.json("key create --role admin");
+    auto environment = cluster.shards.nodes().environment();
+    environment.erase("CMQ_SECRET_KEY_FILE");
+    environment["CMQ_SECRET_ID"] = key.at("secret_id").get<std::string>();
+    environment["CMQ_SECRET_KEY"] = key.at("secret_key").get<std::string>();
+    for (const auto* line :
+         {"subscribe local all --to queue:far", "subscribe remote all --to queue:near",
+          "queue create jobs --max-receives 1 --dead-letter dead"}) {
+        auto words = words_in(line);
+        words.insert(words.begin(), support::cmq_binary());
+        good(support::run(words, {.environment = environment}));
+    }
+    return environment["CMQ_SECRET_ID"];
+}
+
+}  // namespace
+
+TEST_SUITE("cluster") {
+    SCENARIO("random operations give the same results on one broker and across shards") {
+        Words script{support::python(), "tests/cluster/differential.py"};
+        const chaos::Nodes alone(chaos::steady_places(1));
+        const support::Shards shards(6);
+        shards.split(words_in("1 " + good(support::run(script)).out));
+        for (const auto* nodes : {&alone, &shards.nodes()}) {
+            const auto url = nodes->url(0, "http");
+            const auto signer = nodes->broker().signer;
+            script.insert(script.end(),
+                          {url.substr(url.rfind('/') + 1), signer.secret_id, signer.secret_key});
+        }
+        support::ProcessOptions options;
+        for (const auto* name : {"SEED", "SEEDS"})
+            if (const auto* value = std::getenv(name)) options.environment[name] = value;
+        const auto outcome = support::run(script, options);
+        CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
+    }
+
+    SCENARIO("commands report on all shards, or name the one that they lack") {
+        SplitCluster cluster;
+        for (const auto* line :
+             {"queue create near --max-messages 1", "queue create far --max-messages 1 --trace on",
+              "queue create dead", "topic create local --trace on", "topic create remote"})
+            cluster.out(line);
+        const auto key = link_with_new_key(cluster);
+        const auto disabled = cluster.json("key disable " + key);
+        CHECK(disabled.at("links").get<Words>() == Words{"subscription local.all to far",
+                                                         "subscription remote.all to near",
+                                                         "dead-letter queue jobs to dead"});
+        CHECK(disabled.at("unlisted_shards").empty());
+        CHECK(cluster.json("namespace set default --max-queues 9").at("queues") == 4);
+
+        cluster.out("send jobs work");
+        CHECK(cluster.run("receive jobs --exec false").status == 1);
+        cluster.await_output("queue peek dead -o template={body}", "work\n");
+        cluster.out("queue delete near --yes");
+        const auto findings = cluster.run("doctor -o plain").out;
+        check_has(findings, "dead-letter queue \"dead\" holds 1 message");
+        cluster.await_output("subscription show remote.all -o template={failure}",
+                             "the queue does not exist\n");
+
+        const auto id = cluster.out("publish local first");
+        for (const auto* line : {"publish local second", "publish local third", "clock advance 1h",
+                                 "publish remote one"})
+            cluster.out(line);
+        const std::string list =
+            "cluster outboxes -o "
+            "template={shard},{namespace},{kind},{source},{target},{messages},{failure}";
+        cluster.await_output(list,
+                             "1,default,subscription,local.all,far,2,the queue is full\n"
+                             "2,default,subscription,remote.all,near,1,the queue does not exist\n");
+        CHECK(cluster.json("cluster outboxes").at("outboxes").at(0).at("oldest_age") >= 3'590);
+        check_has(cluster.out("trace " + id), "arrive");
+
+        const auto leader = cluster.shards.leader_of(2);
+        cluster.shards.nodes().kill(leader);
+        cluster.shards.nodes().kill(leader == 3 ? 4 : 3);
+        const auto trace = cluster.run("trace " + id);
+        CHECK(trace.status == 12);
+        check_has(trace.err, "shard 2");
+        const auto partial = cluster.run(list);
+        CHECK(partial.status == 12);
+        check_has(partial.out, "local.all,far,2,");
+        check_has(partial.err, "shard 2 does not answer");
+        const auto deleted = good(cluster.run("key delete " + key + " --yes -o json"));
+        CHECK(Json::parse(deleted.out).at("unlisted_shards").get<Words>() == Words{"2"});
+        check_has(deleted.err, "shard 2 did not list");
+    }
+}
