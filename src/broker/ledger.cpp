@@ -17,7 +17,7 @@ std::uint64_t Ledger::balance() const {
 }
 
 std::uint64_t Ledger::dropped() const {
-    return std::reduce(ended.begin() + static_cast<int>(Ending::retention), ended.end());
+    return std::reduce(ended.begin() + static_cast<int>(Ending::expired), ended.end());
 }
 
 DropCounts Ledger::drops() const {

@@ -18,12 +18,12 @@
 
 namespace cmq::broker {
 
-/// Values are stored. From `retention` on they are reasons for which the broker drops a message.
+/// Values are stored. From `expired` on they are reasons for which the broker drops a message.
 enum class Ending : std::uint8_t {
     deleted,  // also delivered, cancelled or rolled back
     moved,
     purged,
-    retention,
+    expired,  // by the retention
     backlog_limit,
     final_answer,  // of an endpoint, or its last attempt failed
     size,
@@ -34,7 +34,7 @@ enum class Ending : std::uint8_t {
 };
 inline constexpr std::size_t ending_count = static_cast<std::size_t>(Ending::damage) + 1;
 
-constexpr bool is_drop(Ending ending) { return ending >= Ending::retention; }
+constexpr bool is_drop(Ending ending) { return ending >= Ending::expired; }
 std::string_view to_string(Ending ending);
 
 struct Ledger {

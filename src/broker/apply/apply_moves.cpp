@@ -285,7 +285,7 @@ std::int64_t dead_letter_expired(Core& core, Queue& queue, Stamp now, std::int64
         auto& held = take_selected(core.store, queue, {Sequence{*sequence}});
         if (!held.reason) note_failure(core, queue, held, why);
         if (!has_target) {
-            give_up_waiting(core, queue, held, Ending::retention, why);
+            give_up_waiting(core, queue, held, Ending::expired, why);
         } else if (!bury(core, queue, held, now, why)) {
             queue.due.retention = now + move_pause;
             break;

@@ -337,7 +337,7 @@ Queue* earlier_way(Core& core, const Queue& source, std::string_view target) {
 /// `refusal` comes from check_parcel, or from the courier if it cannot read the body.
 Ending ending_of_refusal(std::string_view refusal) {
     if (refusal.starts_with("its body is damaged")) return Ending::damage;
-    return refusal.ends_with("retention") ? Ending::retention : Ending::size;
+    return refusal.ends_with("retention") ? Ending::expired : Ending::size;
 }
 
 /// Carries out one ConfirmOutbox.
@@ -359,12 +359,12 @@ public:
         while (command_.is_target_missing && has_first() &&
                first_position() <= command_.last_read &&
                !(waits_for_missing_target() && is_within_retention()))
-            give_up(waits_for_missing_target() ? Ending::retention : Ending::missing_target,
+            give_up(waits_for_missing_target() ? Ending::expired : Ending::missing_target,
                     "there is no queue " + std::string(name_.target));
         while (command_.is_target_full && has_first() && first_position() <= command_.last_read &&
                !waits_for_room())
             feeder_.schedule ? give_up(Ending::backlog_limit, std::string(target_is_full))
-                             : give_up(Ending::retention, "retention");
+                             : give_up(Ending::expired, "retention");
         note_obstacle();
         move_waiting_soon(core_, feeder_.subscription);
         core_.reschedule(outbox_);

@@ -395,7 +395,7 @@ Undeliverable why_refused(const Core& core, const Queue& target, std::uint64_t b
         return {Ending::size, std::to_string(bytes) + " bytes, queue " + target.name + " takes " +
                                   std::to_string(most)};
     if (expires_first(core, target, target.attributes.delay))
-        return {Ending::retention,
+        return {Ending::expired,
                 "the delay of queue " + target.name + " is not shorter than its retention"};
     return {};
 }

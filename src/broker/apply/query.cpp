@@ -129,7 +129,7 @@ Stamp oldest_born(Core& core, Queue& queue, const View& view, Stamp now) {
 DropCounts drops_of(Core& core, const Queue& queue, const View& view, Stamp now) {
     if (!queue.ledger) return {};
     auto ledger = *queue.ledger;
-    ledger[Ending::retention] += queue.tally.undeleted - view.tally.undeleted;
+    ledger[Ending::expired] += queue.tally.undeleted - view.tally.undeleted;
     if (auto* waiting = core.undecided(queue); waiting && waiting->ledger)
         ledger[Ending::undecided_transaction] += waiting->ledger->dropped() +
                                                  waiting->tally.undeleted -

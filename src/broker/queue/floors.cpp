@@ -119,7 +119,7 @@ void advance_floors(Store& store, Queue& queue, Stamp now) {
         const auto cut = retention_cut(store, queue, now);
         const bool is_undecided = kind_of(queue.space) == Kind::transaction;
         raise_floor(store, queue, first_born_after(store, queue, cut), cut,
-                    is_undecided ? Ending::undecided_transaction : Ending::retention);
+                    is_undecided ? Ending::undecided_transaction : Ending::expired);
         store.flush.touch(queue);
         queue.due.retention =
             due_after(store, queue, queue.floors.retention, queue.attributes.retention);

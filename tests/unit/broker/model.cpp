@@ -173,7 +173,7 @@ std::vector<ModelMessage> ModelQueue::pass(Stamp now) {
     std::erase_if(messages, [&](const auto& message) {
         return message.born + seconds(attributes.retention) <= now;
     });
-    ledger[Ending::retention] += before - present();
+    ledger[Ending::expired] += before - present();
     while (true) {
         ModelMessage* first = nullptr;
         for (auto& message : messages) {
