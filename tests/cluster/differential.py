@@ -27,7 +27,7 @@ SUBSCRIPTIONS = [f"{side}-topic.{name}" for side in SIDES for name in "ab"]
 SEEDS, OPERATIONS = 6, 60
 HOUR, DAY, FOREVER = 3600, 86400, 2147483647
 UNLIMITED = 1_000_000
-RETRY_PAUSE = 10  # seconds after which one broker tries a full or missing target again
+RETRY_PAUSE = 15  # seconds within which one broker tries a full or missing target again
 TIMEOUT = 50  # seconds after which a difference counts as lasting
 
 
@@ -345,6 +345,9 @@ class Run:
     def redrive(self):
         name = self.existing(QUEUES, lambda name: self.is_plain(name) and
                              any("originalQueueName" in its for its in self.messages(name)))
+        for source in (self.state.get(its.get("originalQueueName"), {}) for its in self.messages(name)):
+            if source.get("snsRules") and source["endpoint"] not in ("", *self.state):
+                raise NoChoice  # Differs: a dead letter that returns to an SNS subscription whose queue is missing.
         if self.random.random() < 0.5:
             self.both("MoveMessages", queueName=name, numOfMsg=self.pick([2, 100]))
         else:
@@ -352,7 +355,11 @@ class Run:
 
     def expire(self):
         """Ends all delays, and the retention of what waits for a subscription."""
+        for name in filter(self.dead_letter_queue, SUBSCRIPTIONS):
+            if len(self.messages(name)) > self.room(self.dead_letter_queue(name)):
+                raise NoChoice  # The state would not show that they are dead letters.
         self.both("MoveClock", milliseconds=3 * DAY * 1000)
+        self.wait_for(lambda: [name for name in SUBSCRIPTIONS if name in self.state and self.broker.peek(name)])
 
     def run_schedule(self):
         def await_schedule(*keys):

@@ -240,6 +240,7 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
     for (; budget > 0 && (target ? takes(*target, {Group::none}) : has_redrive_policy); --budget) {
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
+        if (core.format >= ledger_format) --message->receives;  // No consumer gets it.
         if (target)
             deliver_waiting(core, waiting, *message, *target);
         else

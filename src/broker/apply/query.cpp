@@ -249,6 +249,10 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
         view.dropped += total_of(*view.queue.drops);
     else if (core.format >= push_format)  // Messages may have expired since the last tick.
         view.dropped += waiting.tally.undeleted - view_at(core.store, waiting, now).tally.undeleted;
+    // A queue is not tried while no message waits for it, so its last refusal may be out of date.
+    const bool is_idle = view.queue.ready + view.queue.in_flight + view.queue.delayed == 0;
+    if (view.protocol == Protocol::pull || (view.protocol == Protocol::queue && is_idle))
+        view.failure.clear();
     if (view.protocol == Protocol::queue && view.failure.empty() &&
         core.shards.serves(space_of(waiting.space, Kind::queue), view.address) &&
         !core.find(space_of(waiting.space, Kind::queue), view.address)) {
