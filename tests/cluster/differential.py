@@ -384,6 +384,7 @@ class Run:
     def run(self):
         for side in SIDES:
             self.both("CreateTopic", topicName=f"{side}-topic")
+        self.name_deleted_dead_letter_queue()
         for name in QUEUES:
             self.create_queue(name)
         self.settle()
@@ -396,6 +397,16 @@ class Run:
             self.settle()
             done += 1
         self.delete_all()
+
+    def name_deleted_dead_letter_queue(self):
+        """Only the rules of SNS allow that, and random operations rarely get there."""
+        link = {**subscription("near-topic.a"), "deadLetterQueueName": "far-0", "maxReceiveCount": 1}
+        self.both("CreateQueue", queueName="far-0")
+        self.both("Subscribe", **link, protocol="pull")
+        for rules in ("false", "true", "true", "false"):
+            self.both("SetSubscriptionAttributes", **link, snsRules=rules)
+            self.both("DeleteQueue", queueName="far-0")
+        self.both("Unsubscribe", **subscription("near-topic.a"))
 
     def delete_all(self):
         for name in SUBSCRIPTIONS:
