@@ -48,9 +48,9 @@ struct ListedFields {
 
 STORED(OfQueue, "queue/queue.h", "tally chunks held groups handles totals", &Queue::space,
        &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified, &Queue::ended,
-       &Queue::in_order, &Queue::limit_needs_repair, &Queue::regroup_from, &Queue::young,
-       &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
-       &Queue::floor_born, &Queue::rewinds, &Queue::swept, &Queue::due);
+       &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young, &Queue::next,
+       &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors, &Queue::floor_born,
+       &Queue::rewinds, &Queue::swept, &Queue::due);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
 STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
 STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
@@ -254,6 +254,8 @@ TEST_SUITE("unit/broker") {
                 queue.due.woken = queue.due.is_foreign = false;
                 queue.due.arrivals = {};
                 queue.due.clearing_bytes = 0;
+                if (!queue.ledger && version_of(queue.attributes) >= ledger_format)
+                    queue.ledger.emplace();
             },
             some_key, totals);
         check_row<OfChunk>(
