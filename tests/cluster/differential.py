@@ -16,6 +16,7 @@ import http.client
 import json
 import os
 import random
+import re
 import sys
 import time
 from collections import Counter
@@ -35,6 +36,8 @@ def comparable(value):
     """Leaves out ids, handles, positions and times."""
     if isinstance(value, list):
         return [comparable(item) for item in value]
+    if isinstance(value, str):
+        return re.sub(r"\d{16,}", "ID", value)
     if not isinstance(value, dict):
         return value
     own = ("Id", "Time", "TimeMs", "Since", "Handle", "Salt", "equence")
