@@ -54,7 +54,7 @@ STORED(OfQueue, "queue/queue.h", "tally chunks held groups handles totals", &Que
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
 STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
 STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
-       &Block::extents, &Block::members, &Block::sizes, &Block::receives_);
+       &Block::extents, &Block::members, &Block::sizes, &Block::receives_, &Block::admissions_);
 STORED(OfMembers, "queue/members.h", "", &Members::runs_);
 STORED(OfHeld, "queue/held.h", "linked_", &Held::phase, &Held::lease, &Held::until, &Held::eligible,
        &Held::receives, &Held::earlier, &Held::first_received, &Held::stored, &Held::reason,
