@@ -39,7 +39,7 @@ _cmq() {
         audit) verbs='retention';;
         certificate) verbs='reissue';;
         clock) verbs='advance freeze resume';;
-        cluster) verbs='status token join remove transfer drain replace rotate set add-shard split';;
+        cluster) verbs='status token join remove transfer drain replace rotate set add-shard split outboxes';;
         config) verbs='explain';;
         context) verbs='add use remove list show check';;
         docs) verbs='man completions';;
@@ -944,6 +944,7 @@ _cmq() {
                 --max-messages) COMPREPLY=(); return;;
                 --max-size) COMPREPLY=(); return;;
                 --max-receives) COMPREPLY=(); return;;
+                --retention) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
@@ -960,7 +961,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --dead-letter --header-file --basic-auth-file --content-type --final-4xx --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --dead-letter --header-file --basic-auth-file --content-type --final-4xx --exec --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1026,6 +1027,7 @@ _cmq() {
                 --max-messages) COMPREPLY=(); return;;
                 --max-size) COMPREPLY=(); return;;
                 --max-receives) COMPREPLY=(); return;;
+                --retention) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
@@ -1041,7 +1043,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --dead-letter --header-file --basic-auth-file --content-type --final-4xx --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --dead-letter --header-file --basic-auth-file --content-type --final-4xx --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1539,6 +1541,20 @@ _cmq() {
                 _cmq_words '--namespace --queue --topic --dry-run --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
+            fi;;
+        'cluster outboxes')
+            case "$before" in
+                --output|-o) _cmq_words 'table wide plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
         'context add')
             case "$before" in
