@@ -271,7 +271,8 @@ void Fleet::Node::serve(engine::Request request, engine::Continuation done, Node
     const bool leads = about != nullptr && machine->figures().leads;
     if (const auto* wish = leads ? std::get_if<broker::PlanShard>(about) : nullptr)
         return post(life, [this, planned = *wish, done] { agent->plan(planned, done); });
-    const auto* removal = leads ? std::get_if<broker::RemoveNode>(about) : nullptr;
+    // A node that is about to lead holds the request, and then serves it.
+    const auto* removal = std::get_if<broker::RemoveNode>(about);
     if (removal && seen.label.shard > broker::first_shard) {
         const engine::ClusterRequest drop{broker::RemoveNode{removal->node, true}};
         done = deferred([this, drop, then = done](const broker::Answer& answer) {
