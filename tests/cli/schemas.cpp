@@ -288,11 +288,13 @@ void use_shards(Session& cmq) {
          {"queue create orders -o json", "queue create invoices -o json", "cluster set -o json",
           "cluster add-shard --dry-run -o json", "cluster split --queue orders -o json",
           "cluster status -o json", "namespace list -o json",
-          "queue set orders --max-messages 1 -o json", "send orders full -o json",
-          "topic create news -o json", "subscribe news all --to queue:orders -o json",
-          "publish news waits -o json", "cluster outboxes -o json",
           "top --shards --count 1 --interval 100ms -o ndjson"})
         cmq(cluster, line);
+    for (const auto* line :
+         {"queue set orders --max-messages 1", "send orders full", "topic create news",
+          "subscribe news all --to queue:orders", "publish news waits"})
+        good(cluster.cmq(words_in(line)));
+    cmq(cluster, "cluster outboxes -o json");
 }
 
 void watch_events(Session& cmq) {

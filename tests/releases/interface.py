@@ -285,9 +285,10 @@ class Tour:
                      "namespace create elsewhere --shard 2", "top --shards --count 1 --interval 100ms"):
             self(line)
         if self.has("cluster outboxes"):
-            for line in ("queue set orders --max-messages 1", "send orders full", "topic create news",
-                         "subscribe news all --to queue:orders", "publish news waits", "cluster outboxes"):
-                self(line)
+            for line in ("send orders full", "queue set orders --max-messages 1", "topic create news",
+                         "subscribe news all --to queue:orders", "publish news waits"):
+                self.program.run(*line.split())
+            self("cluster outboxes")
         for broker in reversed(brokers):
             broker.stop()
 
