@@ -251,7 +251,7 @@ TEST_SUITE("unit/broker") {
         check_row<OfQueue>(
             [](Queue& queue) {
                 queue.due.attend = queue.due.listed = never;
-                queue.due.woken = queue.due.is_foreign = false;
+                queue.due.woken = queue.due.is_foreign = queue.due.keeps_expired = false;
                 queue.due.arrivals = {};
                 queue.due.clearing_bytes = 0;
                 if (!queue.ledger && version_of(queue.attributes) >= ledger_format)
