@@ -128,11 +128,18 @@ void check_imported_keys(const chaos::Nodes& nodes) {
             return knows(node, tenant) && knows(node, {"AKIDdiffers", "s0"}) &&
                    !knows(node, {"AKIDdiffers", "s1"}) && !knows(node, {"AKIDoff", "same"});
         });
-    await("doctor and the log name the keys", [&] {
+    await("doctor names the key", [&] {
+        const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
+        return findings.out.find("AKIDdiffers") != std::string::npos;
+    });
+}
+
+/// Only before format 14 did a node refuse a key that was missing from its own file.
+void check_omitted_key(const chaos::Nodes& nodes) {
+    await("doctor and the log name the key", [&] {
         constexpr auto removed = "key AKIDremoved is not in the file of node 1";
         const auto findings = run({cmq_binary(), "doctor"}, {.environment = nodes.environment()});
-        return findings.out.find("AKIDdiffers") != std::string::npos &&
-               findings.out.find(removed) != std::string::npos &&
+        return findings.out.find(removed) != std::string::npos &&
                (nodes.log(0) + nodes.log(1) + nodes.log(2)).find(removed) != std::string::npos;
     });
 }
@@ -193,6 +200,7 @@ TEST_SUITE("cluster") {
         }
         await("the newest format is in force", [&] { return in_force(nodes) == newest; });
         check_imported_keys(nodes);
+        check_omitted_key(nodes);
         await("all nodes are said to know it", [&] { return all_know_the_newest(nodes); });
         CHECK(run_new({"topic", "create", "news"}).status == 0);
         CHECK(run_new({"subscribe", "news", "all"}).status == 0);
