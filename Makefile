@@ -15,6 +15,8 @@ flags.optimized = $(flags.release)
 flags.debug   := -O0 -g $(hardened)
 flags.quick   := -O0
 flags.asan    := -O1 -g1 -Wno-maybe-uninitialized -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+# clang reports that RapidJSON adds to a null pointer.
+flags.asan    += $(if $(is_clang),-fno-sanitize=pointer-overflow)
 flags.tsan    := -O1 -g1 -Wno-maybe-uninitialized -fsanitize=thread -DBOOST_ASIO_DISABLE_FENCED_BLOCK -Wno-tsan
 
 # What ccache needs to know about precompiled headers; and a clone in another folder gets hits, too.
