@@ -121,6 +121,9 @@ Ids repair(Broker& broker) {
     for (const auto& queue : plan.at("given_up"))
         for (const auto& id : queue.at("message_ids")) lost.insert(id.get<std::string>());
     CHECK(plan.at("lost_entries") == 0);
+    if (lost.empty()) return lost;
+    auto shown = nlohmann::json::parse(broker.cmq({"queue", "show", "orders", "-o", "json"}).out);
+    CHECK(shown["dropped_by_reason"]["damage"] >= lost.size());  // earlier repairs count, too
     return lost;
 }
 

@@ -104,6 +104,23 @@ TEST_SUITE("cli") {
         site.expect_drops("small", "undecided_transaction", 1);
     }
 
+    SCENARIO("what SNS cannot deliver to a deleted queue is counted") {
+        const Site site;
+        site.cmq({"queue", "create", "gone"});
+        site.cmq({"topic", "create", "shop"});
+        good(run({tool("curl"), "-sf", site.broker.http(), "-d", "Action=Subscribe&Protocol=sqs",
+                  "-d", "TopicArn=arn:aws:sns:us-east-1:000000000000:shop", "-d",
+                  "Endpoint=arn:aws:sqs:us-east-1:000000000000:gone"}));
+        const auto subscriptions = [&] {
+            return Json::parse(
+                site.cmq({"subscription", "list", "shop", "-o", "json"}))["subscriptions"];
+        };
+        const auto name = "shop." + subscriptions().at(0).value("subscription", "");
+        site.cmq({"queue", "delete", "gone", "--yes"});
+        site.cmq({"publish", "shop", "lost"});
+        site.expect_drops(name, "missing_target", 1);
+    }
+
     SCENARIO("a stream of drops does not flood the log") {
         const TemporaryDirectory home;  // Broker runs with --verbose, which suppresses no line.
         const ProcessOptions user{.environment = {{"HOME", home.path()}}};

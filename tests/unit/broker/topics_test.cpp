@@ -168,6 +168,7 @@ TEST_SUITE("unit/broker") {
         broker.now += 300s;
         broker.settle();
         CHECK(refused(broker.publish("gone")) == Reason::nobody_subscribes);
+        CHECK(broker.state->overview(0, broker.now).dropped[Ending::subscription_expired] == 1);
         CHECK(broker.end_topic());
     }
 
