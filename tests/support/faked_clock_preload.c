@@ -6,6 +6,7 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
@@ -17,10 +18,15 @@ static time_t offset(void) {
     return strtol(text, NULL, 10);
 }
 
+static int (*real)(clockid_t, struct timespec *);
+
+/* A sanitizer reads the clock within malloc and free, so dlsym must not run at the first call. */
+__attribute__((constructor)) static void find_real(void) {
+    real = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
+}
+
 int clock_gettime(clockid_t clock, struct timespec *now) {
-    static int (*real)(clockid_t, struct timespec *);
-    if (!real) real = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");
-    if (real(clock, now) != 0) return -1;
+    if ((real ? real(clock, now) : syscall(SYS_clock_gettime, clock, now)) != 0) return -1;
     if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE) now->tv_sec += offset();
     return 0;
 }
