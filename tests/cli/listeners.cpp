@@ -11,6 +11,7 @@
 #include "client/endpoint.h"
 #include "tests/support/broker.h"
 #include "tests/support/file_broker.h"
+#include "tests/support/needs.h"
 #include "tests/support/readiness.h"
 #include "tests/support/sanitized.h"
 #include "tests/unit/net/raw_client.h"
@@ -150,6 +151,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a broker that can open no more files waits until it can") {
+        skip_if(is_sanitized, "UBSan opens a pipe to check a virtual call; run make test");
         REQUIRE(broker().cmq({"queue", "create", "waits"}).status == 0);
         auto inside = client();
         inside.write(cmq::net::get("/healthz"));
