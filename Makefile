@@ -134,13 +134,13 @@ $(AMAZON_TOOLS)/bin/tofu:
 	@command -v micromamba >/dev/null || { echo 'make test-amazon-tools needs micromamba' >&2; exit 1; }
 	+@micromamba create -y -p $(abspath $(AMAZON_TOOLS)) --override-channels -c conda-forge \
 	    opentofu terraform-provider-aws celery pycurl boto3
-# npm compiles the client's addon, with the headers of this Node.js.
+# npm compiles the client's addon, with the headers of this Node.js. Those of libuv are in a package of their own.
 LAMBDA_TOOLS = $(abspath $(AMAZON_TOOLS))/lambda
 LAMBDA_CLIENT = $(LAMBDA_TOOLS)/node_modules/aws-lambda-ric
 $(LAMBDA_CLIENT)/rapid-client.node: | $(AMAZON_TOOLS)/bin/tofu
 	+@micromamba create -y -p $(LAMBDA_TOOLS) --override-channels -c conda-forge \
 	    'nodejs>=22' cmake autoconf automake libtool
-	+@PATH="$(LAMBDA_TOOLS)/bin:$$PATH" MAKEFLAGS= npm_config_nodedir=$(LAMBDA_TOOLS) \
+	+@PATH="$(LAMBDA_TOOLS)/bin:$$PATH" MAKEFLAGS= npm_config_nodedir=$(LAMBDA_TOOLS) CXXFLAGS='-idirafter $(LAMBDA_TOOLS)/include' \
 	    npm install --prefix $(LAMBDA_TOOLS) --no-audit --no-fund aws-lambda-ric@4.0.2
 test-amazon-tools: $(BUILD)/cmq $(AMAZON_TOOLS)/bin/tofu $(LAMBDA_CLIENT)/rapid-client.node
 	+@PATH="$(LAMBDA_TOOLS)/bin:$$PATH" $< with -- \
