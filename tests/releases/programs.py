@@ -57,13 +57,13 @@ def write_examples(tree):
 
 
 def cases_for(tree):
-    """Yields doctest's filter for each case, except those that run a script or example newer than the release."""
+    """Yields doctest's filter for each case, except those that run a script, page or example newer than the release."""
     readme = (tree / "README.md").read_text()
     for driver in DRIVERS:
         for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
             if any(words not in readme for words in re.findall(r'block_with\("([^"]+)"', case)):
                 continue
-            if all((tree / script).exists() for script in re.findall(r'"(tests/[\w/.]+)"', case)):
+            if all((tree / file).exists() for file in re.findall(r'"((?:tests|man)/[\w/.]+)[ "]', case)):
                 yield "*" + case.split('"')[1].replace(",", "?") + "*"
 
 
