@@ -110,8 +110,8 @@ export const fullRunOnly = {
     );
     await growCluster(test, nodes, 6);
     await first.apply({ queues: { ballast: {}, orders: { messages: ["before"] } } });
-    // More than the leader keeps in memory, because the rate does not limit those entries.
-    await first.cmq("bench", "--queue", "ballast", "--count", "500", "--size", "60KiB");
+    // The rate does not limit the newest 32 MiB, which the leader has in memory.
+    await first.cmq("bench", "--queue", "ballast", "--count", "999", "--size", "60KiB");
     const tab = await test.console(first);
     await tab.go("/cluster");
     await tab.shows(tab.card("Nodes"), /Shard 1.*Node 3.*Spares.*Node 4/i);
@@ -131,7 +131,7 @@ export const fullRunOnly = {
       Stage: "live",
       Leader: /Node [123]/,
       Queues: "1",
-      Messages: "500",
+      Messages: "999",
     });
     await tab.showsRow("Shards", {
       Shard: "2",
@@ -143,8 +143,8 @@ export const fullRunOnly = {
     await tab.card("In progress").waitFor({ state: "detached" });
 
     await tab.go("/");
-    await tab.showsColumn("Queues", "Ready", ["500", "1"]);
-    assert.equal((await tab.call(first.key, { Action: "GetTraffic" })).sampleList[0].held, 501);
+    await tab.showsColumn("Queues", "Ready", ["999", "1"]);
+    assert.equal((await tab.call(first.key, { Action: "GetTraffic" })).sampleList[0].held, 1000);
     await prepareSend(tab, "orders", "after");
     await confirmSend(tab);
     await tab.showsColumn("Messages", "Body", ["before", "after"]);
