@@ -192,7 +192,7 @@ run-demo-cluster: $(BUILD)/cmq
 CHAOS ?= 100
 chaos: deps
 run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
-	CHAOS=$(CHAOS) CMQ_BINARY=$(BUILD)/cmq $< --test-suite=chaos
+	+CHAOS=$(CHAOS) CMQ_BINARY=$(BUILD)/cmq $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
 bench-shards: $(BUILD)/cmq
