@@ -33,6 +33,8 @@ CXXFLAGS += -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconvers
 CPPFLAGS += -Isrc -I. -MMD -MP
 # Code that never runs is left out, and mold puts code that rarely runs elsewhere, as GNU ld always does.
 LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release optimized debug,$(FLAVOUR)),$(hardened_link))
+# Relocating the tables of ASan and UBSan would take a quarter of a second at each start.
+LDFLAGS  += $(if $(filter asan,$(FLAVOUR)),-no-pie)
 link      = $(CXX) $(CXXFLAGS) $(if $(has_mold),-fuse-ld=mold -z keep-text-section-prefix) $(LDFLAGS)
 
 # `make V=1` shows whole commands.
