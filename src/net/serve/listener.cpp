@@ -1,6 +1,7 @@
 #include "net/serve/listener.h"
 
 #include <fcntl.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <boost/asio/ip/v6_only.hpp>
@@ -43,6 +44,11 @@ constexpr std::size_t crowd = 64;  // connections on one loop
 
 Acceptor::Acceptor(Loops& loops)
     : loops_(loops.parts()), acceptor_(loops_.loops.front()->io), rest_(loops_.loops.front()->io) {}
+
+/// A socket that is only closed goes on listening while the loop's epoll_wait looks at it.
+Acceptor::~Acceptor() {
+    if (acceptor_.is_open()) ::shutdown(acceptor_.native_handle(), SHUT_RDWR);
+}
 
 Result<std::uint16_t> Acceptor::listen(const std::string& address, std::uint16_t port) {
     Failure failure;

@@ -41,6 +41,7 @@ public:
     using Take = std::function<void(std::size_t loop, Accepted, std::string remote)>;
 
     explicit Acceptor(Loops& loops);
+    ~Acceptor();  // the port is free when it returns
 
     /// `address` as listen_addresses returns it. Returns the port; 0 picks any free one.
     /// errors  busy: it is taken; invalid: the machine has no such address; io.

@@ -79,6 +79,15 @@ TEST_SUITE("unit/net") {
         CHECK(free_ports("example.org", 1).error().code == Code::invalid);
     }
 
+    SCENARIO("a port that was probed is free at once") {
+        const auto ports = free_ports("127.0.0.1", 1);
+        REQUIRE(ports);
+        Loops loops{1};
+        // Often, because it is a race with the thread of the loop.
+        for (int round = 0; round < 20'000; ++round)
+            REQUIRE(Server::probe(loops, {"127.0.0.1", ports->front(), {}, {}}));
+    }
+
     SCENARIO("free ports are found for IPv6") {
         cmq::support::need_ipv6();
         CHECK(free_ports("::1", 1));
