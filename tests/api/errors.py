@@ -37,15 +37,15 @@ def at_once(count, action, **given):
 
 
 def fill(queue, **given):
-    """A million messages, as the same signed batch again and again."""
-    text = python.text("BatchSendMessage", queueName=queue, **series("msgBody", 16), **given)
-    request = (f"POST /v2/index.php HTTP/1.1\r\nHost: {wire.host}\r\nContent-Length: {len(text)}\r\n\r\n{text}").encode()
+    """A million messages, as the same batch again and again. Each round signs it anew, since signatures expire."""
     name, port = wire.host.rsplit(":", 1)
     with socket.create_connection((name, int(port)), timeout=60) as own:
         for sent in range(0, 1_000_000, 16 * 50):
             if sent % 100_000 == 0:  # a script that is silent for minutes is taken to hang
                 print(f"{queue}: {sent} messages", flush=True)
-            own.sendall(request * 50)
+            text = python.text("BatchSendMessage", queueName=queue, **series("msgBody", 16), **given)
+            request = f"POST /v2/index.php HTTP/1.1\r\nHost: {wire.host}\r\nContent-Length: {len(text)}\r\n\r\n{text}"
+            own.sendall(request.encode() * 50)
             answered = b""
             while answered.count(b'"requestId"') < 50 or not answered.endswith(b"}"):
                 more = own.recv(1 << 20)

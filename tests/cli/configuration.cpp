@@ -41,7 +41,8 @@ bool is_refused_at_last(const Home& home) {
     constexpr int tries_max = 20;
     for (int tries = 0; tries < tries_max; ++tries) {
         const auto sent =
-            home.cmq({"send", "q", "--lines", "--timeout", "300ms"}, "1\n2\n3\n4\n5\n6\n7\n8\n");
+            home.cmq({"send", "q", "--lines", "--timeout", is_sanitized ? "2s" : "300ms"},
+                     "1\n2\n3\n4\n5\n6\n7\n8\n");
         if (sent.status == 8) return true;
         CHECK_MESSAGE(sent.status == 0, sent.err);
     }

@@ -35,8 +35,10 @@ TEST_SUITE("tidy") {
 
     SCENARIO("a case that lacks something is skipped by name, unless that is forbidden") {
         const auto without_tools = [](const std::string& skip) {
-            return run({"/proc/self/exe", "--test-case=*the linters fail when they should"},
-                       {.environment = {{"PATH", "/nowhere"}, {"TEST_SKIP", skip}}});
+            return run(
+                {"/proc/self/exe", "--test-case=*the linters fail when they should"},
+                {.environment = {
+                     {"PATH", "/nowhere"}, {"TEST_SKIP", skip}, {"CMQ_BINARY", cmq_binary()}}});
         };
         const auto skipped = without_tools("");
         CHECK(skipped.status == 0);
@@ -49,8 +51,9 @@ TEST_SUITE("tidy") {
     }
 
     SCENARIO("a case of another run is listed with its command, and is no failure") {
-        const auto listed = run({"/proc/self/exe", "--test-case=*kill -9 of any node*"},
-                                {.environment = {{"TEST_SKIP", "never"}}});
+        const auto listed =
+            run({"/proc/self/exe", "--test-case=*kill -9 of any node*"},
+                {.environment = {{"TEST_SKIP", "never"}, {"CMQ_BINARY", cmq_binary()}}});
         CHECK(listed.status == 0);
         CHECK_MESSAGE(listed.out.ends_with("again and again: it takes minutes; run make chaos\n"
                                            "0 passed, 0 failed, 1 skipped\n"),

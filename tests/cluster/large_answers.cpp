@@ -19,6 +19,7 @@ struct Follower {
         client.emplace(*std::move(opened));
         broker::AttributeChanges attributes;
         attributes.max_message_bytes = broker::max_message_bytes.most;
+        attributes.visibility_timeout = 3'600;  // no message returns while the others are received
         REQUIRE(client->create_queue("orders", attributes));
     }
 
