@@ -28,7 +28,7 @@ long-tsan:
 # A race in a process that is killed later is told by its end.
 asan tsan: export TSAN_OPTIONS = halt_on_error=1
 # These tests start no thread.
-tsan: export TEST_EXCLUDE = tests/simulation/* tests/tidy/* tests/unit/broker/* tests/unit/raft/*
+tsan: export TEST_EXCLUDE = tests/simulation/* tests/tidy/* tests/unit/broker/* tests/unit/log/* tests/unit/raft/*
 # Under TSan no file mostly waits, and with more than one for each core, leases and reports of nodes expire.
 tsan: export TEST_JOBS ?= $(shell nproc)
 asan tsan:

@@ -103,7 +103,9 @@ public:
              broker::FormatVersion format)
         : format_(format), links_(loops, certificates, 1) {
         keyring_.replace(test_keys());
-        auto opened = engine::Engine::open(engine_options(), disk_, clock_);
+        auto patient = engine_options();
+        patient.group.raft.election = 1h;  // this leader sends no heartbeats
+        auto opened = engine::Engine::open(std::move(patient), disk_, clock_);
         REQUIRE(opened);
         engine_ = *std::move(opened);
         Router::Options options;
