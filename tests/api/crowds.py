@@ -215,10 +215,11 @@ async def main():
     await is_small_again()
     await crowd("strangers", [hold_back_last_byte() for _ in range(500)])
     await is_small_again()
-    await crowd("strangers that never read", [read_no_pages() for _ in range(1500)])
+    clients = int(sys.argv[6])
+    await crowd("strangers that never read", [read_no_pages() for _ in range(clients * 15 // 4)])
     await is_small_again()
     statuses = []
-    await crowd("clients that never read", [never_read("large", statuses) for _ in range(int(sys.argv[6]))])
+    await crowd("clients that never read", [never_read("large", statuses) for _ in range(clients)])
     print(f"{statuses.count(503)} of them were refused at once", flush=True)
     assert 503 in statuses, "the crowd reaches the limit on unread answers"
     await is_small_again()
