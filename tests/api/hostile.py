@@ -1,9 +1,8 @@
 """What a request costs the broker that nobody with a key has sent.
 
-Usage: hostile.py HOST:PORT SECRET_ID SECRET_KEY PID SHARE
+Usage: hostile.py HOST:PORT SECRET_ID SECRET_KEY PID
 Each is compared with a request that is signed correctly and as large as requests may be: without a key, a request must
-not cause more work than with one, and with an unknown key id at most SHARE of it, because the body need not be decoded
-or hashed.
+not cause more work than with one, and with an unknown key id much less, because the body need not be decoded or hashed.
 """
 
 import http.client
@@ -15,7 +14,7 @@ from urllib.parse import quote
 import wire
 from wire import check, host, secret_id, xutl
 
-pid, share = sys.argv[4], float(sys.argv[5])
+pid = sys.argv[4]
 MiB = 1 << 20
 times = 8
 
@@ -73,5 +72,5 @@ hostile = {
 for name, (method, target, body, headers) in hostile.items():
     spent, answer = cost(method, target, body, **headers)
     print(f"{spent:8.2f} ms  {name}", answer[:100])
-    check(name, spent < (share * good if "unknown id" in name else 2 * good), spent)
+    check(name, spent < (good / 2 if "unknown id" in name else 2 * good), spent)
 sys.exit(1 if wire.failures else 0)

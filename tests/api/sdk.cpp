@@ -145,9 +145,8 @@ TEST_SUITE("api") {
 
     SCENARIO("who has no key gets no more work done than who has one") {
         const Broker broker;
-        // A sanitizer slows down the reading of a request, but not OpenSSL's hashing of it.
-        const auto outcome = run_python(broker, "tests/api/hostile.py",
-                                        {std::to_string(broker.id()), is_sanitized ? "1" : "0.5"});
+        const auto outcome =
+            run_python(broker, "tests/api/hostile.py", {std::to_string(broker.id())});
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         CHECK(outcome.out.find("ok    a header signed") != std::string::npos);
         MESSAGE(outcome.out);

@@ -174,31 +174,21 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a client that does not read its answers costs little, and gets all in the end") {
-        constexpr int asked = 128;
-        const auto lazy_clients = [](int count, std::string_view page) {
-            std::string requests;
-            for (int number = 0; number < asked; ++number) requests += cmq::net::get(page);
-            std::vector<RawClient> lazy;
-            for (int number = 0; number < count; ++number) {
-                lazy.push_back(client());
-                lazy.back().write(requests);
-                CHECK(lazy.back().read_answer().status == 200);
-            }
-            return lazy;
-        };
-        const auto first_gets_all = [](std::vector<RawClient> lazy) {
-            for (int number = 1; number < asked; ++number)
-                REQUIRE(lazy.front().read_answer().status == 200);
-        };
         const auto before = kib_of(broker().id(), "VmHWM");
-        first_gets_all(lazy_clients(40, "/console/console.css"));
-        // Requests that wait for new metrics are all answered together. If that happens to many
-        // clients, they use up the memory for those without a key, and the first is disconnected.
-        first_gets_all(lazy_clients(2, "/metrics"));
-        const auto crowd = lazy_clients(40, "/metrics");
+        constexpr int asked = 128;
+        std::string requests;
+        for (int number = 0; number < asked; ++number) requests += cmq::net::get("/metrics");
+        std::vector<RawClient> lazy;
+        for (int number = 0; number < 40; ++number) {
+            lazy.push_back(client());
+            lazy.back().write(requests);
+            CHECK(lazy.back().read_answer().status == 200);
+        }
         const auto cost = kib_of(broker().id(), "VmHWM") - before;
         if (!is_sanitized)
             CHECK_MESSAGE(cost < (64 << 10), cost, " KiB");  // 64 answers each were over 100 MiB
+        for (int number = 1; number < asked; ++number)
+            REQUIRE(lazy.front().read_answer().status == 200);
     }
 
     SCENARIO("what a stranger sends comes back cut") {

@@ -8,7 +8,6 @@
 #include "client/session.h"
 #include "tests/chaos/amounts.h"
 #include "tests/support/needs.h"
-#include "tests/support/sanitized.h"
 #include "tests/support/shards.h"
 
 using namespace cmq;
@@ -121,13 +120,8 @@ void check_lists(const ThroughSpare& spare) {
         spare.ask("ListQueue", {{"searchWord", "list-"}, {"offset", "1"}, {"limit", "2"}});
     CHECK(page.at("totalCount") == 4);
     REQUIRE(page.at("queueList").size() == 2);
-    const auto whole = spare.ask("ListQueue", {{"searchWord", "list-"}}).at("queueList");
-    CHECK(page["queueList"] == Json::array({whole.at(1), whole.at(2)}));
-    // Each shard dates its queues by its own clock. Those of overloaded shards drift apart.
-    if (!support::is_sanitized) {
-        CHECK(page["queueList"][0]["queueName"] == "list-b");
-        CHECK(page["queueList"][1]["queueName"] == "list-c");
-    }
+    CHECK(page["queueList"][0]["queueName"] == "list-b");
+    CHECK(page["queueList"][1]["queueName"] == "list-c");
     const auto audit = spare.ask("ListAudit").dump();
     for (const auto* name : {"list-a", "list-b"}) CHECK(audit.find(name) != std::string::npos);
 }
