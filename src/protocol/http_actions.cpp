@@ -268,7 +268,7 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
     parsed.parameters = std::make_unique<auth::Parameters>(*std::move(parameters));
     const Fields fields(*parsed.parameters);
     if (request.is_signed && v3::is_version(fields.find("Version").value_or("")))
-        return with_trace(v3::parse(request), request);
+        return with_trace(v3::parse(request, std::move(*parsed.parameters)), request);
     auto id = client_request_id_of(fields);
     if (!id) return tl::unexpected(Refused{std::move(id).error(), {}});
     parsed.client_request_id = *std::move(id);

@@ -256,7 +256,8 @@ bool is_version(std::string_view text) { return text == cmq_version || text == t
 
 /// A TC3 signature is in a header, so the parameters can be read after the check. A legacy
 /// signature is one of the parameters and covers them all: they are read first.
-tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
+tl::expected<Parsed, Refused> parse(const HttpRequest& request,
+                                    std::optional<auth::Parameters> form) {
     const auto text = request.method == "GET" ? request.query : request.body;
     Parsed parsed;
     parsed.api = Api::v3;
@@ -273,7 +274,7 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
         };
         return parsed;
     }
-    auto given = signed_form(request, text);
+    auto given = form ? *std::move(form) : signed_form(request, text);
     if (!given) return tl::unexpected(Refused{given.error(), {}, Api::v3});
     parsed.signed_parameters = std::make_unique<auth::Parameters>(*std::move(given));
     const Fields fields(*parsed.signed_parameters);

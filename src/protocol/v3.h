@@ -15,7 +15,9 @@ namespace cmq::protocol::v3 {
 bool is_for(const HttpRequest& request);
 bool is_version(std::string_view text);
 
-tl::expected<Parsed, Refused> parse(const HttpRequest& request);
+/// `form`: the request's `signed_form`, if the caller has decoded it.
+tl::expected<Parsed, Refused> parse(const HttpRequest& request,
+                                    std::optional<auth::Parameters> form = {});
 
 std::string encode(const Requested& asked, const broker::Answer& answer,
                    const EncodeOptions& options);
