@@ -534,7 +534,7 @@ void Node::Parts::show_metrics(const net::Request& request, const net::Responder
                    overview_metrics.findings.set(std::get<broker::Diagnosis>(*found.outcome));
                });
     }
-    // No detour over another loop: meanwhile every pipelined request would find the page due.
+    answer.pause_connection();  // A busy engine answers later.
     engine->look_at_queues(BusyQueues::most, [this, answer,
                                               respond](broker::State::Overview overview) {
         overview_metrics.queues.set(overview);

@@ -84,7 +84,7 @@ private:
     bool full() const {
         const auto& limits = listener_->limits;
         const bool is_trusted = known_ && !listener_->memory->replies->is_short();
-        return is_delayed_ || pending_.size() >= limits.pipelined ||
+        return is_delayed_ || pending_.is_paused() || pending_.size() >= limits.pipelined ||
                (!speaks_http() && pending_.asked_bytes() > limits.pipelined_bytes) ||
                unread_bytes() > (is_trusted ? limits.unread_bytes : limits.stranger_unread_bytes);
     }

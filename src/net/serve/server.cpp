@@ -68,6 +68,8 @@ void Responder::send_made(std::function<Response()> make, std::function<void(boo
     slot_->send(std::move(make), std::move(written));
 }
 
+void Responder::pause_connection() const { slot_->pending->pauses = true; }
+
 void Responder::cut() const {
     if (slot_->sent.exchange(true)) return;
     on_loop_of(slot_->pending->connection, [](Connection& connection) { connection.cut(); });

@@ -34,6 +34,10 @@ public:
     /// answer is sent: on the connection's loop, or at once on this thread if the connection is
     /// gone.
     void on_gone(std::function<void()> gone) const;
+    /// The connection takes no further request until this one's answer is being written. Call it
+    /// in the handler of an HTTP request whose answer is large and comes later: only answers that
+    /// exist count as unread.
+    void pause_connection() const;
     /// Ends the connection without an answer, as if it had been lost on the way.
     void cut() const;
     /// Sends the client a packet that answers no request. Also works after the answer.

@@ -34,6 +34,7 @@ struct Pending {
     bool http_1_0 : 1 = false;
     bool head_only : 1 = false;
     bool has_alt_svc : 1 = false;
+    bool pauses : 1 = false;  // see Responder::pause_connection
 };
 
 class Unanswered {
@@ -76,6 +77,7 @@ public:
 
     Pending& last() { return *row_.back(); }
     bool empty() const { return size() == 0; }
+    bool is_paused() const { return !empty() && row_.back()->pauses; }
     std::size_t size() const { return row_.size() - taken_; }
     std::size_t asked_bytes() const { return asked_bytes_; }  // of requests without an answer
     std::size_t ready_bytes() const { return ready_bytes_; }  // of answers

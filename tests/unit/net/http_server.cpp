@@ -100,6 +100,16 @@ TEST_SUITE("unit/net") {
             CHECK(client.read_answer().body == std::to_string(number));
     }
 
+    SCENARIO("a handler may hold back the requests behind its own until it has answered") {
+        ServerFixture here;
+        auto client = here.client();
+        client.write(get("/pause") + get("/pause") + get("/") + get("/"));
+        for (const auto* behind : {"0", "0", "1", "0"}) {
+            here.next().answer.send_made([&here] { return text(std::to_string(here.waiting())); });
+            CHECK(client.read_answer().body == behind);
+        }
+    }
+
     SCENARIO("a client that asks before it sends its body is invited") {
         ServerFixture here;
         auto client = here.client();

@@ -24,6 +24,7 @@ public:
     explicit ServerFixture(Server::Options options = {}) {
         auto opened =
             Server::open(loops_, std::move(options), [this](Request request, Responder answer) {
+                if (request.path == "/pause") answer.pause_connection();
                 put({std::move(request), answer});
             });
         REQUIRE(opened);
