@@ -17,6 +17,7 @@ from wire import check, host, secret_id, xutl
 pid = sys.argv[4]
 MiB = 1 << 20
 times = 8
+rounds = 4
 
 
 def processor_time():
@@ -53,8 +54,7 @@ def tc3(key_id, names="content-type;host"):
 plain = "x" * (4 * MiB - 1000)
 stranger, path = "AKIDnobody", "/v2/index.php"
 xutl.call("CreateQueue", queueName="q")
-good, answer = cost("POST", path, xutl.text("SendMessage", queueName="q", msgBody=plain))
-print(f"{good:8.2f} ms  4 MiB, signed well", answer[:60])
+signed = ("POST", path, xutl.text("SendMessage", queueName="q", msgBody=plain), {})
 hostile = {
     "4 MiB, unsigned": ("POST", path, "Action=SendMessage&msgBody=" + plain, {}),
     "4 MiB, an unknown id": ("POST", path, form(stranger, plain), {}),
@@ -69,8 +69,14 @@ hostile = {
     "a long name for 900 values": ("POST", "/", '{"' + "a" * MiB + '": [' + "1," * 899 + "1]}", tc3(secret_id)),
     "a header signed 3,000 times": ("POST", "/", "{}", {**tc3(secret_id, "a;" * 3000 + "host"), "a": "a" * 8000}),
 }
-for name, (method, target, body, headers) in hostile.items():
-    spent, answer = cost(method, target, body, **headers)
-    print(f"{spent:8.2f} ms  {name}", answer[:100])
+mean, answers = {}, {}
+for _ in range(rounds):  # They take turns, because the speed of a machine varies.
+    for name, (method, target, body, headers) in {"signed": signed, **hostile}.items():
+        spent, answers[name] = cost(method, target, body, **headers)
+        mean[name] = mean.get(name, 0) + spent / rounds
+good = mean.pop("signed")
+print(f"{good:8.2f} ms  4 MiB, signed well", answers["signed"][:60])
+for name, spent in mean.items():
+    print(f"{spent:8.2f} ms  {name}", answers[name][:100])
     check(name, spent < (good / 2 if "unknown id" in name else 2 * good), spent)
 sys.exit(1 if wire.failures else 0)
