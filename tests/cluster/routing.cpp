@@ -113,9 +113,26 @@ void check_cmq_scripts(ThroughSpare& spare, support::ProcessOptions options) {
     spare.check_script("tcp.py", {"0", secure.substr(secure.rfind(':') + 1), "7"}, options);
 }
 
+/// By the clock of the queue's shard, in milliseconds.
+std::int64_t last_change_of(const ThroughSpare& spare, const std::string& queue) {
+    return spare.ask("ListAudit", {{"target", queue}}).at("recordList").at(0).at("timeMs");
+}
+
+/// Waits until the clock of the shard that has `queue` is past `time`. It lags after an overload.
+void await_clock(const ThroughSpare& spare, const std::string& queue, std::int64_t time) {
+    spare.cluster.nodes().await("the clock of a shard", [&] {
+        REQUIRE(spare.ask("ClearQueue", {{"queueName", queue}})["code"] == 0);
+        return last_change_of(spare, queue) > time;
+    });
+}
+
+/// The queue "cleared" is in shard 1, and "q" in shard 2.
 void check_lists(const ThroughSpare& spare) {
-    for (const auto* name : {"list-a", "list-b", "list-c", "list-d"})
+    for (const auto* name : {"list-a", "list-b", "list-c", "list-d"}) {
         REQUIRE(spare.ask("CreateQueue", {{"queueName", name}})["code"] == 0);
+        const auto created = last_change_of(spare, name);
+        for (const auto* queue : {"cleared", "q"}) await_clock(spare, queue, created);
+    }
     const auto page =
         spare.ask("ListQueue", {{"searchWord", "list-"}, {"offset", "1"}, {"limit", "2"}});
     CHECK(page.at("totalCount") == 4);
