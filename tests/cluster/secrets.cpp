@@ -409,7 +409,7 @@ TEST_SUITE("cluster") {
         CHECK(local({"init", "--secrets", home / "first"}).status == 7);
         mount_secret(home / "volume", "..1", read_file(home / "first"));
         fs::permissions(files.write("keys.yaml", "keys: [{id: AKIDadmin, secret_key: hunter}]\n"),
-                        fs::perms{0600});
+                        fs::perms::owner_read | fs::perms::owner_write);
         const auto config = files.write("cmq.yaml",
                                         "https_port: 0\nkeys: keys.yaml\n"
                                         "cluster: {peer_port: 0, secrets: volume/secrets}\n");
