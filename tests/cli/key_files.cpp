@@ -83,6 +83,7 @@ TEST_SUITE("cli") {
         CHECK((odd.out + odd.err).find('\x1b') == std::string::npos);
 
         const auto file = home.path() / "my broker; $x" / "keys.yaml";
+        // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): perms is a bit mask
         std::filesystem::permissions(file, std::filesystem::perms{0644});
         const auto refused =
             run({cmq_binary(), "serve", "--config", "my broker; $x/cmq.yaml"}, options);

@@ -5,6 +5,7 @@
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 
+// NOLINTBEGIN(clang-analyzer-optin.core.EnumCastOutOfRange): fs::perms is a bit mask
 namespace {
 
 using namespace cmq::support;
@@ -249,3 +250,4 @@ TEST_SUITE("cli") {
         check_refused(grouped, {"serve", "--config", readable / "cmq.yaml"}, "others may read it");
     }
 }
+// NOLINTEND(clang-analyzer-optin.core.EnumCastOutOfRange)
