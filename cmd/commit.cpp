@@ -1,4 +1,5 @@
-// Compiled on its own, because CMQ_COMMIT changes with every commit.
+// Compiled on its own, because CMQ_COMMIT changes with every commit. It needs the same -O
+// option as the rest of the program.
 #include "cmd/commit.h"
 
 namespace cmq::cmd {
@@ -9,6 +10,14 @@ std::string_view build_commit() {
     if (*commit != 0) return commit;
 #endif
     return "unknown";
+}
+
+bool is_optimized() {
+#ifdef __OPTIMIZE__
+    return true;
+#else
+    return false;
+#endif
 }
 
 }  // namespace cmq::cmd

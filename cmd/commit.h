@@ -1,4 +1,4 @@
-// cmd/commit.h: the commit that this program was built from.
+// cmd/commit.h: the commit that this program was built from, and whether it is optimized.
 #pragma once
 
 #include <string_view>
@@ -7,5 +7,12 @@ namespace cmq::cmd {
 
 /// Returns "unknown" for a build outside a git checkout.
 std::string_view build_commit();
+
+bool is_optimized();
+
+/// The warning of commands whose users may count on speed.
+inline constexpr std::string_view not_optimized =
+    "this binary is not optimized; for full speed, run `make` in the source directory, then "
+    "`sudo make install` or use build/release/cmq";
 
 }  // namespace cmq::cmd

@@ -149,6 +149,7 @@ struct Version final : Command {
         const auto lines = "cmq " + std::string(version()) + "\ncommit " +
                            std::string(build_commit()) + "\nformat " +
                            std::to_string(broker::newest_format().value);
+        if (!is_optimized()) context.err << "cmq: warning: " << not_optimized << '\n';
         print(context.out, lines, version_record(), form);
         return {};
     }

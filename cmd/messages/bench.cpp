@@ -19,6 +19,7 @@
 #include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
+#include "cmd/commit.h"
 #include "load/load.h"
 
 namespace cmq::cmd {
@@ -319,6 +320,7 @@ struct Bench final : Command {
     Status run(Context& context) override {
         auto options = CMQ_TRY(choose(context));
         const auto form = CMQ_TRY(context.form());
+        if (!is_optimized()) context.err << "cmq: warning: " << not_optimized << '\n';
         Interrupt interrupt([] {});
         Progress shown(context.err, context.progress(), "sent");
         bool is_late = false;

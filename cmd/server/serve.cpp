@@ -18,6 +18,7 @@
 #include "cli/errors.h"
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
+#include "cmd/commit.h"
 #include "cmd/resources/apply.h"
 #include "cmd/server/certificate.h"
 #include "cmd/server/init.h"
@@ -807,6 +808,7 @@ struct Serve final : Command {
                 client_options = remember(*files, served, !print_env, context.err);
             print_summary(served, client_options, stop, context.err);
         } else {
+            if (!is_optimized()) log::warn("not_optimized", {{"detail", not_optimized}});
             context.err << "cmq: serving " << access.endpoint << ", data in "
                         << printable(served.data.string()) << "; " << printable(stop) << std::endl;
         }

@@ -122,7 +122,8 @@ TEST_SUITE("cli") {
         CHECK(shown.err.find(" sent, ") != std::string::npos);
         CHECK(shown.err.ends_with("\r\033[K"));
         CHECK(shown.out.find('\033') == std::string::npos);
-        CHECK(in_pipe.finish().err.empty());
-        CHECK(on_dumb_one.finish().err.empty());
+        const auto about_the_build = run({cmq_binary(), "version"}).err;  // empty if optimized
+        CHECK(in_pipe.finish().err == about_the_build);
+        CHECK(on_dumb_one.finish().err == about_the_build);
     }
 }
