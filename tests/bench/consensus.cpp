@@ -15,11 +15,11 @@
 #include <cstdlib>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "base/clock.h"
 #include "engine/engine.h"
+#include "tests/support/await.h"
 
 namespace {
 
@@ -104,17 +104,18 @@ private:
 
     void add(std::size_t at) {
         const auto name = std::to_string(at);
-        while (!ask(engine::ClusterRequest{engine::AddNode{
-                        std::string(15, 't') + name, clock_.wall() + 1min, name, name, {}, {}}})
-                    .outcome)
-            std::this_thread::sleep_for(50ms);
+        support::await("node " + name + " to be added", [&] {
+            return ask(engine::ClusterRequest{engine::AddNode{
+                           std::string(15, 't') + name, clock_.wall() + 1min, name, name, {}, {}}})
+                .outcome.has_value();
+        });
         const auto in_sync = [&] {
             const auto answer = ask(engine::ClusterRequest{broker::DescribeCluster{}});
             const auto* view =
                 answer.outcome ? std::get_if<broker::ClusterView>(&*answer.outcome) : nullptr;
             return view && view->copies_in_sync == at + 1;
         };
-        while (!in_sync()) std::this_thread::sleep_for(50ms);
+        support::await("node " + name + " to be in sync", in_sync);
     }
 
     const std::unique_ptr<store::Files> files_ = store::system_files();

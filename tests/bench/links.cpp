@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "cluster/rpc/links.h"
 #include "net/tls/tls.h"
+#include "tests/support/await.h"
 
 namespace {
 
@@ -72,7 +73,8 @@ void stream(Node& from, Node& to, std::size_t size, double seconds) {
             std::this_thread::yield();
         }
     }
-    while (to.received - before < sent) std::this_thread::yield();
+    support::await("all messages to arrive", [&] { return to.received - before >= sent; },
+                   {.pause_max = std::chrono::milliseconds{1}});
     const auto took = elapsed(begin);
     const auto count = static_cast<double>(sent);
     std::printf("messages of %7zu B, one sender:     %9.0f/s  %7.1f MB/s\n", size, count / took,
@@ -152,7 +154,7 @@ int main(int count, char** arguments) {
         return std::all_of(figures.at(raft::NodeId{2}).begin(), figures.at(raft::NodeId{2}).end(),
                            up);
     };
-    while (!connected()) std::this_thread::yield();
+    support::await("the links to connect", connected);
     for (const std::size_t size : {100u, 1'024u, 16u << 10, 256u << 10})
         stream(one, two, size, seconds);
     for (const unsigned window : {1u, 64u, 1'000u}) call(one, window, seconds);

@@ -2,8 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include <thread>
-
 #include "tests/chaos/faked_clock.h"
 #include "tests/chaos/story.h"
 
@@ -27,10 +25,10 @@ void jump(Story& story, const FakedClock& clock, unsigned times) {
         for (int tries = 0; story.nodes.await_leader() != lead && tries < 20; ++tries)
             (void)client->admin().transfer_lead(story.nodes.id(lead));  // looked at above
         clock.move(story.chance.one_in(2) ? 24h : -24h);
-        CHECK(story.pulse.next_after(Clock::now()) < 10s);
+        check_recovery_time(story.pulse.next_after(Clock::now()));
         story.rest(300ms, 1'500ms);
         clock.move(0h);
-        CHECK(story.pulse.next_after(Clock::now()) < 10s);
+        check_recovery_time(story.pulse.next_after(Clock::now()));
     }
     say("a clock jumped by a day and back " + std::to_string(times) + " times");
 }

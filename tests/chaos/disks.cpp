@@ -3,10 +3,10 @@
 #include <doctest/doctest.h>
 
 #include <set>
-#include <thread>
 
 #include "tests/chaos/small_disk.h"
 #include "tests/chaos/story.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 
 using namespace cmq::chaos;
@@ -44,13 +44,13 @@ void fill_disk(Story& story, SmallDisk& disk, unsigned times) {
         story.pulse.take_longest_gap();
         disk.fill();
         // The others serve meanwhile.
-        CHECK(story.pulse.next_after(Clock::now() + 2s) < 10s);
+        check_recovery_time(story.pulse.next_after(Clock::now() + 2s));
         story.rest(1'000ms, 3'000ms);
         REQUIRE_MESSAGE(!story.nodes.is_gone(small), story.nodes.last_words(small));
         disk.free();
         story.nodes.await_in_sync();
         gaps.add(story.pulse.take_longest_gap());
-        CHECK(story.pulse.next_after(Clock::now()) < 10s);
+        check_recovery_time(story.pulse.next_after(Clock::now()));
     }
     say(gaps.text());
 }
@@ -75,12 +75,14 @@ struct Lone {
     /// It notices within a second or so.
     template <class Done>
     Outcome send_until(Done done) {
-        const auto end = Clock::now() + 60s;
-        for (;;) {
-            auto outcome = send();
-            if (done(outcome.status)) return outcome;
-            REQUIRE(Clock::now() < end);
-        }
+        Outcome outcome;
+        cmq::support::await("a send with the expected status",
+                            [&] {
+                                outcome = send();
+                                return done(outcome.status);
+                            },
+                            {.seen = [&] { return outcome.err; }, .pause_max = {}});
+        return outcome;
     }
 
     Broker broker;
@@ -123,7 +125,8 @@ TEST_SUITE("chaos") {
             for (int message = 0; message < 6; ++message) REQUIRE(lone.send().status == 0);
         }
         CHECK(lone.broker.id() == process);
-        while (lone.receive()) continue;
+        cmq::support::await("the queue to be drained", [&] { return !lone.receive(); },
+                            {.pause_max = {}});
         CHECK(lone.kept.empty());
         lone.broker.stop();
         const auto verified = lone.broker.cmq({"verify", lone.broker.data().string()});

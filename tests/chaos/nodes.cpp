@@ -6,17 +6,14 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <stdexcept>
-#include <thread>
 
+#include "tests/support/await.h"
 #include "tests/support/readiness.h"
 
 namespace cmq::chaos {
 namespace {
 
 using namespace std::chrono_literals;
-
-constexpr auto patience = 60s;
-constexpr auto glance = 20ms;  // between two looks at the cluster
 
 std::string name_of(Number node) { return "node" + std::to_string(node); }
 
@@ -68,7 +65,7 @@ Number Nodes::add_joined(Place place) {
 /// A busy machine may need longer than `answer_time`, which is short so that failovers are quick.
 std::string Nodes::join_token() const {
     auto options = broker({0});
-    options.connect_time = options.answer_time = patience;
+    options.connect_time = options.answer_time = support::wait_timeout;
     auto client = client::Client::open(options);
     const auto token =
         client ? client->admin().create_join_token(10min) : tl::unexpected(client.error());
@@ -250,18 +247,16 @@ std::uint64_t Nodes::term() const {
 
 void Nodes::await(const std::string& what, const std::function<bool()>& look) const {
     constexpr std::size_t told = 2'000;  // of each log
-    const auto end = std::chrono::steady_clock::now() + patience;
-    while (!look()) {
-        std::this_thread::sleep_for(glance);
-        if (std::chrono::steady_clock::now() < end) continue;
-        auto text = "no " + what;
+    const auto logs = [&] {
+        std::string text;
         for (Number node = 0; node < count(); ++node) {
             const auto log = support::read_file(directory_.path() / (name_of(node) + ".log"));
             text +=
                 "\n" + name_of(node) + ":\n" + log.substr(log.size() - std::min(log.size(), told));
         }
-        throw std::runtime_error(text);
-    }
+        return text;
+    };
+    support::await(what, look, {.seen = logs, .pause_max = 20ms});
 }
 
 Number Nodes::await_leader() const {

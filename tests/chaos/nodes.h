@@ -74,7 +74,7 @@ public:
     std::uint64_t term() const;                                        // 0: nobody says
     std::string id(Number node) const { return nodes_[node].id; }
     std::string peer_address(Number node) const { return nodes_[node].peer; }
-    /// Waits; throws when a minute was not enough.
+    /// Waits; throws after `wait_timeout`.
     Number await_leader() const;
     void await_in_sync() const;
     /// Until all know where each is.

@@ -3,8 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include <thread>
-
 #include "tests/chaos/network.h"
 #include "tests/chaos/story.h"
 #include "tests/support/needs.h"
@@ -60,7 +58,7 @@ void cut_off(Story& story, Network& network, unsigned times) {
         const auto end = Clock::now();
         story.nodes.await_in_sync();
         healed.add(std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - end));
-        CHECK(story.pulse.next_after(Clock::now()) < 10s);
+        check_recovery_time(story.pulse.next_after(Clock::now()));
     }
     for (std::size_t cut = 0; cut < cuts; ++cut)
         say(std::string(names[cut]) + ": " + std::to_string(done[cut]) + " times");

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "load/wire.h"
 #include "tests/chaos/load.h"
+#include "tests/support/await.h"
 
 namespace cmq::chaos {
 namespace {
@@ -17,7 +18,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr auto* queue = "pulse";
 constexpr std::size_t body_bytes = 200;
-constexpr auto pulse_timeout = 60s;
+constexpr auto rewind_timeout = 60s;
 constexpr auto drain_patience = 2min;
 constexpr auto poll_wait = 1s;
 constexpr auto margin = 500ms;  // a lease is over a little later than it says
@@ -101,8 +102,8 @@ void Pulse::settle(check::Name name, Time asked, const Status& sent) {
 
 std::chrono::microseconds Pulse::next_after(Time since) {
     std::unique_lock lock(mutex_);
-    if (!changed_.wait_for(lock, pulse_timeout, [&] { return last_asked_ >= since; }))
-        throw std::runtime_error("no send was acknowledged for a minute; the last error: " +
+    if (!changed_.wait_for(lock, support::wait_timeout, [&] { return last_asked_ >= since; }))
+        throw std::runtime_error("timed out waiting for an acknowledged send; the last error: " +
                                  (errors_.empty() ? "none" : errors_.back()));
     return std::chrono::duration_cast<std::chrono::microseconds>(last_answered_ - since);
 }
@@ -155,7 +156,7 @@ void Pulse::rewind() {
     const auto from = check::Moment{-clocks_apart};
     const auto to =
         SystemClock{}.wall() - std::chrono::ceil<std::chrono::milliseconds>(asked - from);
-    checker_.add(check::Rewound{{asked, asked + pulse_timeout}, from});
+    checker_.add(check::Rewound{{asked, asked + rewind_timeout}, from});
     const auto rewound = client_.rewind_queue(queue, to);
     if (!rewound)
         throw std::runtime_error("the queue of the pulse could not be rewound: " +

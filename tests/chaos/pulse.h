@@ -25,7 +25,7 @@ public:
     ~Pulse();
 
     /// Waits for the first send that began at `since` or later and was acknowledged: how long after
-    /// `since` that was. Throws when a minute was not enough.
+    /// `since` that was. Throws after `wait_timeout`.
     std::chrono::microseconds next_after(Time since);
     /// The longest time from one acknowledgement to the next, since this was asked last.
     std::chrono::microseconds take_longest_gap();

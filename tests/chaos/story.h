@@ -33,6 +33,10 @@ private:
     std::string name_;
 };
 
+/// The long form is also a benchmark, in which sends must resume within ten seconds. The short form
+/// shares its machine, and requires only that they resume before the story goes on.
+void check_recovery_time(std::chrono::microseconds took);
+
 // What may happen, so many times.
 void kill_nodes(Story& story, unsigned times);
 void kill_leaders(Story& story, unsigned times);

@@ -230,8 +230,9 @@ TEST_SUITE("cli") {
                       needed.err);
 
         Process watching({cmq_binary(), "subscribe", "news"}, own.broker.options());
-        while (own.broker.cmq({"subscription", "list", "news", "-o", "plain"}).out == "sport\n") {
-        }
+        await("the temporary subscription", [&] {
+            return own.broker.cmq({"subscription", "list", "news", "-o", "plain"}).out != "sport\n";
+        });
         const auto pruned = own.apply(less, {"--prune", "--yes"});
         REQUIRE_MESSAGE(pruned.status == 0, pruned.err);
         CHECK(pruned.out ==
@@ -416,7 +417,12 @@ TEST_SUITE("cli") {
         };
         {
             const auto first = own.broker.start_cmq({"apply", own.write(file)});
-            while (ready().empty() || ready() == "0\n") continue;
+            await("the first seeded messages",
+                  [&] {
+                      const auto shown = ready();
+                      return !shown.empty() && shown != "0\n";
+                  },
+                  {.pause_max = {}});
             first->signal(SIGKILL);
             CHECK(first->finish().status == killed_status);
         }

@@ -180,7 +180,8 @@ int copies_in_sync(const Broker& broker) {
 }
 
 void await_copies(const Broker& broker, int count) {
-    while (copies_in_sync(broker) != count) std::this_thread::sleep_for(20ms);
+    await(std::to_string(count) + " in-sync replicas",
+          [&] { return copies_in_sync(broker) == count; });
 }
 
 /// A node in this process, as `cmq backup` runs one.
@@ -210,13 +211,16 @@ std::unique_ptr<cmq::node::Node> open_copier(const Broker& broker, const fs::pat
 
 /// Sends `signal` to a backup that has joined, and is not finished. Its exit status.
 int cut_short(const Broker& broker, const fs::path& to, int signal) {
-    for (;;) {
+    int status = 0;
+    await("a backup that the signal interrupts", [&] {
         const auto backup = broker.start_cmq({"backup", to.string()});
-        while (!fs::exists(to / "unfinished" / "log")) std::this_thread::sleep_for(1ms);
+        await("the backup to join", [&] { return fs::exists(to / "unfinished" / "log"); },
+              {.pause_max = 1ms});
         backup->signal(signal);
-        const auto outcome = backup->finish();
-        if (outcome.status != 0) return outcome.status;
-    }
+        status = backup->finish().status;
+        return status != 0;
+    });
+    return status;
 }
 
 /// But for the lock, which stays.
@@ -344,8 +348,9 @@ TEST_SUITE("cli") {
         for (const auto* name : {"older", "newer"}) backup(broker, broker.directory() / name);
         const auto check_pushed = [&far](const Broker& from, const std::string& body) {
             good(from.cmq({"publish", "news", body}));
-            while (from.cmq({"queue", "peek", "news.far"}).status == 0)
-                std::this_thread::sleep_for(20ms);
+            await("the push of " + body, [&] {
+                return from.cmq({"queue", "peek", "news.far"}).status != 0;
+            });
             CHECK(far.cmq({"receive", "copies", "--drain"}).out == body + '\n');
         };
         check_pushed(broker, "original");
@@ -377,7 +382,7 @@ TEST_SUITE("cli") {
         const auto members = members_of(broker);
         const TemporaryDirectory place;
         const auto node = open_copier(broker, place.path());
-        while (node->copied().entries == 0) std::this_thread::sleep_for(10ms);
+        await("the first copied entry", [&] { return node->copied().entries != 0; });
         for (int looks = 0; looks < 40; ++looks) {  // it would have one after a third of them
             auto others = members_of(broker);
             CHECK(others.erase(std::to_string(node->id().value)) == 1);
@@ -594,8 +599,10 @@ TEST_SUITE("cli") {
             await_copies(founder, 2);
             good(founder.cmq({"cluster", "remove", "1"}));
             const auto files = cmq::store::system_files();
-            while (cmq::node::read_nodes(*files, place.path() / "data").value().nodes.size() != 1)
-                std::this_thread::sleep_for(10ms);
+            await("the member to store the removal", [&] {
+                return cmq::node::read_nodes(*files, place.path() / "data").value().nodes.size() ==
+                       1;
+            });
         }
         const Broker other;
         const auto data = place.path() / "data";
@@ -710,8 +717,12 @@ TEST_SUITE("cli") {
         CHECK(members_of(broker).size() == 1);
         CHECK(entries_in(backups) == 1);
 
+        const auto members = members_of(broker);
         CHECK(cut_short(broker, backups, SIGKILL) == killed_status);
-        while (members_of(broker).size() > 1) std::this_thread::sleep_for(100ms);
+        CHECK(members_of(broker).size() == 2);
+        await("the broker to remove the killed backup node",
+              [&] { return members_of(broker).size() < 2; });
+        CHECK(members_of(broker) == members);
     }
 
     SCENARIO("the latest backup that is sound, and not later than asked for, is restored") {

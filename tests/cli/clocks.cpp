@@ -23,7 +23,8 @@ namespace {
 void move(const cmq::chaos::FakedClock& clock, const Broker& broker, std::chrono::hours from_ours) {
     const auto before = count(broker.log(), "clock_stepped");
     clock.move(from_ours);
-    while (count(broker.log(), "clock_stepped") == before) std::this_thread::sleep_for(20ms);
+    await("the broker to step its clock",
+          [&] { return count(broker.log(), "clock_stepped") != before; });
     // The step is logged when it is proposed. Any later change is committed after it.
     good(broker.cmq({"queue", "create", "step-" + std::to_string(before)}));
 }

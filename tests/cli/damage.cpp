@@ -10,7 +10,6 @@
 #include <set>
 #include <sstream>
 #include <string>
-#include <thread>
 
 #include "engine/storage/checkpoint.h"
 #include "tests/support/broker.h"
@@ -148,7 +147,7 @@ TEST_SUITE("cli") {
             return *ids.begin();
         };
         auto id = send();
-        while (broker.cmq({"trace", id}).status != 0) continue;
+        await("the trace of the message", [&] { return broker.cmq({"trace", id}).status == 0; });
         auto file = fs::directory_iterator(broker.data() / "track")->path();
         file.replace_extension(".db");
         {
@@ -459,6 +458,7 @@ TEST_SUITE("cli") {
         const auto state = broker.data() / "state" / "0001.db";
         const auto blocks = [&] {  // a byte of their rows: read when a message is received
             for (auto at = std::streamoff{4096 + 300};; at += 50) {
+                REQUIRE(at < static_cast<std::streamoff>(fs::file_size(state)));
                 flip_bit(state, at);
                 const auto found = broker.cmq({"verify", broker.data().string()}).out;
                 if (found.find(": row 3/1/") != std::string::npos) return at;
@@ -510,7 +510,9 @@ TEST_SUITE("cli") {
         for (int sent = 0; sent < 70; ++sent)  // the first file of the log is full then
             REQUIRE(broker.cmq({"send", "large"}, large).status == 0);
         REQUIRE(broker.cmq({"queue", "purge", "large", "--yes"}).status == 0);
-        while (fs::exists(broker.data() / "log/1.seg-wal")) std::this_thread::yield();
+        await("the first segment to be sealed",
+              [&] { return !fs::exists(broker.data() / "log/1.seg-wal"); },
+              {.pause_max = std::chrono::milliseconds{1}});
         broker.stop();
         for (const auto& file : fs::directory_iterator(broker.data() / "log")) {
             const auto at =

@@ -95,7 +95,7 @@ TEST_SUITE("cli") {
         const auto next = [&] {
             return lines_of(queue.cmq({"schedule", "list", "-o", "template={next}"}));
         };
-        while (next().size() < 5) continue;  // the broker looks once a second
+        await("the next run to be scheduled", [&] { return next().size() >= 5; });
         queue.advance("1h");
         const auto come =
             queue.cmq({"expect", "orders", "--count", "6", "--no-extra", "--settle", "1500ms"});

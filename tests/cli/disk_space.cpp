@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <nlohmann/json.hpp>
-#include <thread>
 
 #include "tests/chaos/nodes.h"
 #include "tests/chaos/small_disk.h"
@@ -24,8 +23,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 constexpr int exit_usage = 2, exit_throttled = 8;
 constexpr unsigned small_megabytes = 64;
 
@@ -40,12 +37,14 @@ Outcome serve(const std::filesystem::path& data) {
 /// Sends until the outcome is this; that of the last send.
 Outcome send_until(const Broker& broker, int status) {
     const std::string body(900'000, 'x');
-    const auto end = Clock::now() + 60s;
-    for (;;) {
-        auto outcome = broker.cmq({"send", "orders", "-"}, body);
-        if (outcome.status == status) return outcome;
-        REQUIRE_MESSAGE(Clock::now() < end, outcome.err);
-    }
+    Outcome outcome;
+    await("a send with status " + std::to_string(status),
+          [&] {
+              outcome = broker.cmq({"send", "orders", "-"}, body);
+              return outcome.status == status;
+          },
+          {.seen = [&] { return outcome.err; }, .pause_max = {}});
+    return outcome;
 }
 
 std::uintmax_t free_megabytes(const SmallDisk& disk) {
@@ -127,7 +126,7 @@ TEST_SUITE("cli") {
         constexpr std::uintmax_t live = turns * body_bytes, active_segment = 10'000'000;
         REQUIRE(log_bytes() > live * 13 / 10 + active_segment);
         REQUIRE(broker.cmq({"queue", "delete", "returns", "--yes"}).status == 0);
-        while (log_bytes() > live * 13 / 10 + active_segment) std::this_thread::sleep_for(100ms);
+        await("the log to shrink", [&] { return log_bytes() <= live * 13 / 10 + active_segment; });
         const auto drained = broker.cmq({"receive", "orders", "--drain", "-o", "template={id}"});
         CHECK_MESSAGE(drained.status == 0, drained.err);
         CHECK(std::ranges::count(drained.out, '\n') == 32);
@@ -149,9 +148,9 @@ TEST_SUITE("cli") {
             REQUIRE_MESSAGE(load.status == 0, load.err);
         }
         disk.fill(1 << 20);
-        for (const auto end = Clock::now() + 30s; spare_files() > 2;
-             std::this_thread::sleep_for(50ms))
-            REQUIRE(Clock::now() < end);  // they would go after a minute in any case
+        // After a minute they would be deleted even from an empty disk.
+        await("the spare files to be deleted", [&] { return spare_files() <= 2; },
+              {.timeout = 30s});
 
         broker.kill();
         disk.fill();
@@ -243,8 +242,13 @@ TEST_SUITE("cli") {
         WHEN("no majority has room") { needs_all = false; }
         WHEN("all copies are required, and one has no room") { needs_all = true; }
         const Unequal cluster(needs_all ? 2 : 1, needs_all ? "all" : "in-sync");
-        auto sent = cluster.send(1);
-        while (sent.status == 0) sent = cluster.send(1);
+        Outcome sent;
+        await("a refused send",
+              [&] {
+                  sent = cluster.send(1);
+                  return sent.status != 0;
+              },
+              {.pause_max = {}});
         CHECK_MESSAGE(says(sent, "too few replicas have disk space"), sent.err);
         good(cluster.command({"queue", "purge", "orders", "--yes"}));
         cluster.nodes.await("a send", [&] { return cluster.send(1).status == 0; });
@@ -345,8 +349,7 @@ TEST_SUITE("cli") {
         CHECK(refused.status == exit_throttled);
         CHECK_MESSAGE(says(refused, "No space left on device"), refused.err);
         disk.heal();
-        const auto end = Clock::now() + 60s;
-        while (send().status != 0) REQUIRE(Clock::now() < end);
+        await("an accepted send", [&] { return send().status == 0; });
     }
 
     SCENARIO("a data directory that is none is named") {

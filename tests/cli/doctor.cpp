@@ -194,8 +194,8 @@ const std::vector<Trouble> troubles{
      "cmq send q one; ! cmq send q two; "},
     {"quota-exhausted", "per second",
      "cmq queue create q; cmq namespace set default --messages-per-second 1; "
-     "until cmq doctor | grep quota-exhausted; do seq 2 | cmq send q --lines --timeout 300ms || :; "
-     "done; "},
+     "for _ in $(seq 300); do cmq doctor | grep quota-exhausted && break; "
+     "seq 2 | cmq send q --lines --timeout 300ms || :; done; "},
     {"rewind-holds-space", "3 bytes of deleted",
      "cmq queue create q; cmq namespace set default --max-bytes 3; cmq send q one; "
      "cmq receive q; cmq send q two 2>&1 | grep rewind; "

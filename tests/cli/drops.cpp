@@ -70,9 +70,11 @@ TEST_SUITE("cli") {
         await("the first poll", [&] { return has(read_file(notes), "watching"); });
         site.cmq({"clock", "advance", "25h"});
         std::set<std::string> seen;
-        while (seen.size() < 2)
+        await("two drop events", [&] {
             if (const auto event = Json::parse(events.read_line()); event["event"] == "dropped")
                 seen.insert(event.value("subject", "") + ' ' + event.value("detail", ""));
+            return seen.size() >= 2;
+        });
         CHECK(seen == std::set<std::string>{"jobs 2 messages: retention",
                                             "news.idle 1 message: retention"});
         site.expect_drops("jobs", "retention", 2);

@@ -146,7 +146,8 @@ void check_endless(const Home& home, std::string line) {
     if (line.starts_with("cmq subscribe")) {
         home.prepare_topic(line);
         line =
-            "until cmq publish news --tag sport goal; do sleep 0.1; done >/dev/null 2>&1 & exec " +
+            "for n in $(seq 1200); do cmq publish news --tag sport goal && break; sleep 0.1; "
+            "done >/dev/null 2>&1 & exec " +
             line;
     }
     if (line.starts_with("cmq events"))

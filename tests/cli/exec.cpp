@@ -77,10 +77,12 @@ TEST_SUITE("cli") {
                                      {"sh", "-ec", R"sh([ "$(cat)" = first ] || exit 0
                 sleep 1.5
                 "$0" send "$CMQ_QUEUE" second
-                while sleep 0.1; do
+                for _ in $(seq 1200); do
+                    sleep 0.1
                     ready=$("$0" queue show "$CMQ_QUEUE" -o 'template={ready}')
                     [ "$ready" != 0 ] || exit 0
-                done)sh",
+                done
+                echo "timed out waiting for the second receive" >&2; exit 1)sh",
                                       cmq_binary()});
         CHECK_MESSAGE(done.status == 0, done.err);
         CHECK(tasks.left() == "0 0\n");
@@ -291,7 +293,7 @@ TEST_SUITE("cli") {
         };
         for (int twice = 0; twice < 2; ++twice) {
             worker->signal(SIGTERM);
-            while (!is_taken()) continue;
+            await("the signal to be delivered", is_taken);
         }
         std::ofstream(gate) << "go\n";
         const auto outcome = worker->finish();
@@ -315,7 +317,8 @@ TEST_SUITE("cli") {
         fs::rename(program, away);
         REQUIRE(broker().cmq({"send", tasks.name, "2"}).status == 0);
         const Words trace{"trace", "--queue", tasks.name, "-o", "template={event}"};
-        while (broker().cmq(trace).out.find("unreceive") == std::string::npos) continue;
+        await("the message to be released",
+              [&] { return broker().cmq(trace).out.find("unreceive") != std::string::npos; });
         fs::rename(away, program);
         std::ofstream(gate) << "go\n";
         const auto outcome = worker->finish();

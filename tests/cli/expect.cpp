@@ -183,8 +183,7 @@ TEST_SUITE("cli") {
             words.insert(words.end(), {"--ready-file", ready.string()});
             std::filesystem::remove(ready);
             auto process = std::make_unique<Process>(words, broker().options());
-            while (!std::filesystem::exists(ready)) {
-            }
+            await("the ready file", [&] { return std::filesystem::exists(ready); });
             CHECK(read_file(ready) == "ready\n");
             return process;
         };

@@ -100,7 +100,7 @@ TEST_SUITE("cli") {
         Process follower({cmq_binary(), "receive", "followed", "--follow"}, options);
         CHECK(follower.read_line() == "before");
         mortal.kill();
-        while (read_file(said).empty()) std::this_thread::sleep_for(std::chrono::milliseconds{10});
+        await("the consumer to report the outage", [&] { return !read_file(said).empty(); });
         mortal.restart();
         REQUIRE(mortal.cmq({"send", "followed", "after"}).status == 0);
         std::string line = follower.read_line();

@@ -4,7 +4,6 @@
 
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "tests/support/broker.h"
@@ -50,7 +49,8 @@ public:
         words.insert(words.begin(), "expect");
         words.insert(words.end(), {"--ready-file", ready.string(), "--junit", report().string()});
         process_ = broker.start_cmq(words);
-        while (!std::filesystem::exists(ready)) std::this_thread::yield();
+        await("the ready file", [&] { return std::filesystem::exists(ready); },
+              {.pause_max = std::chrono::milliseconds{1}});
         process_->signal(SIGSTOP);
     }
     Outcome finish() {

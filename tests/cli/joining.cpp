@@ -110,11 +110,11 @@ TEST_SUITE("cli") {
             std::filesystem::remove(ready);
             const auto second = cluster.broker.start_cmq(join);
             siginfo_t ended_early{};
-            while (!std::filesystem::exists(ready) && ended_early.si_pid == 0) {
-                std::this_thread::sleep_for(10ms);
+            await("the node to be ready or to exit", [&] {
                 waitid(P_PID, static_cast<id_t>(second->id()), &ended_early,
                        WEXITED | WNOHANG | WNOWAIT);
-            }
+                return std::filesystem::exists(ready) || ended_early.si_pid != 0;
+            });
             if (ended_early.si_pid == 0) second->signal(SIGTERM);
             const auto ended = second->finish();
             CHECK_MESSAGE(ended.status == 0, ended.err);

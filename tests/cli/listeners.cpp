@@ -52,8 +52,12 @@ std::string kept_page() {
 /// Made after the call: a page that was kept shows fewer bytes received.
 std::string fresh_page() {
     const auto kept = kept_page();
-    for (;;)
-        if (auto page = kept_page(); page != kept) return page;
+    std::string page;
+    await("a new metrics page", [&] {
+        page = kept_page();
+        return page != kept;
+    });
+    return page;
 }
 
 /// Of a metric with these labels; -1: there is none.

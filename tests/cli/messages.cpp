@@ -322,19 +322,20 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a reader that goes away while the queue is empty ends the wait") {
-        using namespace std::chrono_literals;
         for (const Words& until : {Words{"--follow"}, {"--count", "2", "--wait", "30s"}}) {
-            const Queue queue;
+            const Queue queue, other;
+            // This wait ends before the follower's poll, which the broker holds for 30 s.
+            const auto earlier = broker().start_cmq({"receive", other.name, "--wait", "25s"});
             REQUIRE(queue.send({"only"}).status == 0);
             Words words{"receive", queue.name};
             words.insert(words.end(), until.begin(), until.end());
             const auto follower = broker().start_cmq(words);
             CHECK(follower->read_line() == "only");
-            while (queue.show()["in_flight"] != 0) continue;  // until it is deleted
-            const auto begin = std::chrono::steady_clock::now();
+            await("the message to be deleted", [&] { return queue.show()["in_flight"] == 0; });
             follower->close_output();
             CHECK(follower->finish().status == 1);
-            CHECK(std::chrono::steady_clock::now() - begin < 20s);  // a poll is held for 30 s
+            REQUIRE(other.send({"still waiting"}).status == 0);
+            CHECK(earlier->finish().out == "still waiting\n");
             REQUIRE(queue.send({"next"}).status == 0);
             CHECK(queue.receive({"--wait", "5s"}).out == "next\n");
         }
@@ -429,8 +430,8 @@ TEST_SUITE("cli") {
         const auto drain = broker().start_cmq({"receive", queue.name, "--drain", "--no-ack"});
         std::string printed = drain->read_line() + '\n';
         // More than a pipe holds: the others wait for us, until the first is visible again.
-        while (queue.show()["in_flight"] == 0) continue;
-        while (queue.show()["in_flight"] != 0) continue;
+        await("messages in flight", [&] { return queue.show()["in_flight"] != 0; });
+        await("the visibility timeout", [&] { return queue.show()["in_flight"] == 0; });
         const auto drained = drain->finish();
         CHECK(drained.status == 10);
         CHECK_MESSAGE(drained.err.find("would be printed twice") != std::string::npos, drained.err);

@@ -43,7 +43,8 @@ struct Two {
         return Json::parse(good(broker, {"queue", "show", "orders", "-o", "json"}).out)[key];
     }
     void await_messages() const {
-        while (count(other, "ready") == 0) continue;
+        await("the first moved messages", [&] { return count(other, "ready") != 0; },
+              {.pause_max = std::chrono::milliseconds{1}});
     }
     std::string received() const { return good(other, {"receive", "orders", "--drain"}).out; }
 
@@ -288,7 +289,7 @@ TEST_SUITE("cli") {
              {"chaos", "--fail-next", "99", "--code", "4400", "--action", "DeleteMessage"});
         CHECK(two.here.cmq(drain).status == 10);
         good(two.here, {"chaos", "--clear"});
-        while (two.count(two.here, "in_flight") > 0) continue;
+        await("the visibility timeout", [&] { return two.count(two.here, "in_flight") == 0; });
         CHECK(two.count(two.here, "ready") == 16);
         auto again = drain;
         again.insert(again.end(), {"--endpoint", two.here.http()});
@@ -341,7 +342,7 @@ TEST_SUITE("cli") {
                         "ChangeMessageVisibility"});
         good(two.other, {"chaos", "--delay-next", "1", "--by", "4s", "--action", "SendMessage"});
         const auto moving = two.here.start_cmq(drain);
-        while (two.count(two.here, "in_flight") < 16) continue;
+        await("16 messages in flight", [&] { return two.count(two.here, "in_flight") >= 16; });
         CHECK(two.here.cmq({"receive", "orders", "--wait", "3s"}).status == 4);
         CHECK(moving->finish().out == "moved 16 messages to \"orders\" at other\n");
         CHECK(two.count(two.other, "ready") == 16);
@@ -356,7 +357,7 @@ TEST_SUITE("cli") {
         two.await_messages();
         moving->signal(SIGKILL);
         (void)moving->finish();
-        while (two.count(two.here, "in_flight") > 0) continue;
+        await("the visibility timeout", [&] { return two.count(two.here, "in_flight") == 0; });
         good(two.here, {"queue", "set", "orders", "--visibility-timeout", "30s"});
         good(two.here, drain);
         CHECK(two.count(two.here, "ready") == 0);

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <thread>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
@@ -253,9 +254,9 @@ TEST_SUITE("cli") {
             fake.on("GetQueueAttributes", [](const auto&) { return queue_with(0, 2); });
             fake.on("BatchReceiveMessage", [&](const auto&) {
                 const auto number = ++asked;
-                while (asked < 2) std::this_thread::yield();
+                check_eventually("the second receive", [&] { return asked >= 2; });
                 if (number != 2) return one_message;
-                while (!is_deleted) std::this_thread::yield();
+                check_eventually("the delete", [&] { return is_deleted.load(); });
                 std::this_thread::sleep_for(std::chrono::milliseconds{200});  // the first one ends
                 return no_message;
             });
@@ -306,7 +307,9 @@ TEST_SUITE("cli") {
             std::filesystem::remove(late);
             return no_message;
         });
-        const auto* program = "sleep 1.2; touch $0; while [ -e $0 ]; do sleep 0.1; done";
+        const auto* program =
+            "sleep 1.2; touch $0; for _ in $(seq 1200); do [ -e $0 ] || exit 0; sleep 0.1; done; "
+            "echo timed out waiting for two more receives >&2; exit 1";
         const auto received = run({cmq_binary(), "receive", "q", "--count=2", "--wait=1s",
                                    "--parallel=2", "--", "sh", "-c", program, late},
                                   options_for(fake.url()));
@@ -378,14 +381,19 @@ TEST_SUITE("cli") {
             auto waiting = start(server, {"receive", "q", "--wait", "1s"});
             lose(server);
             // The client hangs up on a poll that outlasts its wait, and then connects again.
-            for (bool is_polling = true; is_polling;) {
-                auto connection = server.accept();
-                for (auto request = connection.read_request(); !request.empty();
-                     request = connection.read_request()) {
-                    is_polling = asks_for(request, "BatchReceiveMessage");
-                    connection.write(plain_answer(is_polling ? no_message : queue_with(in_flight)));
-                }
-            }
+            await("a request other than a poll",
+                  [&] {
+                      bool is_polling = true;
+                      auto connection = server.accept();
+                      for (auto request = connection.read_request(); !request.empty();
+                           request = connection.read_request()) {
+                          is_polling = asks_for(request, "BatchReceiveMessage");
+                          connection.write(
+                              plain_answer(is_polling ? no_message : queue_with(in_flight)));
+                      }
+                      return !is_polling;
+                  },
+                  {.pause_max = {}});
             const auto waited = waiting.finish();
             CHECK_MESSAGE(waited.status == status, waited.err);
         }

@@ -3,7 +3,6 @@
 
 #include <nlohmann/json.hpp>
 #include <set>
-#include <thread>
 
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
@@ -25,16 +24,16 @@ struct Hook {
     Json next() { return Json::parse(process.read_line()); }
 };
 
-/// What `subscription show` says once `wanted` is so. A deadline is only a safety net.
+/// What `subscription show` says once `wanted` is so.
 template <class Wanted>
-Json await(const std::string& topic, const std::string& name, Wanted wanted) {
+Json await_shown(const std::string& topic, const std::string& name, Wanted wanted) {
     Json shown;
-    for (int rounds = 0; rounds < 600; ++rounds) {
-        shown = Json::parse(good({"subscription", "show", topic, name, "-o", "json"}).out);
-        if (wanted(shown)) return shown;
-        std::this_thread::sleep_for(100ms);
-    }
-    FAIL(shown.dump());
+    await("the expected state of " + topic + '.' + name,
+          [&] {
+              shown = Json::parse(good({"subscription", "show", topic, name, "-o", "json"}).out);
+              return wanted(shown);
+          },
+          {.seen = [&] { return shown.dump(); }});
     return shown;
 }
 
@@ -63,7 +62,7 @@ TEST_SUITE("cli") {
         good({"publish", "hooks", "bare"});
         CHECK(hook.next()["body"] == "bare");
         const auto shown =
-            await("hooks", "whole", [](const Json& now) { return now["waiting"] == 0; });
+            await_shown("hooks", "whole", [](const Json& now) { return now["waiting"] == 0; });
         CHECK(shown["failure"].is_null());
     }
 
@@ -83,7 +82,7 @@ TEST_SUITE("cli") {
         good({"publish", "tempers", "x"});
         for (const auto& path : takes) {
             const auto shown =
-                await("tempers", path, [](const Json& now) { return now["waiting"] == 0; });
+                await_shown("tempers", path, [](const Json& now) { return now["waiting"] == 0; });
             CHECK(shown["failure"].is_null());
             CHECK(shown["dropped"] == 0);
         }
@@ -91,8 +90,8 @@ TEST_SUITE("cli") {
         reasons.emplace_back("nobody", "Connection refused");
         reasons.emplace_back("certificate", "TLS");
         for (const auto& [name, why] : reasons) {
-            const auto shown =
-                await("tempers", name, [](const Json& now) { return !now["failure"].is_null(); });
+            const auto shown = await_shown(
+                "tempers", name, [](const Json& now) { return !now["failure"].is_null(); });
             CHECK_MESSAGE(shown["failure"].get<std::string>().find(why) != std::string::npos,
                           shown.dump());
             CHECK(shown["waiting"] == 1);
@@ -100,8 +99,8 @@ TEST_SUITE("cli") {
             CHECK(broker().log().find("push_fails subscription=tempers." + name) !=
                   std::string::npos);
         }
-        const auto hangs =
-            await("tempers", "hangs", [](const Json& now) { return !now["failure"].is_null(); });
+        const auto hangs = await_shown("tempers", "hangs",
+                                       [](const Json& now) { return !now["failure"].is_null(); });
         CHECK(hangs["failure"].get<std::string>().find("no answer in time") != std::string::npos);
     }
 

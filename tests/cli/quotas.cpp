@@ -74,7 +74,7 @@ TEST_SUITE("cli") {
         CHECK(bytes_stored_in(broker) == 5);
         good(broker.cmq({"send", "q", "seven"}));
         good(broker.cmq({"queue", "purge", "q", "--yes"}));
-        while (bytes_stored_in(broker) != 0) continue;
+        await("the purged bytes to be released", [&] { return bytes_stored_in(broker) == 0; });
     }
 
     SCENARIO("a team at each of its limits does not hinder a second team") {
@@ -109,8 +109,12 @@ TEST_SUITE("cli") {
         CHECK(has(good(noisy("key list")).out, runaway));
         good(noisy("key disable " + runaway));
         good(noisy("key delete --yes " + runaway));
-        while (!has(good(boss("schedule list --namespace noisy -o json")).out, "per second"))
+        await("the schedule to report the quota", [&] {
+            if (has(good(boss("schedule list --namespace noisy -o json")).out, "per second"))
+                return true;
             good(boss("clock advance 10m"));
+            return false;
+        });
         CHECK_FALSE(has(good(quiet("schedule list -o json")).out, "quota"));
         for (const auto* line : {"send q x", "receive q", "queue list"}) good(quiet(line));
     }
@@ -143,8 +147,12 @@ TEST_SUITE("cli") {
         const auto refused = team("receive work");
         CHECK(refused.status == 6);
         CHECK_MESSAGE(has(refused.err, "suspended"), refused.err);
-        while (!has(good(boss("schedule list --namespace shop -o json")).out, "is suspended"))
+        await("the schedule to report the suspension", [&] {
+            if (has(good(boss("schedule list --namespace shop -o json")).out, "is suspended"))
+                return true;
             good(boss("clock advance 10m"));
+            return false;
+        });
         good(boss("namespace resume shop"));
 
         CHECK(boss("namespace delete shop --with-contents").status == 2);  // It cannot ask.

@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
-#include <thread>
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
@@ -45,7 +44,10 @@ public:
         return {queue.at("ready").get<int>(), queue.at("in_flight").get<int>()};
     }
     void await_counts(int ready, int in_flight) const {
-        while (counts() != std::pair{ready, in_flight}) std::this_thread::sleep_for(50ms);
+        await(std::to_string(ready) + " ready and " + std::to_string(in_flight) + " in flight",
+              [&] {
+                  return counts() == std::pair{ready, in_flight};
+              });
     }
 
 private:
@@ -207,7 +209,8 @@ TEST_SUITE("cli") {
         auto options = broker.options();
         options.error_file = broker.home() / "errors";
         Process follower({cmq_binary(), "receive", "q", "--follow"}, options);
-        while (read_file(*options.error_file).empty()) std::this_thread::sleep_for(50ms);
+        await("the warning about unread output",
+              [&] { return !read_file(*options.error_file).empty(); });
         CHECK(read_file(*options.error_file).starts_with("cmq: nothing reads standard output"));
         broker.await_counts(19, 1);
         for (int number = 1; number <= 20; ++number)

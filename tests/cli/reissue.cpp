@@ -2,8 +2,6 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include <thread>
-
 #include "base/clock.h"
 #include "net/tls/certificates.h"
 #include "tests/support/broker.h"
@@ -68,9 +66,7 @@ public:
         CHECK(has(done.out, name));
         CHECK_MESSAGE(has(done.err, "kill -HUP " + std::to_string(broker_->id())), done.err);
         broker_->signal(SIGHUP);
-        for (int rounds = 0; rounds < 600 && !is_trusted_as(name); ++rounds)
-            std::this_thread::sleep_for(50ms);
-        CHECK(is_trusted_as(name));
+        await("a certificate for " + name, [&] { return is_trusted_as(name); });
     }
 
 private:

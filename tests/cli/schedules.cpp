@@ -26,11 +26,13 @@ Json schedules_of(const Broker& broker) {
 
 /// Polls until the first schedule meets `condition`, and returns it.
 Json await_schedule(const Broker& broker, const std::function<bool(const Json&)>& condition) {
-    constexpr int attempts = 3'000;
-    auto schedule = schedules_of(broker).at(0);
-    for (int attempt = 0; attempt < attempts && !condition(schedule); ++attempt)
-        schedule = schedules_of(broker).at(0);
-    REQUIRE_MESSAGE(condition(schedule), schedule.dump());
+    Json schedule;
+    await("the expected state of the schedule",
+          [&] {
+              schedule = schedules_of(broker).at(0);
+              return condition(schedule);
+          },
+          {.seen = [&] { return schedule.dump(); }});
     return schedule;
 }
 

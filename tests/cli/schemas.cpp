@@ -7,7 +7,6 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <set>
-#include <thread>
 
 #include "tests/cli/listed.h"
 #include "tests/support/broker.h"
@@ -184,8 +183,9 @@ void use_topics(Session& cmq) {
     cmq("topic set news --max-message-size 1KiB");
     cmq.all_forms("topic list");
     const auto publish = [&] {  // nothing is stored while nobody subscribes
-        while (cmq.broker.cmq({"publish", "news", "--tag", "a", "x"}).status != 0) {
-        }
+        await("a subscriber", [&] {
+            return cmq.broker.cmq({"publish", "news", "--tag", "a", "x"}).status == 0;
+        });
     };
     cmq.follow("subscribe news -o json", publish);
     cmq.follow("subscribe news -o ndjson", publish);
@@ -322,8 +322,7 @@ void use_shards(Session& cmq) {
 
 void watch_events(Session& cmq) {
     cmq.follow("events --interval 100ms -o ndjson", [&] {
-        while (cmq.notes().find("watching") == std::string::npos)
-            std::this_thread::sleep_for(std::chrono::milliseconds{10});
+        await("the first poll", [&] { return cmq.notes().find("watching") != std::string::npos; });
         cmq("queue create news");
     });
 }

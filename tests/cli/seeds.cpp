@@ -257,10 +257,11 @@ schedules: {tick: {to: b, body: x, cron: 0 0 29 2 *}})";
         // The broker caches its metrics page; one that counts this request counts the earlier ones.
         own.out({"topic", "create", "last"});
         std::string page;
-        while (!has(page, "{action=\"CreateTopic\",result=\"ok\"} 1\n")) {
+        await("a new metrics page", [&] {
             page = run({tool("curl"), "-sf", own.broker.http() + "/metrics"}).out;
             REQUIRE(has(page, "{action=\"CreateTopic\",result=\"ok\"} "));
-        }
+            return has(page, "{action=\"CreateTopic\",result=\"ok\"} 1\n");
+        });
         CHECK(has(page, "{action=\"ListQueue\",result=\"ok\"} 2\n"));  // one for each run
     }
 }

@@ -12,7 +12,6 @@
 #include <regex>
 #include <sstream>
 #include <stdexcept>
-#include <thread>
 
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
@@ -74,7 +73,8 @@ private:
 
 void await_silence(const Broker& broker) {
     const auto before = count(broker.log(), "not_responding");
-    while (count(broker.log(), "not_responding") == before) std::this_thread::sleep_for(20ms);
+    await("not_responding in the log",
+          [&] { return count(broker.log(), "not_responding") != before; });
 }
 
 /// Returns the values of a key in the package's unit, with its paths moved to `root`.
@@ -192,7 +192,8 @@ TEST_SUITE("cli") {
         {
             const Frozen loop(broker.id(), "loop");
             await_silence(broker);
-            while (!socket.next(MSG_DONTWAIT).empty()) continue;
+            await("the last pending notification",
+                  [&] { return socket.next(MSG_DONTWAIT).empty(); }, {.pause_max = {}});
             await_silence(broker);
             CHECK(socket.next(MSG_DONTWAIT).empty());
         }

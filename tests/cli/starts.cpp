@@ -62,9 +62,8 @@ struct Home {
     }
     std::string log(const std::string& data) const { return read_file(place(data + ".log")); }
     void await_log(const std::string& data, std::string_view text) const {
-        for (int rounds = 0; rounds < 1'200 && !has(log(data), text); ++rounds)
-            std::this_thread::sleep_for(50ms);
-        CHECK_MESSAGE(has(log(data), text), log(data));
+        await(std::string(text) + " in the log", [&] { return has(log(data), text); },
+              {.seen = [&] { return log(data); }});
     }
     std::string current(const std::string& key) const {
         return cmq({"context", "show", "-o", "template={" + key + "}"}).out;
@@ -224,9 +223,8 @@ TEST_SUITE("cli") {
                 home.cmq({"context", "show", "dev-2", "-o", "template={endpoint}"}).out;
             const auto own = its.substr(0, its.find(','));
             const auto both = address.substr(0, address.size() - 1) + ',' + own + '\n';
-            for (int rounds = 0; rounds < 600 && home.current("endpoint") != both; ++rounds)
-                std::this_thread::sleep_for(50ms);
-            CHECK(home.current("endpoint") == both);
+            await("both endpoints in the context", [&] { return home.current("endpoint") == both; },
+                  {.seen = [&] { return home.current("endpoint"); }});
         };
         await_both();
         end(*second);
@@ -484,7 +482,8 @@ TEST_SUITE("cli") {
         Process broker(
             {cmq_binary(), "serve", "--dev", "--data", data, "--port", "0", "--port-file", pipe},
             {.environment = {{"HOME", home.path()}}});
-        while (!std::filesystem::exists(data / "lock")) continue;
+        await("the lock file", [&] { return std::filesystem::exists(data / "lock"); },
+              {.pause_max = std::chrono::milliseconds{1}});
         broker.signal(SIGTERM);
         CHECK(broker.finish().status == 0);
     }

@@ -186,7 +186,8 @@ TEST_SUITE("cli") {
         options.on_terminal = OnTerminal::all;
         options.environment["TERM"] = "xterm";
         Process screen({cmq_binary(), "top", "listed"}, options);
-        while (!has(screen.read_line(), "SUBSCRIPTION")) continue;
+        await("the table of subscriptions", [&] { return has(screen.read_line(), "SUBSCRIPTION"); },
+              {.pause_max = std::chrono::milliseconds{1}});
         CHECK(has(screen.read_line(), "listed.web"));
         good({"subscription", "delete", "listed.web", "--yes"});
     }

@@ -48,7 +48,9 @@ TEST_SUITE("cli") {
         good({"topic", "create", "live"});
         Words words{cmq_binary(), "subscribe", "live", "--tag", "a"};
         Process watching(words, broker().options());
-        while (broker().cmq({"publish", "live", "--tag", "a", "hello"}).status != 0) continue;
+        await("a subscriber", [&] {
+            return broker().cmq({"publish", "live", "--tag", "a", "hello"}).status == 0;
+        });
         CHECK(watching.read_line() == "hello");
         watching.signal(SIGINT);
         CHECK(watching.finish().status == 130);

@@ -4,7 +4,6 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <set>
-#include <thread>
 
 #include "client/connection.h"
 #include "tests/support/broker.h"
@@ -39,20 +38,24 @@ public:
         options.error_file = notes_.path() / "err";
         watcher_ = std::make_unique<Process>(
             Words{cmq_binary(), "events", "--interval", "100ms", "-o", "ndjson"}, options);
-        while (read_file(*options.error_file).find("watching") == std::string::npos)
-            std::this_thread::sleep_for(std::chrono::milliseconds{10});
+        await("the first poll",
+              [&] { return read_file(*options.error_file).find("watching") != std::string::npos; });
     }
     void signal(int number) const { watcher_->signal(number); }
     /// Those until this one, with it.
     std::set<std::string> until(const std::string& last) {
         std::set<std::string> events;
-        while (!events.contains(last)) {
-            const auto event = Json::parse(watcher_->read_line());
-            auto text = event["event"].get<std::string>();
-            if (event["subject"].is_string()) text += ' ' + event["subject"].get<std::string>();
-            if (event["detail"].is_string()) details[text] = event["detail"];
-            events.insert(std::move(text));
-        }
+        await("the event " + last,
+              [&] {
+                  const auto event = Json::parse(watcher_->read_line());
+                  auto text = event["event"].get<std::string>();
+                  if (event["subject"].is_string())
+                      text += ' ' + event["subject"].get<std::string>();
+                  if (event["detail"].is_string()) details[text] = event["detail"];
+                  events.insert(std::move(text));
+                  return events.contains(last);
+              },
+              {.pause_max = {}});
         return events;
     }
 
@@ -114,19 +117,23 @@ TEST_SUITE("cli") {
         };
         (void)look();
         good({"send", "busy", "--lines"}, "1\n2\n3\n4\n5\n");
-        while (std::lround(in) < 5) (void)look();
+        await("top to count five sends", [&] {
+            (void)look();
+            return std::lround(in) >= 5;
+        });
         CHECK(std::lround(in) == 5);
         CHECK(std::lround(out) == 0);
         good({"receive", "busy", "--count", "3"});
         good({"receive", "busy", "--no-ack"});
-        while (std::lround(out) < 3 || look()["in_flight"] != 1) (void)look();
+        await("top to count the receives",
+              [&] { return look()["in_flight"] == 1 && std::lround(out) >= 3; });
         CHECK(std::lround(out) == 3);
         const auto queue = look();
         CHECK(queue["ready"] == 1);
         CHECK(queue["waiting_receives"] == 0);
         const auto waiting = broker().start_cmq({"receive", "quiet", "--wait", "1m"});
-        for (auto view = Json::parse(top.read_line()); view["all"]["waiting_receives"] != 1;)
-            view = Json::parse(top.read_line());
+        await("top to show the waiting receive",
+              [&] { return Json::parse(top.read_line())["all"]["waiting_receives"] == 1; });
         waiting->signal(SIGTERM);
         (void)waiting->finish();
     }

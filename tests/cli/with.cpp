@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <thread>
 
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
@@ -151,7 +150,8 @@ TEST_SUITE("cli") {
     SCENARIO("a signal while the brokers start ends it all") {
         const Place place;
         Process with(place.words({"--nodes", "5"}, "echo started"), place.options);
-        while (place.is_empty()) continue;
+        await("the directory of the brokers", [&] { return !place.is_empty(); },
+              {.pause_max = std::chrono::milliseconds{1}});
         with.signal(SIGINT);
         const auto outcome = with.finish();
         CHECK(outcome.status == 130);
@@ -168,7 +168,7 @@ TEST_SUITE("cli") {
         };
         CHECK(is_up());
         with.signal(SIGKILL);
-        while (is_up()) std::this_thread::sleep_for(20ms);
+        await("the broker to stop", [&] { return !is_up(); });
     }
 
     SCENARIO("a project's broker keeps its data and ports, and other terminals reach it") {

@@ -30,9 +30,13 @@ void create_jobs(const std::string& queue, const std::string& lines, const std::
     good({"send", queue, "--lines"}, lines);
 }
 
-/// In `script`, $0 is cmq, and `await FILE` waits until that exists.
+/// In `script`, $0 is cmq, `retry COMMAND` waits until that succeeds, and `await FILE` until that
+/// exists.
 Words worker_words(const std::string& queue, Words options, const std::string& script) {
-    const std::string prelude = R"(await() { until [ -e "$1" ]; do sleep 0.02; done; }; )";
+    const std::string prelude =
+        R"(retry() { tries=0; until eval "$1"; do [ $((tries += 1)) -lt 30000 ] || )"
+        R"({ echo "timed out waiting for $1" >&2; exit 1; }; sleep 0.02; done; }; )"
+        R"(await() { retry "[ -e '$1' ]"; }; )";
     options.insert(options.begin(), {cmq_binary(), "receive", queue});
     options.insert(options.end(), {"--", "sh", "-c", prelude + script, cmq_binary()});
     return options;
@@ -162,11 +166,11 @@ TEST_SUITE("cli") {
     /// Each `sleep` holds the pipes of cmq open, so run_jobs returns only when all have ended.
     TEST_CASE("--job-timeout ends a program with all its descendants") {
         create_jobs("hung",
-                    "trap 'exit 0' TERM; sleep 99 & wait\n"
-                    "(sleep 99 &); timeout 99 sleep 99\n"
+                    "trap 'exit 0' TERM; sleep 999 & wait\n"
+                    "(sleep 999 &); timeout 999 sleep 999\n"
                     "kill -STOP $$\n"
-                    "trap '' TERM; sleep 99\n"
-                    "(trap '' TERM; sleep 99) & wait\n",
+                    "trap '' TERM; sleep 999\n"
+                    "(trap '' TERM; sleep 999) & wait\n",
                     "1");
         const auto worked =
             run_jobs("hung", {"--drain", "--parallel=5", "--job-timeout=500ms"}, "eval \"$(cat)\"");
@@ -277,7 +281,7 @@ TEST_SUITE("cli") {
         need(as_first({"true"}).status == 0, "user and PID namespaces");
         create_jobs("first",
                     "await orphaned & echo $! > orphan\n"
-                    "touch orphaned; while kill -0 $(cat orphan); do sleep 0.02; done; kill 1\n",
+                    "touch orphaned; retry '! kill -0 $(cat orphan)'; kill 1\n",
                     "1");
         const auto ended = as_first(worker_words("first", {"--follow"}, "eval \"$(cat)\""));
         CHECK_MESSAGE(ended.status == 130, ended.err);
@@ -388,7 +392,10 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a terminal shows the progress of a worker below the output of its jobs") {
-        create_jobs("watched", "true\nuntil [ -e seen ]; do echo tick; sleep 0.1; done\n", "1");
+        create_jobs("watched",
+                    "true\nfor _ in $(seq 1200); do [ -e seen ] && break; echo tick; sleep 0.1; "
+                    "done; [ -e seen ]\n",
+                    "1");
         auto options = broker().options();
         options.on_terminal = OnTerminal::all;
         Process worker(

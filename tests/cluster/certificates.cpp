@@ -2,8 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include <thread>
-
 #include "base/clock.h"
 #include "client/connection.h"
 #include "net/tls/tls.h"
@@ -53,10 +51,13 @@ void age_certificate(const Nodes& nodes, Number node, days ago) {
 }
 
 void await_days_left(const Nodes& nodes, Number node, days least, days most) {
-    for (int rounds = 0; rounds < 1'200; ++rounds, std::this_thread::sleep_for(50ms))
-        if (const auto left = days_left(nodes, node, "node"); left >= least && left <= most) return;
-    FAIL("not between " << least.count() << " and " << most.count()
-                        << " days: " << days_left(nodes, node, "node").count());
+    days left{};
+    await(std::to_string(least.count()) + " to " + std::to_string(most.count()) + " days left",
+          [&] {
+              left = days_left(nodes, node, "node");
+              return left >= least && left <= most;
+          },
+          {.seen = [&] { return std::to_string(left.count()); }});
 }
 
 }  // namespace

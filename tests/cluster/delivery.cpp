@@ -29,11 +29,11 @@ struct World {
         hook = std::make_unique<Process>(
             std::vector<std::string>{cmq::support::python(), "tests/cli/hook.py"}, options);
         std::string port;
-        while (port.empty()) {
-            std::this_thread::sleep_for(10ms);
+        await("the port of the webhook", [&] {
             std::ifstream file(*options.out_file);
             std::getline(file, port);
-        }
+            return !port.empty();
+        });
         good({"topic", "create", "news"});
         for (std::size_t at = 0; at < subscriptions; ++at) {
             const auto name = "s" + std::to_string(at);
@@ -102,11 +102,10 @@ TEST_SUITE("cluster") {
                        return std::ranges::max(each.second) == last;
                    });
         };
-        for (int rounds = 0; rounds < 600 && !is_complete(); ++rounds) {
-            std::this_thread::sleep_for(100ms);
+        await("the last push of each subscription", [&] {
             all = world.requests();
-        }
-        CHECK(is_complete());
+            return is_complete();
+        });
         std::uint64_t again = 0;
         for (const auto& [path, numbers] : all) {
             CAPTURE(path);

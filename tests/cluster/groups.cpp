@@ -8,6 +8,7 @@
 
 #include "tests/chaos/amounts.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 
 using namespace cmq;
 using namespace std::chrono_literals;
@@ -36,7 +37,9 @@ public:
             seen.busy_until = now + at_work;
             if (number > seen.last + 1) ++out_of_order;
             again += number <= seen.last ? 1 : 0;
-            if (number == seen.last + 1 && ++seen.last == messages) ++complete;
+            if (number != seen.last + 1) continue;
+            ++advanced;
+            if (++seen.last == messages) ++complete;
         }
     }
     /// About to be deleted, or left by one who is gone.
@@ -46,7 +49,7 @@ public:
     }
     bool is_complete() const { return complete == groups_.size(); }
 
-    std::atomic<std::size_t> complete = 0;
+    std::atomic<std::size_t> advanced = 0, complete = 0;
     std::atomic<unsigned> shared = 0, out_of_order = 0, again = 0;
 
 private:
@@ -86,20 +89,29 @@ void send_all(const client::Options& nodes, std::size_t groups) {
 /// One of five times it is gone before it deletes anything.
 void consume(const client::Options& nodes, unsigned seed, Ledger& ledger) {
     std::mt19937 chance(seed);
-    for (auto client = client_of(nodes); !ledger.is_complete();) {
+    auto client = client_of(nodes);
+    const auto consume_batch = [&] {
         const auto received = client.receive(queue, {.count = 8, .wait = 1'000ms});
-        if (!received) continue;
+        if (!received) return;
         ledger.took(*received);
         std::this_thread::sleep_for(std::chrono::milliseconds{chance() % 10});
         const bool crashes = chance() % 5 == 0;
         ledger.finished(*received);
         if (crashes) {
             client = client_of(nodes);
-            continue;
+            return;
         }
         std::vector<std::string> handles;
         for (const auto& message : *received) handles.push_back(message.handle);
         (void)client.delete_messages(queue, handles);  // what stays comes again
+    };
+    while (!ledger.is_complete()) {
+        const std::size_t before = ledger.advanced;
+        const auto has_advanced = [&] {
+            consume_batch();
+            return ledger.advanced > before || ledger.is_complete();
+        };
+        if (!support::check_eventually("the next message of any group", has_advanced)) return;
     }
 }
 

@@ -56,6 +56,7 @@ TEST_SUITE("cluster") {
             // Without a wait: what did not fit the answer before can be had at once.
             const auto got = follower.client->receive("orders", {16, std::chrono::seconds{0}});
             REQUIRE_MESSAGE(got, got.error().message);
+            REQUIRE_FALSE(got->empty());
             for (const auto& message : *got) {
                 CHECK((message.body == (received++ < 10 ? plain : longer_in_json)));
                 CHECK(message.receives == 1);

@@ -6,8 +6,8 @@
 
 #include <fstream>
 #include <nlohmann/json.hpp>
-#include <thread>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/temporary.h"
 
@@ -17,14 +17,6 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr int kept = 50;
-
-/// Until it holds; a deadline is only a safety net.
-template <class Holds>
-void await(const std::string& what, Holds holds) {
-    for (int rounds = 0; rounds < 1'200; ++rounds, std::this_thread::sleep_for(100ms))
-        if (holds()) return;
-    FAIL("still not: " << what);
-}
 
 void require_success(const Outcome& outcome) {
     REQUIRE_MESSAGE(outcome.status == 0, outcome.out << outcome.err);

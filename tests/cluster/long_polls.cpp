@@ -10,6 +10,7 @@
 
 #include "client/connection.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 
 using namespace cmq;
 using namespace std::chrono_literals;
@@ -56,8 +57,8 @@ struct Waiting {
     /// Until so many are parked at the leader. None of them may end before.
     void await_parked(std::size_t count) {
         static const std::regex figure(R"(\ncmq_parked_polls(?:\{[^}]*\})? (\d+))");
-        for (std::size_t parked = 0; parked < count; std::this_thread::sleep_for(20ms)) {
-            parked = 0;
+        support::await(std::to_string(count) + " parked polls", [&] {
+            std::size_t parked = 0;
             for (auto& [node, waiting] : polls)
                 for (auto& poll : waiting)
                     if (poll.wait_for(0s) == std::future_status::ready)
@@ -68,7 +69,8 @@ struct Waiting {
                 if (text && std::regex_search(text->body, found, figure))
                     parked += std::stoul(found[1]);
             }
-        }
+            return parked >= count;
+        });
     }
 
     /// In the order of their ends.
@@ -151,8 +153,9 @@ TEST_SUITE("cluster") {
             nodes.await_in_sync();
         }
         // Nodes tell each other how long a receive has waited once all know how.
-        while (nodes.status().value_or(client::ClusterDetails{}).format_version < 2)
-            std::this_thread::sleep_for(20ms);
+        support::await("format 2", [&] {
+            return nodes.status().value_or(client::ClusterDetails{}).format_version >= 2;
+        });
         none_waits_anew(waiting);
     }
 

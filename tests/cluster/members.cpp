@@ -4,7 +4,6 @@
 #include <signal.h>
 
 #include <nlohmann/json.hpp>
-#include <thread>
 
 #include "tests/chaos/nodes.h"
 #include "tests/support/broker.h"
@@ -44,14 +43,9 @@ struct Cluster : chaos::Nodes {
                    node["role"].get<std::string>();
         return all;
     }
-    /// A deadline is only a safety net.
     void await_members(const std::string& wanted) const {
-        auto now = members();
-        for (int rounds = 0; rounds < 600 && now != wanted; ++rounds) {
-            std::this_thread::sleep_for(100ms);
-            now = members();
-        }
-        REQUIRE(now == wanted);
+        await("the members " + wanted, [&] { return members() == wanted; },
+              {.seen = [&] { return members(); }});
     }
 
     /// While the node is up, to another directory.

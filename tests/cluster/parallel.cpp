@@ -27,7 +27,11 @@ constexpr auto attempts = "8";  // for six kills, a failure and a success
 /// that the kills fall among them. Those four also wait until the kills are over: a last attempt
 /// that is killed has no exit status.
 constexpr auto job_script = R"sh(
-pass() { : > "reached.$1"; while [ -e "gate.$1" ]; do sleep 0.1; done; }
+pass() {
+    : > "reached.$1"
+    for _ in $(seq 3000); do [ -e "gate.$1" ] || return 0; sleep 0.1; done
+    echo "timed out waiting for gate $1" >&2; exit 99
+}
 pass $((($1 - 1) / 50))
 if [ -e "tried.$1" ]; then is_first=false; else is_first=true; : > "tried.$1"; fi
 echo "job $1"

@@ -4,7 +4,6 @@
 #include <signal.h>
 
 #include <nlohmann/json.hpp>
-#include <thread>
 
 #include "tests/chaos/nodes.h"
 #include "tests/support/process.h"
@@ -178,16 +177,14 @@ TEST_SUITE("cluster") {
 
     SCENARIO("two nodes that were away while all others were replaced say that they are lost") {
         chaos::Nodes nodes(chaos::steady_places(5));
-        const auto await = [](const std::function<bool()>& is_so) {
-            for (int rounds = 0; rounds < 600 && !is_so(); ++rounds)
-                std::this_thread::sleep_for(std::chrono::milliseconds{100});
-            return is_so();
-        };
         const std::vector<chaos::Number> away{3, 4};
         for (const auto node : away) nodes.kill(node);
         for (const chaos::Number replaced : {1, 2, 0}) {  // the first one admits new nodes
             nodes.add(chaos::steady_place());
-            REQUIRE(await([&] { return nodes.status() && nodes.status()->copies_in_sync == 4; }));
+            await("four in-sync replicas", [&] {
+                const auto status = nodes.status();
+                return status && status->copies_in_sync == 4;
+            });
             ProcessOptions options;
             options.environment = nodes.environment();
             const auto removed =
@@ -200,7 +197,8 @@ TEST_SUITE("cluster") {
             const auto log = nodes.directory() / ("node" + std::to_string(node) + ".log");
             const auto advice = "cmq cluster replace " + nodes.id(node);
             const auto is_said = [&] { return read_file(log).find(advice) != std::string::npos; };
-            CHECK_MESSAGE(await(is_said), read_file(log));
+            await("the advice to replace the node", is_said,
+                  {.seen = [&] { return read_file(log); }});
         }
     }
 }

@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <thread>
 
 #include "api/format_version.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 #include "tests/support/needs.h"
 #include "tests/support/remedy.h"
 #include "tests/support/shards.h"
@@ -22,14 +22,6 @@ namespace {
 const std::uint64_t newest = broker::latest_format.value, older = broker::topic_format.value - 1;
 const auto too_old = "this cluster uses format " + std::to_string(newest) + ", this cmq knows " +
                      std::to_string(older) + ": install the release that runs on the other nodes";
-
-/// Until it holds; a deadline is only a safety net.
-template <class Holds>
-void await(const std::string& what, Holds holds) {
-    for (int rounds = 0; rounds < 600; ++rounds, std::this_thread::sleep_for(100ms))
-        if (holds()) return;
-    FAIL("still not: " << what);
-}
 
 std::uint64_t in_force(const chaos::Nodes& nodes) {
     const auto status = nodes.status();

@@ -2,16 +2,21 @@
 
 #include <doctest/doctest.h>
 
-#include <chrono>
-#include <thread>
+#include <exception>
+#include <functional>
+#include <string>
 
 namespace cmq::support {
 
-void await(const std::string& what, const std::function<bool()>& holds) {
-    constexpr std::chrono::milliseconds pause{50};
-    for (int rounds = 0; rounds < 1'200; ++rounds, std::this_thread::sleep_for(pause))
-        if (holds()) return;
-    FAIL("still not: " << what);
+bool check_eventually(const std::string& what, const std::function<bool()>& holds,
+                      const AwaitOptions& options) {
+    try {
+        await(what, holds, options);
+        return true;
+    } catch (const std::exception& error) {
+        FAIL_CHECK(std::string(error.what()));
+        return false;
+    }
 }
 
 }  // namespace cmq::support

@@ -1,13 +1,50 @@
-// support/await.h: polls for a condition that no event announces.
+// support/await.h: the one way in which tests poll for a condition that no event announces.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <functional>
+#include <stdexcept>
 #include <string>
+#include <thread>
+
+#include "tests/support/sanitized.h"
 
 namespace cmq::support {
 
-/// Calls `holds` every 50 ms until it returns true. As a safety net, the case fails after 1,200
-/// calls, with a message that names `what`.
-void await(const std::string& what, const std::function<bool()>& holds);
+/// Only a failing test waits this long for anything, even with an unoptimized broker under load.
+inline constexpr std::chrono::seconds wait_timeout{is_sanitized ? 300 : 180};
+
+struct AwaitOptions {
+    /// Returns what the message of a timeout adds, such as the last answer or a log.
+    std::function<std::string()> seen = nullptr;
+    std::chrono::seconds timeout = wait_timeout;
+    /// Lower it to catch a state that passes quickly, or if each call does a part of the work.
+    std::chrono::milliseconds pause_max{50};
+};
+
+/// Calls `holds` until it returns true, with pauses that grow with the time waited. Throws if a
+/// call that began after the timeout returns false. `what` completes "timed out waiting for".
+/// It is inline because benchmarks do not link the test framework.
+inline void await(const std::string& what, const std::function<bool()>& holds,
+                  const AwaitOptions& options = {}) {
+    constexpr std::chrono::microseconds pause_min{200};
+    constexpr int waited_per_pause = 8;
+    const auto begin = std::chrono::steady_clock::now();
+    std::chrono::nanoseconds waited{0};
+    while (!holds()) {
+        if (waited >= options.timeout)
+            throw std::runtime_error("timed out waiting for " + what +
+                                     (options.seen ? "; saw: " + options.seen() : ""));
+        std::this_thread::sleep_for(std::min<std::chrono::nanoseconds>(
+            pause_min + waited / waited_per_pause, options.pause_max));
+        waited = std::chrono::steady_clock::now() - begin;
+    }
+}
+
+/// Like `await`, but a timeout fails the case and returns false. Use it where an exception must
+/// not unwind: in other threads, and while the case keeps another thread blocked.
+bool check_eventually(const std::string& what, const std::function<bool()>& holds,
+                      const AwaitOptions& options = {});
 
 }  // namespace cmq::support

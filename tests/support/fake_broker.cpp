@@ -6,6 +6,8 @@
 #include <set>
 #include <thread>
 
+#include "tests/support/await.h"
+
 namespace cmq::support {
 
 struct FakeBroker::Parts {
@@ -56,7 +58,7 @@ FakeBroker::FakeBroker() : parts_(std::make_unique<Parts>()) {
     parts_->port = parts_->server.bind_to_any_port("127.0.0.1");
     parts_->thread = std::thread([this] { parts_->server.listen_after_bind(); });
     // The port listens already; but a server that is not running yet cannot be stopped.
-    while (!parts_->server.is_running()) std::this_thread::yield();
+    check_eventually("the fake broker to run", [&] { return parts_->server.is_running(); });
 }
 
 FakeBroker::~FakeBroker() {

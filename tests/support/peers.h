@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "net/frames/frames.h"
 #include "net/tls/tls.h"
+#include "tests/support/await.h"
 
 namespace cmq::net {
 
@@ -70,7 +71,7 @@ public:
         return lines_.empty();
     }
 
-    static constexpr std::chrono::seconds patience{60};
+    static constexpr std::chrono::seconds patience = support::wait_timeout;
 
 private:
     mutable std::mutex mutex_;
@@ -120,18 +121,6 @@ public:
 private:
     std::unique_ptr<FrameLink> link_;
 };
-
-/// Waits until `condition` holds; the loops do the work meanwhile.
-template <class Condition>
-bool eventually(Condition condition) {
-    const SystemClock clock;
-    const auto end = clock.steady() + Diary::patience;
-    while (!condition()) {
-        if (clock.steady() > end) return false;
-        std::this_thread::yield();
-    }
-    return true;
-}
 
 /// One end of a connection, blocking, with OpenSSL as it comes.
 class RawPeer {

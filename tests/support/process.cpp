@@ -14,12 +14,12 @@
 #include <stdexcept>
 #include <utility>
 
-#include "tests/support/sanitized.h"
+#include "tests/support/await.h"
 
 namespace cmq::support {
 namespace {
 
-constexpr int patience = is_sanitized ? 300'000 : 60'000;  // ms without a sign of life
+constexpr int patience = std::chrono::milliseconds{wait_timeout}.count();  // without a sign of life
 
 struct Pipe {
     Pipe() {

@@ -3,11 +3,14 @@
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <array>
 #include <utility>
+
+#include "tests/support/await.h"
 
 namespace cmq::support {
 
@@ -70,6 +73,9 @@ RawServer::RawServer() : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
 RawServer::~RawServer() { ::close(socket_); }
 
 RawConnection RawServer::accept() {
+    pollfd watched{socket_, POLLIN, 0};
+    constexpr int timeout = std::chrono::milliseconds{wait_timeout}.count();
+    REQUIRE_MESSAGE(::poll(&watched, 1, timeout) > 0, "timed out waiting for a connection");
     const int accepted = ::accept(socket_, nullptr, nullptr);
     REQUIRE(accepted >= 0);
     return RawConnection(accepted);

@@ -8,10 +8,12 @@
 #include <stdexcept>
 #include <utility>
 
+#include "tests/support/await.h"
+
 namespace cmq::support {
 namespace {
 
-constexpr int ready_timeout = 60'000;  // ms
+constexpr int ready_timeout = std::chrono::milliseconds{wait_timeout}.count();
 
 void close_pipe_end(int& descriptor) {
     if (descriptor >= 0) ::close(std::exchange(descriptor, -1));

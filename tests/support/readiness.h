@@ -11,7 +11,7 @@ public:
     ~Readiness();
 
     int descriptor() const { return write_; }  // for the program, until `wait`
-    bool wait();                               // false: it is gone, or silent for a minute
+    bool wait();                               // false: it is gone, or silent for `wait_timeout`
 
 private:
     int read_ = -1, write_ = -1;

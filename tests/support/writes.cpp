@@ -1,7 +1,6 @@
 #include "tests/support/writes.h"
 
 #include <stdexcept>
-#include <thread>
 
 #include "load/costs.h"
 
@@ -11,8 +10,6 @@ namespace {
 using namespace std::chrono_literals;
 using Figures = std::vector<load::BrokerFigures>;
 
-constexpr auto write_timeout = 120s;  // a safety net
-constexpr auto glance = 20ms;
 constexpr double writes_awaited = 20;
 
 bool wrote(const Figures& before, const Figures& now) {
@@ -31,11 +28,8 @@ void await_writes(const std::string& endpoints) {
     options.endpoints = endpoints;
     auto pages = load::FigurePages::open(options);
     if (!pages) throw std::runtime_error("no pages: " + pages.error().message);
-    const auto end = std::chrono::steady_clock::now() + write_timeout;
-    for (const auto before = pages->ask(); !wrote(before, pages->ask());) {
-        if (std::chrono::steady_clock::now() > end) throw std::runtime_error("nobody writes");
-        std::this_thread::sleep_for(glance);
-    }
+    const auto before = pages->ask();
+    await("a node to write", [&] { return wrote(before, pages->ask()); }, {.pause_max = 20ms});
 }
 
 }  // namespace cmq::support

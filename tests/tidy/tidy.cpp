@@ -291,6 +291,25 @@ TEST_SUITE("tidy") {
                 CHECK_MESSAGE(!unfinished.is_in(line), source.path.string() << ": " << line);
     }
 
+    /// A loop that begins with a pause is polling. So is an empty loop in a test of real processes.
+    TEST_CASE("tests poll with support/await.h, which has a deadline") {
+        const Pattern loop(R"(^ *(while \(|for \([^;]*; *;))");
+        const Pattern pauses(R"(\)[ {]+std::this_thread::(sleep_for|yield)\()");
+        const Pattern spins(R"(^ *while \([^;{]*(\{[^;]*\}[^;{]*)?\) +(continue;|\{ *\}))");
+        for (const auto& source : sources_under({"tests"})) {
+            const auto path = source.path.string();
+            const bool has_processes = starts_with_any(
+                path,
+                {"tests/amazon/", "tests/api/", "tests/chaos/", "tests/cli/", "tests/cluster/"});
+            for (std::size_t at = 0; at + 1 < source.lines.size(); ++at) {
+                if (!loop.is_in(source.lines[at])) continue;
+                const auto code = without_comment(source.lines[at]) + source.lines[at + 1];
+                const bool polls = pauses.is_in(code) || (has_processes && spins.is_in(code));
+                CHECK_MESSAGE(!polls, path << ':' << at + 1 << ": " << source.lines[at]);
+            }
+        }
+    }
+
     TEST_CASE("only two macros, and no naked new or sleep") {
         const auto all = sources_under({"src", "cmd"});
         const Pattern allowed("^#define (CMQ_TRY|CMQ_CHECK|CPPHTTPLIB_|RAPIDJSON_|BOOST_)");

@@ -5,6 +5,7 @@
 #include <future>
 
 #include "client/answer.h"
+#include "tests/support/await.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
 
@@ -273,7 +274,10 @@ TEST_SUITE("unit/client") {
             {.endpoints = broker.url(), .signer = {"AKIDTEST", "key"}, .patience = 1h});
         auto purged = std::async(std::launch::async, [&] { return client->purge_queue("orders"); });
         asked.get_future().wait();
-        while (purged.wait_for(1ms) != std::future_status::ready) client->cancel();
+        support::check_eventually("the cancelled request to return", [&] {
+            client->cancel();
+            return purged.wait_for(1ms) == std::future_status::ready;
+        });
         CHECK(purged.get().error().code == Code::unavailable);
     }
 

@@ -4,11 +4,11 @@
 
 #include <future>
 #include <optional>
-#include <thread>
 
 #include "base/clock.h"
 #include "client/client.h"
 #include "net/serve/server.h"
+#include "tests/support/await.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/raw_server.h"
 #include "tests/support/temporary.h"
@@ -62,7 +62,8 @@ TEST_SUITE("unit/client") {
                                  {.ca_file = secure ? directory.path() / "ca.pem" : ""});
             REQUIRE(connection);
             REQUIRE(connection->post("a=b", {60s}));
-            while (server->counts().connections > 0) std::this_thread::sleep_for(10ms);
+            support::await("the idle connection to be closed",
+                           [&] { return server->counts().connections == 0; });
             CHECK(connection->post("a=b", {60s}));
             CHECK(server->counts().accepted == 2);
         }

@@ -10,6 +10,7 @@
 #include <set>
 #include <thread>
 
+#include "tests/support/await.h"
 #include "tests/unit/cluster/nodes.h"
 
 namespace {
@@ -107,7 +108,8 @@ TEST_SUITE("unit/cluster") {
         }
         WHEN("its node has gone") {
             here.one.stop();
-            while (here.two.diary.next() != "a gone") continue;  // and that the node has
+            support::await("the caller to be gone",
+                           [&] { return here.two.diary.next() == "a gone"; });
             made(sent);
             CHECK_FALSE(sent.get_future().get());
         }
@@ -118,7 +120,8 @@ TEST_SUITE("unit/cluster") {
         std::vector<Asked> asked;
         for (int number = 0; number < 1'000; ++number)
             asked.emplace_back(here.one.links(), node(2), "park " + std::to_string(number));
-        CHECK(eventually([&] { return here.two.parked_count() == 1'000; }));
+        support::check_eventually("1,000 parked calls",
+                                  [&] { return here.two.parked_count() == 1'000; });
         for (int number = 999; number >= 0; --number)
             here.two.parked(std::to_string(number)).send("answer " + std::to_string(number));
         for (std::size_t number = 0; number < 1'000; ++number)
@@ -178,7 +181,7 @@ TEST_SUITE("unit/cluster") {
         Asked bulk(here.one.links(), node(2), "park bulk", Stream::bulk);
         Asked other(here.two.links(), node(1), "park other");
         CHECK(here.one.diary.next() == "2 parks other");
-        CHECK(eventually([&] { return here.two.parked_count() == 2; }));
+        support::check_eventually("two parked calls", [&] { return here.two.parked_count() == 2; });
         here.two.stop();
         CHECK(starts_with(call.get(), "unknown_outcome: "));
         CHECK(starts_with(bulk.get(), "unknown_outcome: "));
@@ -207,7 +210,9 @@ TEST_SUITE("unit/cluster") {
         CHECK(one.links().send(node(2), {make_blob("again")}));
         const std::set<std::string> lines{two->diary.next(), two->diary.next()};
         CHECK(lines == std::set<std::string>{"1 here", "1 says: again"});
-        CHECK(eventually([&] { return one.links().figures().at(node(2))[1].counts.connected; }));
+        support::check_eventually("the link to connect", [&] {
+            return one.links().figures().at(node(2))[1].counts.connected;
+        });
         CHECK(Asked(one.links(), node(2), "echo x").get() == "x");
         CHECK(one.links().figures().at(node(2))[0].counts.connects == 2);
     }

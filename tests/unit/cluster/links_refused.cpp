@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "cluster/rpc/links.h"
+#include "tests/support/await.h"
 #include "tests/unit/cluster/nodes.h"
 
 namespace {
@@ -23,10 +24,10 @@ struct Pair {
 
 std::string failure_of(Node& from, std::uint64_t to) {
     std::string failure;
-    CHECK(eventually([&] {
+    support::check_eventually("the link to fail", [&] {
         failure = from.links().figures().at(node(to))[0].failure;
         return failure.find("no connection yet") == std::string::npos;
-    }));
+    });
     return failure;
 }
 
@@ -55,7 +56,8 @@ TEST_SUITE("unit/cluster") {
             options.tls = certificates.tls(1);
             options.protocol = "cmq-consensus/1";
             const auto link = net::FrameLink::open(loops, options, {});
-            CHECK(eventually([&] { return link->failure().starts_with("not welcomed"); }));
+            support::check_eventually("the link to be refused",
+                                      [&] { return link->failure().starts_with("not welcomed"); });
         }
         WHEN("it is of another cluster with the same CA") {
             auto foreign = certificates;
@@ -152,7 +154,9 @@ TEST_SUITE("unit/cluster") {
         CHECK_FALSE(here.one.links().send(node(2), {make_blob("x")}));
         CHECK(code_of({here.one.links(), node(2), "echo x"}) == "unreachable");
         CHECK(here.one.links().figures().empty());
-        CHECK(eventually([&] { return failure_of(here.two, 1).starts_with("not welcomed"); }));
+        support::check_eventually("the link to be refused", [&] {
+            return failure_of(here.two, 1).starts_with("not welcomed");
+        });
     }
 
     SCENARIO("who is left out gets the answers that it waits for, but nothing new is done") {
@@ -213,7 +217,8 @@ TEST_SUITE("unit/cluster") {
             waiting.emplace_back(here.one.links(), node(2), "park " + std::to_string(number));
         CHECK(code_of({here.one.links(), node(2), "echo x"}) == "throttled");
         CHECK(Asked(here.one.links(), node(2), "echo x", Stream::bulk).get() == "x");
-        CHECK(eventually([&] { return here.two.parked_count() == 3; }));
+        support::check_eventually("three parked calls",
+                                  [&] { return here.two.parked_count() == 3; });
         CHECK(here.two.parked("1").send("done"));
         CHECK(waiting[1].get() == "done");
         CHECK(Asked(here.one.links(), node(2), "echo x").get() == "x");
@@ -233,7 +238,7 @@ TEST_SUITE("unit/cluster") {
                                   holding = true;
                                   held.wait();
                               });
-        CHECK(eventually([&] { return holding.load(); }));
+        support::check_eventually("the thread to be held", [&] { return holding.load(); });
         std::vector<Asked> asked;
         for (int count = 0; count < 200; ++count)
             asked.emplace_back(here.one.links(), node(2), "echo " + chunk, Stream::bulk);

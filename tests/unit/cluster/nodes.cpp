@@ -1,4 +1,5 @@
 #include "tests/unit/cluster/nodes.h"
+#include "tests/support/await.h"
 
 namespace cmq::cluster {
 
@@ -67,7 +68,8 @@ void acquaint(const std::vector<std::pair<std::uint64_t, Node*>>& nodes) {
         return true;
     };
     for (const auto& [number, one] : nodes) {
-        CHECK(eventually([&, each = one] { return all_connected(*each); }));
+        support::check_eventually("all links to connect",
+                                  [&, each = one] { return all_connected(*each); });
         for (std::size_t other = 1; other < nodes.size(); ++other)
             CHECK(one->diary.next().ends_with(" here"));
     }

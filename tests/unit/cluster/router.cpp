@@ -14,6 +14,7 @@
 #include "cluster/rpc/notices.h"
 #include "engine/core/entry.h"
 #include "server/http_api.h"
+#include "tests/support/await.h"
 #include "tests/support/disk.h"
 #include "tests/unit/cluster/nodes.h"
 
@@ -121,7 +122,7 @@ public:
         listener_ = *std::move(listener);
         links_.links().set_peers({{node(2), leader.address()}});
         CHECK(links_.diary.next() == "2 here");
-        CHECK(eventually([&] { return follows(); }));
+        support::check_eventually("the node to follow", [&] { return follows(); });
     }
     ~Follower() {
         doors_.stop();
@@ -145,7 +146,8 @@ public:
         client_->cancel();
         CHECK_FALSE(received_.get());
         client_.reset();
-        CHECK(eventually([&] { return listener_->counts().connections == 0; }));
+        support::check_eventually("all connections to close",
+                                  [&] { return listener_->counts().connections == 0; });
     }
     /// No answer of the leader is heard until `go`; none is when this returns.
     void hold_answers(const std::shared_future<void>& go) {

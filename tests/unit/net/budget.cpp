@@ -2,8 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include <thread>
-
+#include "tests/support/await.h"
 #include "tests/unit/net/server_fixture.h"
 
 namespace {
@@ -109,8 +108,9 @@ TEST_SUITE("unit/net") {
         // Closed connections release their memory a moment later.
         for (const auto& budget : {memory->strangers, memory->requests, memory->replies}) {
             Portion all(budget);
-            while (!all.resize(budget == memory->strangers ? 16 << 20 : 128 << 20))
-                std::this_thread::yield();
+            support::await("the whole budget to be free", [&] {
+                return all.resize(budget == memory->strangers ? 16 << 20 : 128 << 20);
+            });
         }
     }
 

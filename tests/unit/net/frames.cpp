@@ -5,6 +5,7 @@
 #include <future>
 #include <thread>
 
+#include "tests/support/await.h"
 #include "tests/support/peers.h"
 
 namespace {
@@ -84,7 +85,8 @@ TEST_SUITE("unit/net") {
         here.one.stop();
         CHECK(two.diary.next() == "down: closed by the peer");
         CHECK_FALSE(two.link().send(frame("lost")));
-        CHECK(eventually([&] { return two.link().failure() == "Connection refused"; }));
+        support::check_eventually("a refused connection",
+                                  [&] { return two.link().failure() == "Connection refused"; });
         Listening again(here.loops, here.certificates, {}, port);
         CHECK(two.diary.next() == "up");
         CHECK(two.link().send(frame("again")));
@@ -100,7 +102,8 @@ TEST_SUITE("unit/net") {
         { port = Listening(loops, certificates).port(); }
         Linked two(loops, certificates, 2, port);
         CHECK_FALSE(two.link().send(frame("early")));
-        CHECK(eventually([&] { return two.link().failure() == "Connection refused"; }));
+        support::check_eventually("a refused connection",
+                                  [&] { return two.link().failure() == "Connection refused"; });
         Listening one(loops, certificates, {}, port);
         CHECK(two.diary.next() == "up");
         two.stop();
@@ -147,7 +150,8 @@ TEST_SUITE("unit/net") {
         CHECK(two.diary.next() == "up");
         // Twenty idle times, measured by the keep-alives received.
         const auto begin = two.link().counts().bytes_in;
-        CHECK(eventually([&] { return two.link().counts().bytes_in > begin + 60 * 4; }));
+        support::check_eventually("60 keep-alives",
+                                  [&] { return two.link().counts().bytes_in > begin + 60 * 4; });
         CHECK(two.diary.empty());
         CHECK(two.link().counts().frames_in == 0);
         CHECK(two.link().counts().connects == 1);
@@ -173,9 +177,9 @@ TEST_SUITE("unit/net") {
         CHECK(theirs.frames_in == 1);
         CHECK_FALSE(here.one.server().counts(here.certificates.name(3), protocol).connected);
         two.stop();
-        CHECK(eventually([&] {
+        support::check_eventually("the peer to be disconnected", [&] {
             return !here.one.server().counts(here.certificates.name(2), protocol).connected;
-        }));
+        });
     }
 
     SCENARIO("renewing keys does not interrupt a connection") {

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "net/frames/frames.h"
+#include "tests/support/await.h"
 #include "tests/support/peers.h"
 
 namespace {
@@ -35,9 +36,10 @@ struct Fixture {
 
 /// Why a link does not come up.
 bool fails_with(Linked& linked, const std::string& why) {
-    const auto found =
-        eventually([&] { return linked.link().failure().find(why) != std::string::npos; });
-    CHECK_MESSAGE(found, linked.link().failure());
+    const auto found = support::check_eventually(
+        "the link to fail with " + why,
+        [&] { return linked.link().failure().find(why) != std::string::npos; },
+        {.seen = [&] { return linked.link().failure(); }});
     CHECK(linked.diary.empty());
     return found;
 }
@@ -183,9 +185,10 @@ TEST_SUITE("unit/net") {
         Fixture here;
         here.one.undecided = true;
         Linked two(here.loops, here.certificates, 2, here.one.port());
-        CHECK(eventually([&] { return here.one.asked == 1; }));
+        support::check_eventually("the first admission check", [&] { return here.one.asked == 1; });
         here.one.server().recheck();
-        CHECK(eventually([&] { return here.one.asked == 2; }));
+        support::check_eventually("the second admission check",
+                                  [&] { return here.one.asked == 2; });
         CHECK(two.diary.empty());
         CHECK(here.one.diary.empty());
         here.one.undecided = false;
@@ -206,10 +209,10 @@ TEST_SUITE("unit/net") {
         limits.connect_time = 1s;
         Fixture here(limits);
         here.one.undecided = true;
-        CHECK(eventually([&] {
+        support::check_eventually("an admission check", [&] {
             CHECK(RawPeer(here.one.port(), here.credentials(2)).read_frame() == "(end)");
             return here.one.asked > 0;  // not for being slow
-        }));
+        });
         CHECK(here.one.diary.empty());
     }
 
@@ -230,12 +233,14 @@ TEST_SUITE("unit/net") {
         };
         const auto link = FrameLink::open(
             here.loops, Linked::options(here.certificates, 2, here.one.port()), handlers);
-        CHECK(eventually([&] { return link->failure() == "with another key"; }));
+        support::check_eventually("the key to be refused",
+                                  [&] { return link->failure() == "with another key"; });
         takes_it = true;
-        CHECK(eventually([&] { return link->counts().connected; }));
+        support::check_eventually("the link to connect", [&] { return link->counts().connected; });
         takes_it = false;
         link->recheck();
-        CHECK(eventually([&] { return link->failure() == "with another key"; }));
+        support::check_eventually("the key to be refused again",
+                                  [&] { return link->failure() == "with another key"; });
     }
 
     SCENARIO("a newer connection of a node ends the older") {
@@ -279,10 +284,13 @@ TEST_SUITE("unit/net") {
         const auto piece = make_blob(std::string(10'000, 'x'));
         // The kernel takes some megabytes on the way.
         std::size_t sent = 0;
-        CHECK(eventually([&] {
-            if (stream.send({piece})) return ++sent, false;
-            return here.one.server().counts(here.certificates.name(2), protocol).bytes_out > 0;
-        }));
+        support::check_eventually(
+            "a full send buffer",
+            [&] {
+                if (stream.send({piece})) return ++sent, false;
+                return here.one.server().counts(here.certificates.name(2), protocol).bytes_out > 0;
+            },
+            {.pause_max = {}});
         const auto written =
             here.one.server().counts(here.certificates.name(2), protocol).bytes_out;
         CHECK(sent * 10'004 - written <= 1 << 20);
@@ -293,7 +301,7 @@ TEST_SUITE("unit/net") {
             if (at < sent && next.size() != 10'000) FAIL("lost at " << at);
             if (at == sent) CHECK(next == "short");
         }
-        CHECK(eventually([&] { return stream.send({piece}); }));
+        support::check_eventually("room in the send buffer", [&] { return stream.send({piece}); });
     }
 
     SCENARIO("a peer that does not read, or is silent, is disconnected") {
@@ -336,17 +344,18 @@ TEST_SUITE("unit/net") {
             options.limits.connect_time = 30s;  // it must not give up meanwhile
             Linked two(loops, options);
             std::optional<RawPeer> peer;
-            CHECK(eventually([&] {
+            support::check_eventually("a handshake", [&] {
                 peer.emplace(listener, certificates.credentials(certificates.name(1)));
                 return peer->connected();
-            }));
+            });
             peer->write_frame("who are you?");
             CHECK(fails_with(two, "it talks before it welcomed us"));
         }
         WHEN("there is no such host") {
             options.address.host = "no.such.host.invalid";
             Linked two(loops, options);
-            CHECK(eventually([&] { return two.link().failure() != "no connection yet"; }));
+            support::check_eventually("the link to fail",
+                                      [&] { return two.link().failure() != "no connection yet"; });
         }
     }
 
@@ -370,8 +379,9 @@ TEST_SUITE("unit/net") {
             CHECK(friendly.link().send(frame("still here")));
             CHECK(here.one.diary.next() == "2: still here");
             strangers.clear();
-            CHECK(eventually(
-                [&] { return RawPeer(here.one.port(), here.credentials(3)).read_frame() == ""; }));
+            support::check_eventually("a member to be welcomed", [&] {
+                return RawPeer(here.one.port(), here.credentials(3)).read_frame() == "";
+            });
         }
     }
 }

@@ -4,9 +4,9 @@
 
 #include <atomic>
 #include <optional>
-#include <thread>
 
 #include "base/text.h"
+#include "tests/support/await.h"
 #include "tests/unit/net/server_fixture.h"
 
 namespace {
@@ -409,7 +409,8 @@ TEST_SUITE("unit/net") {
         client.write(get("/1"));
         const auto asked = here.next();
         client.write("POST /2 HTTP/1.1\r\nHo");
-        while (here.server().counts().bytes_in <= get("/1").size()) std::this_thread::yield();
+        support::await("the start of the second request",
+                       [&] { return here.server().counts().bytes_in > get("/1").size(); });
         here.server().stop();
         CHECK(answer_all(asked, "one").get());
         CHECK(client.read_answer().body == "one");
