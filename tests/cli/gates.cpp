@@ -1,4 +1,5 @@
 // The programs that decide whether tests pass: tests/run.py, tests/long.py and tests/tidy/lint.py.
+// Also third_party/install.sh, which decides what they run with.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -19,6 +20,11 @@ void check_gate(const std::string& gate) {
 
 TEST_SUITE("tidy") {
     SCENARIO("the test runner fails when it should") { check_gate("Runner"); }
+
+    SCENARIO("each kind of machine gets the packages that suit it") {
+        const auto outcome = run({python(), "tests/tidy/dependencies.py", "-v"});
+        CHECK_MESSAGE(outcome.status == 0, outcome.err);
+    }
 
     SCENARIO("the second tier resumes, and fails when it should") {
         need_tools({"git", "make"});
