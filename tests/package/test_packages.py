@@ -13,6 +13,7 @@ from pathlib import Path
 
 import yaml
 
+import dockerfile
 from containers import Container, Image, run
 
 PROJECT = Path(__file__).resolve().parents[2]
@@ -168,6 +169,10 @@ class Packages(unittest.TestCase):
 
 
 class Archive(unittest.TestCase):
+    def test_dockerfile_has_the_same_configuration(self):
+        image = Image(f"oci-archive:{package('*.oci.tar')}", scratch(self.addCleanup))
+        self.assertEqual(dockerfile.configuration(dockerfile.stages()["scratch"]), image.config)
+
     def test_both_formats_describe_one_image(self):
         archive, name = package("*.oci.tar"), f"localhost/cmq:{version()}"
         oci, docker = (Image(f"{transport}:{archive}:{name}", scratch(self.addCleanup))
