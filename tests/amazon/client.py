@@ -6,9 +6,9 @@ import json
 import os
 import secrets
 import subprocess
-import time
 
 from errors import Refusal
+from waiting import wait_until
 
 ACCOUNT = "000000000000"
 KiB, MiB = 1 << 10, 1 << 20
@@ -54,10 +54,8 @@ def fresh_name():
 
 def await_outboxes(have_delivered):
     """Waits for a condition if links cross shards. Within a shard it does not: messages must be there at once."""
-    deadline = time.monotonic() + 3 * ARRIVAL_SECONDS
-    while current.links_cross and not have_delivered():
-        assert time.monotonic() < deadline, "the messages did not cross"
-        time.sleep(0.05)
+    if current.links_cross:
+        wait_until("the messages to cross", have_delivered)
 
 
 def arn_of(service, name):

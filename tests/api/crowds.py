@@ -12,6 +12,7 @@ import ssl
 import sys
 
 from calls import Caller, address, host, memory, port, request
+from waiting import async_attempts
 
 MiB = 1 << 20
 body_bytes = 4 * MiB
@@ -179,7 +180,7 @@ async def crowd(name, parties, most=400 * MiB):
     client = await Caller().open()
     joining = asyncio.gather(*parties)
     served = 0
-    while not joining.done() or served < 20:
+    async for _ in async_attempts(f"20 sends beside the whole crowd: {name}", pause_max=0.01, timeout=300):
         try:
             sent = await client.ask("SendMessage", queueName="small", msgBody="beside a crowd")
             assert sent["code"] == 0, sent
@@ -187,7 +188,8 @@ async def crowd(name, parties, most=400 * MiB):
         except (ConnectionError, asyncio.IncompleteReadError, KeyError):
             client = await Caller().open()
         peak = max(peak, memory())
-        await asyncio.sleep(0.01)
+        if joining.done() and served >= 20:
+            break
     members = await joining
     await send_large()
     for _, writer in members:
@@ -197,11 +199,9 @@ async def crowd(name, parties, most=400 * MiB):
 
 
 async def is_small_again():
-    for _ in range(450):
+    async for _ in async_attempts(lambda: f"memory to be released; {memory() / MiB:.0f} MiB are in use"):
         if memory() < 60 * MiB:
             return print(f"afterwards: {memory() / MiB:.0f} MiB", flush=True)
-        await asyncio.sleep(0.1)
-    raise AssertionError(f"45 s later it still has {memory() / MiB:.0f} MiB")
 
 
 async def main():

@@ -11,6 +11,7 @@ import sys
 
 from calls import Caller, host, memory, parked, pid, port, request
 from tcp import introduction, message, packet
+from waiting import async_attempts
 
 # Under a sanitizer nothing is measured, and the first of so many polls would end before the last begins.
 protocol, count = sys.argv[5], 200 if pid == "0" else int(sys.argv[6])
@@ -45,8 +46,9 @@ async def main():
         while len(connections) < polls:
             for _ in range(min(step, polls - len(connections))):
                 connections.append(poll_over_http() if protocol == "http" else poll_over_tcp(tcp_port))
-            while await parked(caller) < len(connections):
-                await asyncio.sleep(0.001)
+            async for _ in async_attempts("all polls to be parked"):
+                if await parked(caller) >= len(connections):
+                    break
         return memory()
 
     before = await memory_with(uncounted)

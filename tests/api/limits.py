@@ -5,9 +5,9 @@ namespace, and to AKIDdisabled. One message and one control action a second.
 """
 
 import sys
-import time
 
 import wire
+from waiting import attempts
 from wire import python, row
 
 
@@ -20,9 +20,9 @@ def until_refused(action, **given):
 
 
 def patiently(action, **given):
-    while (answer := python.call(action, **given))["code"] == 4480:
-        time.sleep(0.2)
-    return answer
+    for _ in attempts(f"the rate to allow {action}", pause_max=0.2):
+        if (answer := python.call(action, **given))["code"] != 4480:
+            return answer
 
 
 row(4100, "(10080)secret id status error", python.call("ListQueue", SecretId="AKIDdisabled"))

@@ -6,10 +6,10 @@ one fails.
 
 import re
 import sys
-import time
 import urllib.request
 
 import wire
+from waiting import wait_until
 from wire import check, python
 
 
@@ -59,8 +59,7 @@ answer = delete("jobs", [first] + next_of(answer, "receiptHandle"), 1)
 check("a bad handle is listed", answer["code"] == 6010
       and [item["receiptHandle"] for item in answer["errorList"]] == [first], answer)
 check("and the receive takes place", next_of(answer, "msgBody") == ["d"] and counts("jobs") == (2, 1), answer)
-while requests("BatchDeleteMessage") < 4:  # The broker keeps the page for a moment.
-    time.sleep(0.05)
+wait_until("a new metrics page", lambda: requests("BatchDeleteMessage") >= 4)
 check("both halves are counted", (requests("BatchDeleteMessage"), requests("BatchReceiveMessage")) == (4, 2))
 
 held = next_of(answer, "receiptHandle")

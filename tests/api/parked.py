@@ -11,6 +11,7 @@ import sys
 import time
 
 from calls import Caller, answer, memory, parked, request
+from waiting import async_attempts
 
 count = int(sys.argv[5])
 
@@ -37,9 +38,9 @@ async def park(queues):
         caller = await Caller().open()
         caller.writer.write(request("ReceiveMessage", queueName=queue, pollingWaitSeconds=30))
         callers.append(caller)
-    while await parked(watcher) < len(callers):
-        await asyncio.sleep(0.05)
-    return callers
+    async for _ in async_attempts("all polls to be parked"):
+        if await parked(watcher) >= len(callers):
+            return callers
 
 
 async def collect(callers):
@@ -69,8 +70,9 @@ async def leave_with_a_full_pipeline():
     other, leaving = await Caller().open(), await Caller().open()
     await other.ask("CreateQueue", queueName="left", visibilityTimeout=3600)
     leaving.writer.write(b"".join(request("ReceiveMessage", queueName="left", pollingWaitSeconds=30) for _ in range(70)))
-    while await parked(other) < 64:
-        await asyncio.sleep(0.05)
+    async for _ in async_attempts("64 parked polls"):
+        if await parked(other) >= 64:
+            break
     leaving.writer.close()
     await leaving.writer.wait_closed()
     await other.ask("SendMessage", queueName="left", msgBody="for the one that stays")

@@ -9,10 +9,11 @@ import http.client
 import re
 import socket
 import sys
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import wire
+from waiting import attempts, wait_until
 from wire import check, python, row
 
 
@@ -47,15 +48,18 @@ def flood(body):
 
     def send():
         connection = connect()
-        while sum(count for (code, _), count in answers.items() if code) < 100:
+        for _ in attempts("100 refused sends", pause_max=0):
+            if sum(count for (code, _), count in answers.items() if code) >= 100:
+                break
             answer = flooder("SendMessage", connection, queueName="q", msgBody=body)
             answers[answer["code"], answer["message"]] += 1
 
-    thread = threading.Thread(target=send)
-    thread.start()
-    codes = {python.call("SendMessage", queueName="q", msgBody=body)["code"] for _ in range(20)}
-    while thread.is_alive():
-        codes.add(python.call("SendMessage", queueName="q", msgBody=body)["code"])
+    with ThreadPoolExecutor(1) as pool:
+        flooding = pool.submit(send)
+        codes = {python.call("SendMessage", queueName="q", msgBody=body)["code"] for _ in range(20)}
+        while not flooding.done():
+            codes.add(python.call("SendMessage", queueName="q", msgBody=body)["code"])
+        flooding.result()
     check("the other namespace is not refused", codes == {0}, codes)
     return answers
 
@@ -111,8 +115,7 @@ def without_a_key():
     request = f"GET /v2/index.php?{form} HTTP/1.1\r\nHost: {wire.host}\r\n\r\n".encode()
     stranger = socket.create_connection(tuple(wire.host.rsplit(":", 1)), timeout=60)
     stranger.sendall(request * 12)
-    while not metric("cmq_http_delayed_total"):
-        continue
+    wait_until("a delayed answer", lambda: metric("cmq_http_delayed_total"))
     codes = {python.call("SendMessage", queueName="q", msgBody="x")["code"] for _ in range(20)}
     check("a valid key from the same address is served", codes == {0}, codes)
     answers = b""

@@ -14,6 +14,7 @@ import urllib.request
 
 from rights_clients import Key
 from tcp import message
+from waiting import attempts
 
 host = sys.argv[1]
 operator = Key(*sys.argv[1:4])
@@ -318,9 +319,9 @@ def metric(name):
 
 def metric_reaches(name, least):
     """The page may be a moment old."""
-    while (value := metric(name)) < least:
-        time.sleep(0.05)
-    return value
+    for _ in attempts(f"{name} to reach {least}"):
+        if (value := metric(name)) >= least:
+            return value
 
 
 def objects_of(admin):

@@ -13,6 +13,7 @@ sys.argv[1:] = [os.environ["CMQ_HTTP_ENDPOINT"].split(",")[0].removeprefix("http
                 os.environ["CMQ_SECRET_ID"], os.environ["CMQ_SECRET_KEY"], "0"]  # for calls.py
 
 from rights_clients import Key  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 FORBIDDEN = 10461
 ARN = "arn:aws:{}:eu-west-1:000000000000:{}"
@@ -99,9 +100,8 @@ def redrive_leaves_other_origins_alone():
              sequence__0=letters[0]["sequence"], msgId__1=letters[3]["msgId"], sequence__1=letters[3]["sequence"])
     assert [ready_in(queue) for queue in ("left", "right", "failed")] == [1, 0, 3]
     assert key.sqs("StartMessageMoveTask", SourceArn=ARN.format("sqs", "failed")).error is None
-    while key.sqs("ListMessageMoveTasks",
-                  SourceArn=ARN.format("sqs", "failed")).content["Results"][0]["Status"] == "RUNNING":
-        time.sleep(0.02)
+    wait_until("the move to end", lambda: key.sqs(
+        "ListMessageMoveTasks", SourceArn=ARN.format("sqs", "failed")).content["Results"][0]["Status"] != "RUNNING")
     assert [ready_in(queue) for queue in ("left", "right", "failed")] == [2, 0, 2]
 
     # SQS takes a dead-letter queue from its sources before it deletes it.
@@ -135,8 +135,7 @@ def lists_show_what_may_be_inspected():
 
     def traced(who):
         return set(names(who.must("QueryMessageTrace", msgId=sent)["traceList"], "queueName"))
-    while "b-1" not in traced(operator):
-        time.sleep(0.02)
+    wait_until("b-1 in the trace", lambda: "b-1" in traced(operator))
     assert "a-t" in traced(key) and "b-1" not in traced(key) and not traced(other)
 
     assert other.cmq("DeleteSchedule", scheduleName="for-a-1")[:2] == other.cmq("DeleteSchedule", scheduleName="no")[:2]
@@ -242,8 +241,8 @@ def urls_are_shown_only_to_managers():
     for name, protocol, path in ("a", "http", "/T0KEN"), ("b", "function", "?key=T0KEN"):
         operator.must("Subscribe", subscriptionName=name, protocol=protocol, endpoint=f"http://{host}{path}", **topic)
     sent = operator.must("PublishMessage", msgBody="m", **topic)["msgId"]
-    while str(operator.must("QueryMessageTrace", msgId=sent)).count("T0KEN") < 2:
-        time.sleep(0.02)
+    wait_until("the pushes in the trace",
+               lambda: str(operator.must("QueryMessageTrace", msgId=sent)).count("T0KEN") >= 2)
     for verb in "inspect", "receive", "manage":
         key = key_with(f"{verb}:hooks", "manage:other")
         for answer in (key.cmq("GetSubscriptionAttributes", subscriptionName="b", **topic),

@@ -10,6 +10,7 @@ import sys
 
 from calls import Caller
 from tcp import Connection, check
+from waiting import async_attempts
 
 
 async def stream(tcp, sends):
@@ -36,7 +37,9 @@ async def order(http, nodes):
     streams = [asyncio.create_task(stream(tcp, sends[tcp])) for tcp in nodes]
     while True:
         successes = 0
-        while successes < 20:
+        async for _ in async_attempts("20 accepted sends", pause_max=0):
+            if successes == 20:
+                break
             successes += (await nodes[0].send("q", "x"))[3] == [0]
         print("sending", flush=True)
         if not await asyncio.to_thread(sys.stdin.readline):
@@ -87,8 +90,9 @@ async def hung(http, nodes):
 
 async def main():
     http = await Caller().open()
-    while len(route := (await http.ask("QueryQueueRoute", queueName="q"))["addr"]) < 3:
-        await asyncio.sleep(0.1)
+    async for _ in async_attempts("a route with three nodes"):
+        if len(route := (await http.ask("QueryQueueRoute", queueName="q"))["addr"]) >= 3:
+            break
     nodes = [await Connection().open(int(address.rsplit(":", 1)[1])) for address in route]
     await {"order": order, "questions": questions, "stop": stop, "hung": hung}[sys.argv[5]](http, nodes)
 

@@ -13,6 +13,8 @@ import sys
 import time
 from urllib.parse import urlencode
 
+from waiting import attempts
+
 host, secret_id, secret_key = sys.argv[1:4]
 versions = {"cmq": "2019-03-04", "tdmq": "2020-02-17"}
 failures = 0
@@ -148,11 +150,10 @@ sent = call("tdmq", "SendCmqMsg", QueueName="tdmq-q", MsgContent="hello", DelayS
 check("send", sent.get("Result") is True and sent["MsgId"].isdigit(), sent)
 published = call("tdmq", "PublishCmqMsg", TopicName="tdmq-t", MsgContent="hello", MsgTag=["c"])
 check("publish", published.get("Result") is True, published)
-for _ in range(300 if "CMQ_TEST_LINKS_CROSS" in os.environ else 1):  # See wire.py.
+for _ in attempts("the message to cross shards"):  # See wire.py.
     shown = call("tdmq", "DescribeCmqQueueDetail", QueueName="tdmq-q")
-    if shown.get("QueueDescribe", {}).get("ActiveMsgNum") == 2:
+    if "CMQ_TEST_LINKS_CROSS" not in os.environ or shown.get("QueueDescribe", {}).get("ActiveMsgNum") == 2:
         break
-    time.sleep(0.1)
 check("two messages", shown.get("QueueDescribe", {}).get("ActiveMsgNum") == 2, shown)
 shown = call("tdmq", "DescribeCmqTopicDetail", TopicName="tdmq-t")
 check("topic", shown.get("TopicDescribe", {}).get("SubscriptionCount") == 1, shown)

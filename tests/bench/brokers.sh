@@ -12,18 +12,28 @@ finish() {
 }
 trap finish EXIT
 
+# wait_until WHAT COMMAND...: repeats the command until it succeeds, for `wait_seconds` (300) at most
+wait_until() {
+    local deadline=$((SECONDS + ${wait_seconds:-300}))
+    until "${@:2}"; do
+        [ $SECONDS -lt $deadline ] || { echo "timed out waiting for $1" >&2; exit 1; }
+        read -rt 0.05 <> <(:) || true
+    done
+}
+
+has_started() {
+    kill -0 "${brokers[$1]}" 2>/dev/null || { cat "$folder/$1.log" >&2; exit 1; }
+    [ -s "$folder/$1.json" ]
+}
+
 # start NUMBER: ready when it returns
 start() {
     local number=$1
     rm -f "$folder/$number.json"
     ALLOCATIONS="$folder/$number.allocations" "${with_counter[@]}" "$cmq" serve --config "$folder/$number/cmq.yaml" \
         --port-file "$folder/$number.json" --copies "${COPIES:-in-sync}" 2>"$folder/$number.log" &
-    local broker=$!
-    brokers[number]=$broker
-    until [ -s "$folder/$number.json" ]; do
-        kill -0 $broker 2>/dev/null || { cat "$folder/$number.log" >&2; exit 1; }
-        read -rt 0.02 <> <(:) || true
-    done
+    brokers[number]=$!
+    wait_until "node $number to start" has_started "$number"
 }
 
 port_file() { python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))[sys.argv[2]])' "$folder/1.json" "$1"; }
@@ -37,9 +47,8 @@ votes() {
 }
 
 # await_copies NUMBER: until so many are in sync, and an odd number votes: of two, neither may fail
-await_copies() {
-    until [ "$(copies_in_sync)" = "$1" ] && [ "$(votes)" -ge $((($1 - 1) | 1)) ]; do read -rt 0.1 <> <(:) || true; done
-}
+await_copies() { wait_until "$1 in-sync replicas" has_copies "$1"; }
+has_copies() { [ "$(copies_in_sync)" = "$1" ] && [ "$(votes)" -ge $((($1 - 1) | 1)) ]; }
 
 # set_up NUMBER PORTS COMMAND...: runs the command that writes cmq.yaml, and lets these listeners take free ports.
 set_up() {
@@ -54,11 +63,11 @@ join() {
 }
 
 # await_pool NUMBER: until that node has written its two spare log files
-await_pool() {
-    until [ "$(find "$folder/$1" -regex '.*/pool/[0-9]+' | wc -l)" -ge 2 ]; do
-        if grep -m 1 disk_low "$folder/$1.log" >&2; then exit 1; fi
-        read -rt 0.1 <> <(:) || true
-    done
+await_pool() { wait_until "the spare log files of node $1" has_pool "$1"; }
+has_pool() {
+    [ "$(find "$folder/$1" -regex '.*/pool/[0-9]+' | wc -l)" -lt 2 ] || return 0
+    if grep -m 1 disk_low "$folder/$1.log" >&2; then exit 1; fi
+    return 1
 }
 
 # start_all NUMBER: the others join the first, which leads.

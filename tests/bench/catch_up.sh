@@ -35,7 +35,11 @@ PY
 follow() {
     local begun=$EPOCHREALTIME
     "${@:3}"
-    until [ "$(copies_in_sync)" = "$2" ]; do line "$1"; done
+    local deadline=$((SECONDS + 3600))
+    until [ "$(copies_in_sync)" = "$2" ]; do
+        [ $SECONDS -lt $deadline ] || { echo "timed out waiting for $2 in-sync replicas" >&2; exit 1; }
+        line "$1"
+    done
     python3 -c 'import sys; print(f"{sys.argv[1]}: in sync after {float(sys.argv[3]) - float(sys.argv[2]):.1f} s")' "$1" "$begun" "$EPOCHREALTIME"
 }
 

@@ -87,9 +87,10 @@ heal() {
     begun=$(now)
     kill -9 "${brokers[lost]}"
     wait "${brokers[lost]}" 2>/dev/null || true
-    until [ "$("$cmq" cluster status -o json | json "any(n['number'] == $newcomer and n['in_sync'] for n in it['nodes'])")" = True ]; do
-        sleep 0.1
-    done
+    is_healed() {
+        [ "$("$cmq" cluster status -o json | json "any(n['number'] == $newcomer and n['in_sync'] for n in it['nodes'])")" = True ]
+    }
+    wait_seconds=3600 wait_until "the shard to heal" is_healed
     awk -v begun="$begun" -v end="$(now)" -v wait=$heal_after \
         'BEGIN { printf "healing: three copies %.1f s after --heal-after had passed\n", end - begun - wait }'
 }

@@ -22,6 +22,8 @@ import time
 from collections import Counter
 from urllib.parse import urlencode
 
+from waiting import attempts
+
 SIDES = ("near", "far")
 QUEUES = [f"{side}-{number}" for side in SIDES for number in range(3)]
 SUBSCRIPTIONS = [f"{side}-topic.{name}" for side in SIDES for name in "ab"]
@@ -29,7 +31,6 @@ SEEDS, OPERATIONS = 6, 60
 HOUR, DAY, FOREVER = 3600, 86400, 2147483647
 UNLIMITED = 1_000_000
 RETRY_PAUSE = 15  # seconds within which one broker tries a full or missing target again
-TIMEOUT = 50  # seconds after which a difference counts as lasting
 
 
 def comparable(value):
@@ -139,11 +140,10 @@ class Run:
             api.good("MoveClock", milliseconds=seconds * 1000, standStill=1)
 
     def wait_for(self, objections):
-        deadline, pause = time.monotonic() + TIMEOUT, 0.002
-        while found := objections():
-            assert time.monotonic() < deadline, "\n".join(found)
-            time.sleep(pause)
-            pause = min(pause * 2, 0.1)
+        found = []
+        for _ in attempts(lambda: "these differences to end:\n" + "\n".join(found), pause_max=0.1):
+            if not (found := objections()):
+                return
 
     def settle(self):
         self.move_clocks(RETRY_PAUSE)

@@ -24,7 +24,7 @@ echo 'keys: [{id: reader, secret_key: secret}]' > broker/keys.yaml
 cmq serve --config broker/cmq.yaml >&2 &
 export AWS_ENDPOINT_URL_SQS=https://127.0.0.1:7800 AWS_CA_BUNDLE=broker/identity/ca.pem
 export AWS_ACCESS_KEY_ID=reader AWS_SECRET_ACCESS_KEY=secret AWS_REGION=us-east-1
-until curl -fs --cacert $AWS_CA_BUNDLE $AWS_ENDPOINT_URL_SQS/readyz >&2; do kill -0 $!; sleep 0.05; done
+CMQ_CA_FILE=$AWS_CA_BUNDLE cmq health --endpoint $AWS_ENDPOINT_URL_SQS --wait 2m >&2
 """
 
 

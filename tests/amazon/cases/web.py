@@ -9,9 +9,18 @@ import tempfile
 from client import KiB, Subscription, advance, as_strings, bodies, cmq, number, string
 from drivers import endpoint
 from errors import refused
+from waiting import attempts
 from web_server import WebServer, visit
 
 SIGNATURE = {"SignatureVersion", "Signature", "SigningCertURL"}
+
+
+def _advance_until(what, seconds, holds):
+    """Advances the clock in steps of `seconds`, and returns the first true result of `holds`."""
+    for _ in attempts(what):
+        if result := holds():
+            return result
+        advance(seconds)
 
 
 def _pending(topic, server, **attributes):
@@ -101,8 +110,7 @@ def subscribing_again_asks_again_and_a_subscription_that_nobody_confirms_ends(aw
         advance(47 * 3600)
         assert _counts(topic) == (0, 1, 0)
         advance(2 * 3600)
-        while topic.subscriptions():
-            advance(1)
+        _advance_until("the pending subscription to expire", 1, lambda: not topic.subscriptions())
         assert visit(request.json["SubscribeURL"])[0] == 400
 
 
@@ -173,8 +181,9 @@ def the_unsubscribe_url_ends_the_subscription_and_the_endpoint_can_restore_it(aw
         topic.publish("unwanted")
         assert visit(farewell.json["SubscribeURL"])[0] == 200
         topic.publish("wanted")
-        while (message := server.next().json["Message"]) == "hello":  # It may be delivered twice.
-            pass
+        for _ in attempts("the next message"):
+            if (message := server.next().json["Message"]) != "hello":  # It may be delivered twice.
+                break
         assert message == "wanted"
 
 
@@ -209,14 +218,13 @@ def what_an_endpoint_does_not_take_goes_to_the_queue_of_the_redrive_policy(aws):
     with WebServer() as server:
         subscription = _confirmed(topic, server, RedrivePolicy=_redrive_to(dead))
         assert subscription.attributes()["RedrivePolicy"] == json.dumps(_redrive_to(dead))
-        for status, attempts in ((404, 1), (503, 4)):
+        for status, pushes in ((404, 1), (503, 4)):
             server.status = status
             topic.publish(str(status))
-            while not (letters := dead.drain()):
-                advance(5)
+            letters = _advance_until("a dead letter", 5, dead.drain)
             [envelope] = map(json.loads, bodies(letters))
             assert envelope["Message"] == str(status) and envelope["UnsubscribeURL"].endswith(subscription.arn)
-            assert [server.next().json["Message"] for _ in range(attempts)] == [str(status)] * attempts
+            assert [server.next().json["Message"] for _ in range(pushes)] == [str(status)] * pushes
             assert server.posts.empty()
         subscription.set(RedrivePolicy="")
         assert "RedrivePolicy" not in subscription.attributes()
@@ -312,8 +320,7 @@ def a_delivery_policy_sets_the_retries(aws):
         subscription = _confirmed(topic, server)
         server.status = 503
         topic.publish()
-        while not _shown(subscription)["dropped"]:
-            advance(1)
+        _advance_until("the message to be dropped", 1, lambda: _shown(subscription)["dropped"])
         assert server.posts.qsize() == 1
 
         subscription.set(DeliveryPolicy={"healthyRetryPolicy": {"numRetries": 5, "numNoDelayRetries": 5}},
@@ -325,7 +332,9 @@ def a_delivery_policy_sets_the_retries(aws):
                                                                 "maxDelayTarget": 200}})
         topic.publish()
         waited = 0
-        while not dead.drain():
+        for _ in attempts("a dead letter"):
+            if dead.drain():
+                break
             advance(50)
             waited += 50
         assert waited >= 200 and server.posts.qsize() == 1 + 6 + 3
@@ -345,8 +354,9 @@ def the_delivery_policy_of_a_topic_reaches_its_subscriptions(aws):
             topic.call("SetTopicAttributes", AttributeName="DeliveryPolicy",
                        AttributeValue=json.dumps({"http": policy}))
             published = topic.publish()
-            while (post := server.next()).json["MessageId"] != published["MessageId"]:  # A change may repeat a push.
-                pass
+            for _ in attempts("the push of the new message"):  # A change may repeat a push.
+                if (post := server.next()).json["MessageId"] == published["MessageId"]:
+                    break
             assert post.headers["content-type"] == content_type
             assert bool(_shown(subscription)["rate"]) == is_limited
         cmq("subscription", "set", *subscription.arn.split(":")[-2:], "--rate", "7/s")

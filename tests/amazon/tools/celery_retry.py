@@ -8,13 +8,13 @@ The worker imports this file, too. Each attempt reports to the queue "attempts".
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import boto3
 from celery import Celery
 
+import waiting
 from loopback import ENDPOINT, isolate
 
 app = Celery("celery_retry", broker=f"sqs://test:test@{urlsplit(ENDPOINT).netloc}")
@@ -46,10 +46,11 @@ def main():
     with subprocess.Popen(words, cwd=Path(__file__).parent) as worker:
         try:
             attempts = []
-            while len(attempts) < 2 or unfinished_tasks(sqs) > 0:
+            for _ in waiting.attempts("the task to be retried and finished", pause_max=0.2):
                 assert worker.poll() is None, "the worker has ended"
                 attempts += [message["Body"] for message in sqs.receive_message(QueueUrl=url).get("Messages", [])]
-                time.sleep(0.2)
+                if len(attempts) >= 2 and unfinished_tasks(sqs) == 0:
+                    break
         finally:
             worker.terminate()
     assert attempts == ["failed", "retry 1: 5"], attempts
