@@ -143,13 +143,11 @@ TEST_SUITE("api") {
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
     }
 
-    SCENARIO("who has no key gets no more work done than who has one") {
+    SCENARIO("costly requests without a valid signature are refused before they are processed") {
         const Broker broker;
-        const auto outcome =
-            run_python(broker, "tests/api/hostile.py", {std::to_string(broker.id())});
+        const auto outcome = run_python(broker, "tests/api/unauthenticated.py");
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);
         CHECK(outcome.out.find("ok    a header signed") != std::string::npos);
-        MESSAGE(outcome.out);
     }
 
     SCENARIO("2,000 polls wait on one queue, and one on each of 2,000 queues") {

@@ -1,40 +1,27 @@
-"""What a request costs the broker that nobody with a key has sent.
+"""Costly requests without a valid signature are refused, each for the expected cause.
 
-Usage: hostile.py HOST:PORT SECRET_ID SECRET_KEY PID
-Each is compared with a request that is signed correctly and as large as requests may be: without a key, a request must
-not cause more work than with one, and with an unknown key id much less, because the body need not be decoded or hashed.
+Usage: unauthenticated.py HOST:PORT SECRET_ID SECRET_KEY
+tests/bench/unauthenticated.py measures the CPU time of the same requests.
 """
 
 import http.client
-import pathlib
 import sys
 import time
 from urllib.parse import quote
 
 import wire
-from wire import check, host, secret_id, xutl
+from waiting import TIMEOUT
+from wire import check, host, secret_id
 
-pid = sys.argv[4]
 MiB = 1 << 20
-times = 8
-rounds = 4
 
 
-def processor_time():
-    """Of all threads, in ms."""
-    tasks = pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")
-    return sum(int(task.read_text().split()[0]) for task in tasks) / 1e6
-
-
-def cost(method, target, body="", **headers):
-    """Of one request, in ms; and the last answer to it."""
-    before = processor_time()
-    for _ in range(times):
-        connection = http.client.HTTPConnection(host, timeout=60)
-        connection.request(method, target, body, {key.replace("_", "-"): value for key, value in headers.items()})
-        answer = connection.getresponse().read()
-        connection.close()
-    return (processor_time() - before) / times, answer
+def ask(method, target, body, headers):
+    connection = http.client.HTTPConnection(host, timeout=TIMEOUT)
+    connection.request(method, target, body, {key.replace("_", "-"): value for key, value in headers.items()})
+    answer = connection.getresponse().read()
+    connection.close()
+    return answer
 
 
 def form(key_id, large, client="SDK_Python_1.3", action="SendMessage"):
@@ -53,8 +40,6 @@ def tc3(key_id, names="content-type;host"):
 
 plain = "x" * (4 * MiB - 1000)
 stranger, path = "AKIDnobody", "/v2/index.php"
-xutl.call("CreateQueue", queueName="q")
-signed = ("POST", path, xutl.text("SendMessage", queueName="q", msgBody=plain), {})
 hostile = {
     "4 MiB, unsigned": ("POST", path, "Action=SendMessage&msgBody=" + plain, {}),
     "4 MiB, an unknown id": ("POST", path, form(stranger, plain), {}),
@@ -69,14 +54,11 @@ hostile = {
     "a long name for 900 values": ("POST", "/", '{"' + "a" * MiB + '": [' + "1," * 899 + "1]}", tc3(secret_id)),
     "a header signed 3,000 times": ("POST", "/", "{}", {**tc3(secret_id, "a;" * 3000 + "host"), "a": "a" * 8000}),
 }
-mean, answers = {}, {}
-for _ in range(rounds):  # They take turns, because the speed of a machine varies.
-    for name, (method, target, body, headers) in {"signed": signed, **hostile}.items():
-        spent, answers[name] = cost(method, target, body, **headers)
-        mean[name] = mean.get(name, 0) + spent / rounds
-good = mean.pop("signed")
-print(f"{good:8.2f} ms  4 MiB, signed well", answers["signed"][:60])
-for name, spent in mean.items():
-    print(f"{spent:8.2f} ms  {name}", answers[name][:100])
-    check(name, spent < (good / 2 if "unknown id" in name else 2 * good), spent)
-sys.exit(1 if wire.failures else 0)
+malformed = {"4 MiB, unsigned": [b"(10390)"], "4 MiB, a name of blanks": [b"(10310)"]}
+
+if __name__ == "__main__":
+    for name, request in hostile.items():
+        answer = ask(*request)
+        causes = (b"(10270)", b"SecretIdNotFound") if "unknown id" in name else (b"(10030)", b"SignatureFailure")
+        check(name, any(cause in answer for cause in malformed.get(name, causes)), answer[:300])
+    sys.exit(1 if wire.failures else 0)
