@@ -1,6 +1,7 @@
 // `cmq apply`: a broker as a file describes it.
 #include <doctest/doctest.h>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"

@@ -17,6 +17,7 @@
 #include "node/identity/joined.h"
 #include "node/identity/setup.h"
 #include "node/node.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "tests/chaos/faked_clock.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "engine/storage/checkpoint.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/process.h"
 #include "tests/support/remedy.h"

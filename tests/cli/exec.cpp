@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "tests/support/await.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/needs.h"
 

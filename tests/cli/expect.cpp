@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/file_broker.h"

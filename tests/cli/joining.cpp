@@ -11,6 +11,7 @@
 #include "auth/join_token.h"
 #include "client/join.h"
 #include "cluster/join/join.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 
 using namespace cmq::support;

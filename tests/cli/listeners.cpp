@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "client/endpoint.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/needs.h"

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "tests/support/await.h"
 #include "tests/support/fake_broker.h"
 #include "tests/support/file_broker.h"
 

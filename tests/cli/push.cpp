@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "tests/support/await.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"

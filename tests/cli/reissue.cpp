@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "net/tls/certificates.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/good.h"
 #include "tests/support/needs.h"

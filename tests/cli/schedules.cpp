@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "client/client.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "tests/cli/listed.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/shards.h"

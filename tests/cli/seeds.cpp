@@ -1,6 +1,7 @@
 // Files for `cmq apply` as people and programs write them; schedules and transaction settings.
 #include <doctest/doctest.h>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"

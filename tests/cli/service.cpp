@@ -13,6 +13,7 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/needs.h"
 #include "tests/support/text.h"

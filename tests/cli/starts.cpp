@@ -14,6 +14,7 @@
 #include "client/connection.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
+#include "tests/support/await.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/raw_server.h"

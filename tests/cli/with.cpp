@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "tests/support/await.h"
 #include "tests/support/needs.h"
 #include "tests/support/process.h"
 #include "tests/support/temporary.h"

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 #include "tests/support/good.h"
 #include "tests/support/text.h"
 

@@ -9,6 +9,7 @@
 
 #include "tests/chaos/amounts.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 #include "tests/support/needs.h"
 
 using namespace cmq;

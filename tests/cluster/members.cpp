@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/readiness.h"
 

@@ -9,6 +9,7 @@
 #include "client/connection.h"
 #include "engine/storage/checkpoint.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 #include "tests/support/good.h"
 #include "tests/support/remedy.h"
 

@@ -1,4 +1,5 @@
 #include "tests/support/writes.h"
+#include "tests/support/await.h"
 
 #include <stdexcept>
 
