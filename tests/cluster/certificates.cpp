@@ -6,6 +6,7 @@
 #include "client/connection.h"
 #include "net/tls/tls.h"
 #include "tests/chaos/nodes.h"
+#include "tests/support/await.h"
 
 using namespace cmq::support;
 using cmq::chaos::Nodes;
