@@ -9,12 +9,14 @@ import http.server
 import json
 import os
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
 from urllib.parse import urlencode
 
 CLOCK_SOURCE = Path(__file__).resolve().parents[1] / "support/faked_clock_preload.c"
+PATIENCE = 300  # seconds that any one wait may take; only a safety net
 
 
 def faked_clock(directory, offset):
@@ -22,20 +24,30 @@ def faked_clock(directory, offset):
     library, link = directory / "clock.so", directory / "clock"
     if not library.exists():
         compiler = (os.environ.get("CC") or "cc").split()
-        subprocess.run([*compiler, "-shared", "-fPIC", "-O1", "-o", library, CLOCK_SOURCE, "-ldl"], check=True)
+        subprocess.run([*compiler, "-shared", "-fPIC", "-O1", "-o", library, CLOCK_SOURCE, "-ldl"], check=True,
+                       timeout=PATIENCE)
     link.unlink(missing_ok=True)
     link.symlink_to(str(offset))
     return {"LD_PRELOAD": str(library), "FAKED_CLOCK": str(link), "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
 
 def wait_until(what, holds):
-    """Returns the first true result of `holds`. The deadline is only a safety net."""
-    deadline = time.monotonic() + 300
+    """Returns the first true result of `holds`."""
+    deadline = time.monotonic() + PATIENCE
     while not (result := holds()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"still not: {what}")
         time.sleep(0.05)
     return result
+
+
+def show_signs_of_life():
+    """Prints dots, because tests/support/process.h gives up on a silent program before a wait here does."""
+    def tick():
+        while True:
+            time.sleep(10)
+            os.write(sys.stderr.fileno(), b".")
+    threading.Thread(target=tick, daemon=True).start()
 
 
 class Program:
@@ -57,7 +69,7 @@ class Program:
     def __exit__(self, *_):
         for process in self.started:
             process.kill()
-            process.wait()
+            process.wait(PATIENCE)
 
     def now(self):
         return int(time.time()) + self.offset
@@ -70,7 +82,7 @@ class Program:
     def run(self, *words, stdin=b"", statuses=(0,)):
         """Returns the output, and with status 2 the error text, too."""
         process = self.start(*words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        out, err = process.communicate(stdin)
+        out, err = process.communicate(stdin, PATIENCE)
         if process.returncode not in statuses:
             raise RuntimeError(f"cmq {words}: exit status {process.returncode}: {out.decode()}{err.decode()}")
         return (out + err if process.returncode == 2 else out).decode()
@@ -109,7 +121,7 @@ class Broker:
 
     def stop(self):
         self.process.terminate()
-        if self.process.wait() != 0:
+        if self.process.wait(PATIENCE) != 0:
             raise RuntimeError(f"{self.data.name} did not stop cleanly: {self.log.read_text()}")
 
 
@@ -128,7 +140,7 @@ class Client:
 
     def request(self, method, path, body=None, headers=None):
         """Returns status and body."""
-        connection = http.client.HTTPConnection(self.host)
+        connection = http.client.HTTPConnection(self.host, timeout=PATIENCE)
         try:
             connection.request(method, path, body, headers or {})
             answer = connection.getresponse()
@@ -174,12 +186,24 @@ class Client:
                            {"Content-Type": "application/x-www-form-urlencoded"})
 
 
+class PatientClient(Client):
+    """Repeats a request that was refused for lack of a leader, as happens when a busy machine stalls a node."""
+
+    def request(self, *arguments):
+        def served():
+            status, body = Client.request(self, *arguments)
+            is_refused = "no leader, try again" in body or "a shard is unavailable, try again" in body
+            return None if is_refused else (status, body)
+        return wait_until("the request finds a leader", served)
+
+
 class Endpoint(http.server.ThreadingHTTPServer):
-    """Accepts pushes, and keeps their paths and bodies."""
+    """Accepts pushes, and keeps their paths and bodies, and for each path the headers of the last one."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             body = self.rfile.read(int(self.headers["Content-Length"]))
+            self.server.headers[self.path] = self.headers
             self.server.pushed.append((self.path, body.decode()))
             self.send_response(200)
             self.send_header("Content-Length", "0")
@@ -191,4 +215,5 @@ class Endpoint(http.server.ThreadingHTTPServer):
     def __init__(self, port=0):
         super().__init__(("127.0.0.1", port), self.Handler)
         self.pushed = []
+        self.headers = {}
         threading.Thread(target=self.serve_forever, daemon=True).start()

@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from brokers import Broker, Endpoint, Program, wait_until
+from brokers import PATIENCE, Broker, Endpoint, Program, show_signs_of_life, wait_until
 
 LIST = Path(__file__).resolve().with_name("interface.txt")
 
@@ -130,12 +130,16 @@ class Tour:
         out = self.program.home / "followed"
         with open(out, "wb") as file:
             process = self.program.start(*line.split(), "-o", form, stdout=file, stderr=subprocess.DEVNULL)
-        while b"}" not in out.read_bytes():
+
+        def has_printed():
             if process.poll() is not None:
                 raise RuntimeError(f"cmq {line} ended with status {process.returncode}")
             cause()
+            return b"}" in out.read_bytes()
+
+        wait_until(f"cmq {line} prints something", has_printed)
         process.terminate()
-        process.wait()
+        process.wait(PATIENCE)
         self.note(line.split()[0], form, out.read_text())
 
     def variables(self, command, out):
@@ -242,9 +246,9 @@ class Tour:
         for form in ("json", "ndjson"):
             with open("/dev/full", "wb") as full:  # A result that cannot be printed stays with the broker.
                 sender = self.program.start("send", "convert", "--results", "job", stdout=full, stderr=subprocess.PIPE)
-            self(re.search(r"results convert \w+", sender.communicate()[1].decode())[0], forms=[form])
+            self(re.search(r"results convert \w+", sender.communicate(timeout=PATIENCE)[1].decode())[0], forms=[form])
         worker.terminate()
-        worker.wait()
+        worker.wait(PATIENCE)
 
     def transactions_and_time(self):
         for command in ("commit", "rollback"):
@@ -448,4 +452,5 @@ def main(arguments):
 
 
 if __name__ == "__main__":
+    show_signs_of_life()
     sys.exit(main(sys.argv[1:]) if len(sys.argv) > 1 else __doc__)

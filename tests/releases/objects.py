@@ -1,7 +1,7 @@
 """Creates every kind of object that a release has, shows them, and uses them.
 
 Each generation of objects has its name as a prefix. `fill` returns the handles and ids that a
-client would have kept; `show` and `use` return the broker's answers by what was asked.
+client would have kept; `show`, `resume` and `use` return the broker's answers by what was asked.
 """
 
 import base64
@@ -11,14 +11,14 @@ import re
 import socket
 import struct
 
-from brokers import Endpoint, wait_until
+from brokers import PATIENCE, Endpoint, wait_until
 
-TCP_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7899, 8000
+TCP_PORT, HOOK_PORT, UNUSED_PORT, PUSH_PORT = 7802, 7898, 7899, 8000
 HOUR = 3600
 TOPIC_FORMAT, TRANSACTION_FORMAT, SQS_FORMAT, JOBS_FORMAT, TENANT_FORMAT, SHARD_FORMAT = 3, 7, 9, 12, 14, 15
 LEDGER_FORMAT = 16
 FOREVER = 2 ** 31 - 1
-TICKET = "0123456789abcdef" * 2
+TICKET, SECOND_TICKET, CLOSED_TICKET = "0123456789abcdef" * 2, "2" * 32, "c" * 32
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
 
 
@@ -54,7 +54,8 @@ def send_bytes(api, queue, body):
     signature = base64.b64encode(hmac.digest(key, b"test" + key_id, "sha1"))
     introduction = message((1, key_id), (2, signature), (3, b"test"), (4, b"HmacSHA1"))
     send = message((1, queue.encode()), (2, body))
-    with socket.create_connection(("127.0.0.1", TCP_PORT)) as connection, connection.makefile("rb") as answers:
+    connection = socket.create_connection(("127.0.0.1", TCP_PORT), PATIENCE)
+    with connection, connection.makefile("rb") as answers:
         for command, field, content in ((1020, 199, introduction), (1021, 200, send)):
             packet = message((1, command), (2, command), (field, content))
             connection.sendall(struct.pack("<HI", 0, len(packet) + 6) + packet)
@@ -240,7 +241,7 @@ def fill_amazon_policies(api, name):
 
 
 def fill_tenants(api, name, version):
-    api("CreateNamespace", namespaceName=f"{name}-old", maxQueues=1, maxTopics=2, maxKeys=20, maxBytes=1000)
+    api("CreateNamespace", namespaceName=f"{name}-old", maxQueues=1, maxTopics=2, maxKeys=30, maxBytes=1000)
     api("SetNamespace", namespace=f"{name}-old", namespaceName=name, messagesPerSecond=500, controlPerSecond=400)
     api("CreateNamespace", namespaceName=f"{name}-gone")
     api("DeleteNamespace", namespace=f"{name}-gone")
@@ -258,7 +259,7 @@ def fill_tenants(api, name, version):
     successor = admin("RotateKey", keyId=keys["rotated"][0], graceSeconds=12 * HOUR)
     keys["successor"] = successor["key"]["keyId"], successor["secretKey"]
     if version >= LEDGER_FORMAT:
-        keys |= fill_quotas(api, name, admin)
+        keys |= fill_quotas(api, name, admin) | fill_ended_keys(admin)
     api("SetAuditRetention", retentionSeconds=400 * 24 * HOUR, maxRecords=5000)
     return {"keys": keys, "audited": api("ListAudit", limit=1)["recordList"][0]["number"]}
 
@@ -284,7 +285,7 @@ def fill_results(api, name):
 
 
 def fill_delivery_limits(api, name):
-    paused, limited, news = (f"{name}-{suffix}" for suffix in ("paused", "limited", "news"))
+    paused, limited, hooks = (f"{name}-{suffix}" for suffix in ("paused", "limited", "hooks"))
     api("CreateQueue", queueName=paused, visibilityTimeout=12 * HOUR, maxInFlight=2)
     api("CreateQueue", queueName=limited, visibilityTimeout=12 * HOUR, maxMsgPerHour=1)
     for queue in (paused, limited):
@@ -295,10 +296,84 @@ def fill_delivery_limits(api, name):
         api("ReleaseMessagesById", queueName=queue, delaySeconds=6 * HOUR, **first)
         api("DeleteMessagesById", queueName=queue, consume="true", **second)
     api("SetQueueAttributes", queueName=paused, pauseSeconds=FOREVER)
-    api("Subscribe", topicName=news, subscriptionName="paused", protocol="http", filterTag=["never"], secret="old",
-        endpoint=f"http://127.0.0.1:{PUSH_PORT}/paused", msgRetentionSeconds=72 * HOUR, maxMsgPerHour=60)
-    api("SetSubscriptionAttributes", topicName=news, subscriptionName="paused", pauseSeconds=FOREVER, secret="new",
+    for queue, limit in (("capped", {"maxInFlight": 1}), ("resting", {"pauseSeconds": HOUR}),
+                         ("reset", {"pauseSeconds": FOREVER})):
+        api("CreateQueue", queueName=f"{name}-{queue}", visibilityTimeout=12 * HOUR)
+        api("BatchSendMessage", queueName=f"{name}-{queue}", msgBody=["in flight", "held back"])
+        receive(api, f"{name}-{queue}")
+        api("SetQueueAttributes", queueName=f"{name}-{queue}", **limit)
+    api("ClearQueue", queueName=f"{name}-reset", reset="true")
+    api("SendMessage", queueName=f"{name}-reset", msgBody="after the reset")
+    api("MoveClock", milliseconds=1000, keepLeases=1)
+
+    api("CreateTopic", topicName=hooks)
+    api("Subscribe", topicName=hooks, subscriptionName="paused", protocol="http", secret="old",
+        endpoint=f"http://127.0.0.1:{HOOK_PORT}/{name}", notifyContentFormat="SIMPLIFIED",
+        msgRetentionSeconds=72 * HOUR, maxMsgPerHour=60)
+    api("SetSubscriptionAttributes", topicName=hooks, subscriptionName="paused", pauseSeconds=FOREVER, secret="new",
         keepOldSecretSeconds=12 * HOUR)
+    api("PublishMessage", topicName=hooks, msgBody="held back")
+
+
+def fill_ended_jobs(api, name):
+    """Leaves a second ticket with the other ways in which a job ends, and closes a third."""
+    queue = f"{name}-ended"
+    api("CreateQueue", queueName=queue, results="true")
+    api("SendMessage", queueName=queue, ticket=CLOSED_TICKET, msgBody="closed")
+    api("DeleteMessage", queueName=queue, receiptHandle=receive(api, queue)["receiptHandle"], exitStatus=0)
+    api("DeleteResults", queueName=queue, ticket=CLOSED_TICKET, throughJob=1, close="true")
+    jobs = {body: api("SendMessage", queueName=queue, ticket=SECOND_TICKET, maxAttempts=1, msgBody=body)["msgId"]
+            for body in ("dropped", "cancelled", "moved", "purged")}
+    fail_next(api, queue)
+    api("CancelMessage", queueName=queue, msgId=jobs["cancelled"])
+    api("MoveMessages", queueName=queue, targetQueueName=f"{name}-crashed", numOfMsg=1)
+    api("ClearQueue", queueName=queue)
+
+
+def fill_drops(api, name):
+    """Drops messages for several reasons. Others wait for a full queue, whose size limit then falls."""
+    topic, narrow = f"{name}-lossy", f"{name}-narrow"
+    api("CreateQueue", queueName=narrow, anyRange="true", maxMsgHeapNum=1, maxMsgSize=4096)
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="short", protocol="pull", maxMsgHeapNum=1)
+    api("Subscribe", topicName=topic, subscriptionName="narrow", protocol="queue", endpoint=narrow)
+    for body in ("too large " * 500, "fills the queue", "too large later " * 200):
+        api("PublishMessage", topicName=topic, msgBody=body)
+    sns(api, "Publish", TopicArn=ARN.format("sns", topic), Message="fits " * 300)
+    api("SetQueueAttributes", queueName=narrow, maxMsgSize=2048)
+
+
+def fill_expired(api):
+    """Lets a message, a result and a subscription's backlog expire. That takes a day, so it precedes all else."""
+    api("CreateQueue", queueName="expired", results="true", msgRetentionSeconds=HOUR)
+    api("SendMessage", queueName="expired", ticket=TICKET, msgBody="never collected")
+    api("DeleteMessage", queueName="expired", receiptHandle=receive(api, "expired")["receiptHandle"], exitStatus=0)
+    api("SendMessage", queueName="expired", msgBody="never received")
+    api("CreateQueue", queueName="expired-dead")
+    api("CreateTopic", topicName="expiring")
+    api("Subscribe", topicName="expiring", subscriptionName="brief", protocol="pull", msgRetentionSeconds=HOUR,
+        deadLetterQueueName="expired-dead", maxReceiveCount=5)
+    api("PublishMessage", topicName="expiring", msgBody="expired")
+    api("MoveClock", milliseconds=25 * 1000 * HOUR)
+    wait_until("the messages expire", lambda: count_ready(api, "expired-dead") and not count_ready(api, "expired"))
+
+
+def fill_amazon_retries(api, name):
+    """Sends messages to the end of the line, and gives a subscription the retry delays of SNS."""
+    bodies = ("a released", "a second", "b third")
+    for queue, is_fifo in ((f"{name}-requeued", False), (f"{name}-requeued.fifo", True)):
+        sqs(api, "CreateQueue", QueueName=queue, Attributes={"FifoQueue": "true"} if is_fifo else {})
+        sqs(api, "SendMessageBatch", queue, Entries=[
+            {"Id": str(at), "MessageBody": body} |
+            ({"MessageGroupId": body[0], "MessageDeduplicationId": str(at)} if is_fifo else {})
+            for at, body in enumerate(bodies)])
+        [first] = sqs(api, "ReceiveMessage", queue, WaitTimeSeconds=20)["Messages"]
+        sqs(api, "ChangeMessageVisibility", queue, ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=0)
+    policy = {"healthyRetryPolicy": {"numRetries": 4, "minDelayTarget": 5, "maxDelayTarget": 50},
+              "throttlePolicy": {"maxReceivesPerSecond": 2}}
+    sns(api, "Subscribe", TopicArn=ARN.format("sns", f"{name}-sns"), Protocol="http",
+        Endpoint=f"http://127.0.0.1:{UNUSED_PORT}/retried", Attributes_entry_1_key="DeliveryPolicy",
+        Attributes_entry_1_value=json.dumps(policy))
 
 
 def create_key(api, **given):
@@ -316,7 +391,30 @@ def fill_quotas(api, name, admin):
     api("SetNamespace", namespace=f"{name}-suspended", suspended="true")
     temporary = api.with_key(create_key(admin, ttlSeconds=12 * HOUR))
     temporary("SetQueueAttributes", queueName="invoices", visibilityTimeout=60)  # audited with the parent key
+    api("namespace:SetQueueAttributes", namespace=name, queueName="invoices", visibilityTimeout=90)  # by an operator
     return keys
+
+
+def fill_ended_keys(admin):
+    """Returns keys with and without a name that were rotated, deleted or revoked, and their successors."""
+    keys = {}
+    for kind, grace, given in (("named rotated", 12 * HOUR, {"keyName": "billing"}), ("leaked", 0, {}),
+                               ("named leaked", 0, {"keyName": "web"}), ("rotated and deleted", 12 * HOUR, {})):
+        keys[kind] = create_key(admin, description=kind, allow=["inspect:*"], **given)
+        successor = admin("RotateKey", keyId=keys[kind][0], graceSeconds=grace)
+        keys[f"successor of {kind}"] = successor["key"]["keyId"], successor["secretKey"]
+    keys["named deleted"] = create_key(admin, keyName="retired", allow=["inspect:*"])
+    for kind in ("rotated and deleted", "named deleted"):
+        admin("DeleteKey", keyId=keys[kind][0], force="true")
+    parent = admin.with_key(keys["successor of leaked"])
+    keys["revoked by its parent"] = create_key(parent, ttlSeconds=12 * HOUR)
+    parent("SetKey", keyId=keys["revoked by its parent"][0], enabled="false")
+    return keys
+
+
+def far_queues(name):
+    """The names that must belong to another shard than the rest."""
+    return [f"{name}-{suffix}" for suffix in ("far", "far-full", "far-missing")]
 
 
 def fill_outboxes(api, name):
@@ -334,6 +432,36 @@ def fill_outboxes(api, name):
     fail_next(api, near)
     api("CreateSchedule", scheduleName=far, queueName=far, msgBody="daily", intervalSeconds=24 * HOUR)
     return {"in outboxes": 4}
+
+
+def fill_stopped_outboxes(api, name):
+    """Moves messages to another shard until their target is full. Three more wait for it, and two for a missing one."""
+    _, full, missing = far_queues(name)
+    source, returned, topic = (f"{name}-{suffix}" for suffix in ("stopped", "returned", "stopping"))
+    for queue in (missing, returned):
+        api("CreateQueue", queueName=queue)
+    api("CreateQueue", queueName=full, anyRange="true", maxMsgHeapNum=2, deadLetterQueueName=returned,
+        maxReceiveCount=1)
+    api("SendMessage", queueName=full, msgBody="redriven by id")
+    fail_next(api, full)
+    wait_until("a dead letter crosses", lambda: count_ready(api, returned) == 1 and count_ready(api, full) == 0)
+    [one] = api("PeekMessage", queueName=returned)["msgInfoList"]
+    api("RedriveMessagesById", queueName=returned, msgId=[one["msgId"]], sequence=[one["sequence"]])
+    api("UnbindDeadLetter", queueName=full)
+    api("CreateQueue", queueName=source, deadLetterQueueName=full, maxReceiveCount=1)
+    api("BatchSendMessage", queueName=source, msgBody=["moved", "crashed"])
+    api("MoveMessages", queueName=source, targetQueueName=full, numOfMsg=1)
+    wait_until("the target is full", lambda: count_ready(api, full) == 2 and count_ready(api, source) == 1)
+    api("ChangeMessageVisibility", queueName=source, receiptHandle=receive(api, source)["receiptHandle"],
+        visibilityTimeout=0, reason="exit status 3", exitStatus=3, stderr="no such file")
+    api("CreateTopic", topicName=topic)
+    api("Subscribe", topicName=topic, subscriptionName="missing", protocol="queue", endpoint=missing,
+        msgRetentionSeconds=72 * HOUR)
+    sns(api, "Subscribe", TopicArn=ARN.format("sns", topic), Protocol="sqs", Endpoint=ARN.format("sqs", full))
+    api("DeleteQueue", queueName=missing)
+    for body in ("published first", "published large " * 100):
+        sns(api, "Publish", TopicArn=ARN.format("sns", topic), Message=body)
+    wait_until("the outboxes have stopped", lambda: all(one["failure"] for one in api("ListOutboxes")["outboxList"]))
 
 
 def fill(api, other, name, version):
@@ -357,11 +485,14 @@ def fill(api, other, name, version):
     if version >= LEDGER_FORMAT:
         fill_delivery_limits(api, name)
         kept |= fill_results(api, name)
+        fill_ended_jobs(api, name)
+        fill_drops(api, name)
+        fill_amazon_retries(api, name)
     return kept
 
 
 def queue_names(api):
-    return [queue["queueName"] for offset in (0, 50)
+    return [queue["queueName"] for offset in range(0, api("ListQueue")["totalCount"], 50)
             for queue in api("ListQueue", offset=offset, limit=50)["queueList"]]
 
 
@@ -415,7 +546,11 @@ def show(api, other, program, kept, version):
         answers["scale settings"] = api.signed("DescribeCluster")["settings"]
     if version >= LEDGER_FORMAT:
         answers.ask(api, "GetNamespace", namespace="@defaults")
+        answers["outboxes"] = {f"{one['source']} to {one['target']}": one for one in api("ListOutboxes")["outboxList"]}
         for name in kept:
+            answers.ask(api, "GetResults", queueName=f"{name}-ended", ticket=SECOND_TICKET)
+            closed = api.signed("GetResults", queueName=f"{name}-ended", ticket=CLOSED_TICKET)
+            answers[f"closed ticket {name}"] = closed["code"]
             answers.ask(api, "GetResults", queueName=f"{name}-results", ticket=TICKET)
     return answers
 
@@ -457,11 +592,55 @@ def use_keys(api, keys):
             for kind, key in keys.items()}
 
 
-def drain_outboxes(api, far, count):
-    """Only the messages of one outbox keep their order, so they are sorted by their source."""
-    api("SetQueueAttributes", queueName=far, maxMsgHeapNum=1000000)
-    wait_until("the outboxes are delivered", lambda: count_ready(api, far) > count)
-    return sorted(drain(api, far), key=lambda one: one["msgBody"].split()[0])
+def drain_waiting(api, queue, count):
+    """Makes room, and waits for `count` messages. Only those of one source keep their order, so it sorts by source."""
+    api("SetQueueAttributes", queueName=queue, maxMsgHeapNum=1000000)
+    wait_until(f"{queue} has {count} messages", lambda: count_ready(api, queue) >= count)
+    return sorted(drain(api, queue), key=lambda one: one["msgBody"].split()[0])
+
+
+def resume_webhook(api, name, endpoint):
+    """Returns what is pushed, and the secrets that have signed it."""
+    api("SetSubscriptionAttributes", topicName=f"{name}-hooks", subscriptionName="paused", pauseSeconds=0,
+        maxMsgPerHour=0)
+    body = wait_until("the resumed subscription pushes", lambda: dict(endpoint.pushed).get(f"/{name}"))
+    headers = endpoint.headers[f"/{name}"]
+    signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.{body}".encode()
+    signatures = [base64.b64decode(one.removeprefix("v1,")) for one in headers["webhook-signature"].split()]
+    return {"body": body,
+            "secrets": [one for one in ("old", "new") if hmac.digest(one.encode(), signed, "sha256") in signatures]}
+
+
+def resume(api, kept):
+    """Lifts the pauses and limits of format 16, and finishes its jobs. A restored backup gives the same answers."""
+    answers = Answers()
+    for name, its in kept.items():
+        for suffix, limit in (("paused", "pauseSeconds"), ("limited", "maxMsgPerHour"), ("capped", "maxInFlight")):
+            queue = f"{name}-{suffix}"
+            answers[f"held back {queue}"] = drain(api, queue)
+            api("SetQueueAttributes", queueName=queue, **{limit: 0})
+            answers[f"resumed {queue}"] = drain(api, queue)
+        jobs = {"queueName": f"{name}-results", "ticket": TICKET}
+        api("DeleteMessage", queueName=f"{name}-results", receiptHandle=its["job"], exitStatus=0, output="late")
+        for _ in ("waiting", "retried"):  # With a dead-letter queue, maxAttempts ends neither.
+            fail_next(api, f"{name}-results")
+        answers[f"jobs {name}"] = drain(api, f"{name}-results")
+        api("DeleteResults", throughJob=answers.ask(api, "GetResults", **jobs)["throughJob"], close="true", **jobs)
+        answers[f"closed ticket {name}"] = api.signed("GetResults", **jobs)["code"]
+        answers[f"admitted {name}"] = drain_waiting(api, f"{name}-narrow", 2)
+        answers[f"keys {name}"] = {kind: api.with_key(key).signed("ListQueue")["code"]
+                                   for kind, key in its["keys"].items()}
+    far = [far_queues(name)[1:] for name, its in kept.items() if "in outboxes" in its]
+    for full, missing in far:  # All at once, because each outbox notices it only at its next attempt.
+        api("SetQueueAttributes", queueName=full, maxMsgHeapNum=1000000)
+        api("CreateQueue", queueName=missing)
+    with Endpoint(HOOK_PORT) as endpoint:
+        answers["pushed"] = {name: resume_webhook(api, name, endpoint) for name in kept}
+        endpoint.shutdown()
+    for full, missing in far:
+        answers[f"crossed {full}"] = drain_waiting(api, full, 5)
+        answers[f"crossed {missing}"] = drain_waiting(api, missing, 2)
+    return answers
 
 
 def use(api, program, kept, version):
@@ -487,14 +666,8 @@ def use(api, program, kept, version):
             sqs(api, "DeleteMessage", f"{name}-sqs.fifo", ReceiptHandle=its["receipt"])
         if version >= TENANT_FORMAT:
             answers[f"keys {name}"] = use_keys(api, its["keys"])
-        if version >= LEDGER_FORMAT:
-            answers[f"paused {name}"] = drain(api, f"{name}-paused")
-            api("SetQueueAttributes", queueName=f"{name}-paused", pauseSeconds=0)
-            api("DeleteMessage", queueName=f"{name}-results", receiptHandle=its["job"], exitStatus=0, output="late")
-            answers[f"jobs {name}"] = drain(api, f"{name}-results")
-            answers.ask(api, "GetResults", queueName=f"{name}-results", ticket=TICKET)
         if "in outboxes" in its:
-            answers[f"crossed {name}"] = drain_outboxes(api, f"{name}-far", its["in outboxes"])
+            answers[f"crossed {name}"] = drain_waiting(api, f"{name}-far", 1 + its["in outboxes"])
     for queue in queue_names(api):
         answers[f"received {queue}"] = drain(api, queue)
     if version >= TRANSACTION_FORMAT:
@@ -503,6 +676,9 @@ def use(api, program, kept, version):
             wait_until("the waiting messages are pushed", lambda: len(set(endpoint.pushed)) == 2 * len(kept))
             answers["pushed"] = [list(one) for one in sorted(set(endpoint.pushed))]
             endpoint.shutdown()
+    if version >= LEDGER_FORMAT:
+        for name in kept:
+            answers[f"after the pause {name}"] = drain(api, f"{name}-resting")
     if version >= SHARD_FORMAT:
         # The next id depends on how often the outboxes were retried. If an older message has it, that shows, too.
         return json.loads(re.sub("|".join(new_ids), "a new id", json.dumps(answers)))

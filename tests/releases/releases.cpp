@@ -64,7 +64,7 @@ TEST_SUITE("releases") {
             check_script("stored.py", {cmq_binary(), release},
                          {.environment = {{"CC", c_compiler()}}});
         }
-        CHECK(count >= 3);
+        CHECK(count >= 4);
     }
 
     SCENARIO("the first release's keys have the values of their successors") {

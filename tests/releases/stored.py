@@ -30,7 +30,7 @@ from datetime import datetime
 from pathlib import Path
 
 import objects
-from brokers import Broker, Client, Program, wait_until
+from brokers import PATIENCE, Broker, PatientClient, Program, show_signs_of_life, wait_until
 
 NODES = tuple(f"node{number}" for number in range(1, 8))
 KEYS = [("AKIDfirst", "key-of-the-first-namespace"), ("AKIDsecond", "key-of-the-second-namespace")]
@@ -51,7 +51,8 @@ class Cluster:
     def __init__(self, program):
         self.program = program
         self.nodes = {}
-        self.api, self.other = (Client(7801, key, program.now) for key in KEYS)
+        self.api, self.other = (PatientClient(7801, key, program.now) for key in KEYS)
+        program.environment.update(CMQ_ELECTION_TIMEOUT="1s", CMQ_TIMEOUT=f"{PATIENCE}s")
 
     def start(self, *names, options=()):
         for name in names:
@@ -106,8 +107,12 @@ def archive_first_segment(cluster):
     cluster.api("CreateQueue", queueName="filler", maxMsgSize=1 << 20)
     for _ in range(64):  # A body stays if a live one is in the same stripe of 64 entries.
         cluster.api("SendMessage", queueName="filler", msgBody="x")
-    while not (log / "2.seg").exists():
+
+    def fills_segment():
         cluster.api("SendMessage", queueName="filler", msgBody="x" * (1 << 20))
+        return (log / "2.seg").exists()
+
+    wait_until("the second segment begins", fills_segment)
     cluster.api("DeleteQueue", queueName="filler")
     wait_until("the first segment is gone", lambda: not (log / "1.seg").exists())
 
@@ -119,7 +124,7 @@ def split(cluster, version):
     for name in NODES[3:]:
         cluster.start(name, options=["--join", *cluster.join_options()])
     departing = ["--namespace=2", *(f"--queue={name}" for name in (
-        "archived-orders", "logged-orders", "checkpointed-far", "logged-far"))]
+        "archived-orders", "logged-orders", *objects.far_queues("checkpointed"), *objects.far_queues("logged")))]
 
     def await_spares():
         wait_until("the spares report", lambda: run("cluster", "split", *departing, "--dry-run", statuses=(0, 7)))
@@ -148,10 +153,14 @@ def write_nodes(program):
         kept[name] = objects.fill(cluster.api, cluster.other, name, version)
         if len(cluster.nodes) > 3:
             kept[name] |= objects.fill_outboxes(cluster.api, name)
+            if version >= objects.LEDGER_FORMAT:
+                objects.fill_stopped_outboxes(cluster.api, name)
 
     def checkpoints():
         return {file: file.read_bytes() for file in program.home.glob("node*/state/*.db")}
 
+    if version >= objects.LEDGER_FORMAT:
+        objects.fill_expired(cluster.api)
     fill("archived")
     archive_first_segment(cluster)
     for name in NODES[1:3]:
@@ -162,16 +171,18 @@ def write_nodes(program):
     if version >= objects.TENANT_FORMAT:
         for step in ("start", "finish"):
             program.run("cluster", "rotate", step)
+    if version >= objects.LEDGER_FORMAT:
+        program.run("backup", "audited")  # only for its records in the audit log
     fill("checkpointed")
     cluster.stop()
     cluster.start(*nodes)
     checkpointed = checkpoints()
     fill("logged")
-    program.run("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
-    program.run("cluster", "remove", len(nodes) + 1, "--yes")
+    joined = program.json("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
+    program.run("cluster", "remove", joined["node"], "--yes")
     for node in cluster.nodes.values():
         node.process.kill()
-        node.process.wait()
+        node.process.wait(PATIENCE)
     if checkpoints() != checkpointed:
         sys.exit("A checkpoint took the last generation out of the log's tail; try again on a quieter machine.")
     for pool in list(program.home.glob("node*/log/pool")):
@@ -180,7 +191,7 @@ def write_nodes(program):
 
 
 def tar(*words):
-    subprocess.run(["tar", *map(str, words)], check=True)
+    subprocess.run(["tar", *map(str, words)], check=True, timeout=PATIENCE)
 
 
 def record(program, version, kept):
@@ -191,6 +202,8 @@ def record(program, version, kept):
                "members": cluster.members()}
     if version >= objects.SQS_FORMAT:
         program.run("backup", "backups")
+    if version >= objects.LEDGER_FORMAT:
+        answers["resumed"] = objects.resume(cluster.api, kept)
     answers["used"] = objects.use(cluster.api, program, kept, version)
     cluster.stop()
     return answers
@@ -224,10 +237,18 @@ def seconds_of(value):
     return datetime.fromisoformat(value).timestamp() if re.fullmatch(r"\d{4}-[\d-]+T[\d:.]+Z", str(value)) else None
 
 
+def is_within_run(seconds):
+    return abs(seconds) <= time.monotonic() - BEGUN + RECORDING
+
+
 def is_same_time(old, new):
     """The age of a message leaves out downtime, so times may shift by as much as this run has taken."""
     then, now = seconds_of(old), seconds_of(new)
-    return then and now and type(old) is type(new) and abs(then - now) <= time.monotonic() - BEGUN + RECORDING
+    return then and now and type(old) is type(new) and is_within_run(then - now)
+
+
+def is_same_countdown(old, new, path):
+    return path.endswith("pauseSeconds") and old and type(old) is type(new) and is_within_run(old - new)
 
 
 def differences(old, new, path):
@@ -238,7 +259,7 @@ def differences(old, new, path):
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for at, (one, other) in enumerate(zip(old, new)):
             yield from differences(one, other, f"{path}[{at}]")
-    elif old != new and not is_same_time(old, new):
+    elif old != new and not is_same_time(old, new) and not is_same_countdown(old, new, path):
         yield f"{path}: was {str(old)[:300]}, is {str(new)[:300]}"
 
 
@@ -247,8 +268,10 @@ def repaired(shown, lost="0"):
     return json.loads(re.sub(f'"maxQueryCount": {lost}', f'"maxQueryCount": {DEFAULT_MAX_QUERIES}', json.dumps(shown)))
 
 
-def with_outboxes(shown, kept):
+def with_outboxes(shown, kept, version):
     """Since format 16, the messages that objects.fill_outboxes leaves in outboxes count with their queue."""
+    if version >= objects.LEDGER_FORMAT:
+        return shown
     shown = dict(shown)
     for name in (name for name, its in kept.items() if "in outboxes" in its):
         shown[f"PeekMessage {name}-near 100"] = {"msgInfoList": [{"msgBody": "dead"}, {"msgBody": "moved"}]}
@@ -256,11 +279,14 @@ def with_outboxes(shown, kept):
     return shown
 
 
+def verify_nodes(program, version):
+    for name in nodes_of(version):
+        program.run("verify", name)
+
+
 def compare_nodes(program, expected):
     version, kept, shown = expected["format"], expected["kept"], repaired(expected["shown"])
     nodes = nodes_of(version)
-    for name in nodes:
-        program.run("verify", name)
     cluster = Cluster(program)
     cluster.start(*nodes[:2], *nodes[3:])  # The missing node keeps the old format in force.
     yield from differences(version, cluster.status()["format_version"], "the format")
@@ -272,11 +298,12 @@ def compare_nodes(program, expected):
     cluster.stop()
     cluster.start(*nodes)
     yield from differences(expected["members"], cluster.members(), "members")
-    yield from differences(with_outboxes(shown, kept), cluster.show(kept, version), "in the new format")
+    yield from differences(with_outboxes(shown, kept, version), cluster.show(kept, version), "in the new format")
+    if "resumed" in expected:
+        yield from differences(expected["resumed"], objects.resume(cluster.api, kept), "resumed")
     yield from differences(expected["used"], objects.use(cluster.api, program, kept, version), "used")
     cluster.stop()
-    for name in nodes:
-        program.run("verify", name)
+    verify_nodes(program, version)
 
 
 def compare_backup(program, expected):
@@ -293,8 +320,10 @@ def compare_backup(program, expected):
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
     shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
     shown = repaired(shown, lost=r"\d+") if expected["format"] == LOSSY_FORMAT else shown
-    shown = with_outboxes(shown, expected["kept"])
+    shown = with_outboxes(shown, expected["kept"], expected["format"])
     yield from differences(shown, cluster.show(expected["kept"], expected["format"]), "restored")
+    if "resumed" in expected:
+        yield from differences(expected["resumed"], objects.resume(cluster.api, expected["kept"]), "restored, resumed")
     cluster.stop()
 
 
@@ -321,11 +350,18 @@ def check(binary, archive):
     with tempfile.TemporaryDirectory() as home:
         extract(archive, home)
         expected = json.loads(Path(home, "expected.json").read_text())
+
+        def program_as_then():
+            """Each step begins at the time of the archive, so a slow one lets nothing expire for the next."""
+            return Program(binary, home, offset=expected["time"] - int(time.time()))
+
+        with program_as_then() as program:
+            verify_nodes(program, expected["format"])
         steps = [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]
         for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
             if compare is compare_weights:
                 extract(archive, home)  # The other steps have consumed the messages.
-            with Program(binary, home, offset=expected["time"] - int(time.time())) as program:
+            with program_as_then() as program:
                 for problem in compare(program, expected):
                     problems.append(problem)
                     print(problem, flush=True)
@@ -333,12 +369,14 @@ def check(binary, archive):
 
 
 def main(arguments):
-    private = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    private = ["unshare", "--map-root-user", "--net", "sh", "-c",
+               'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"', "sh"]
     if "CMQ_PRIVATE_NETWORK" not in os.environ and subprocess.run(["env", *private, "true"]).returncode == 0:
         os.environ["CMQ_PRIVATE_NETWORK"] = "1"
         os.execvp("unshare", [*private, sys.executable, "-B", __file__, *arguments])
     for port in (*range(7800, 7900), objects.PUSH_PORT):
         socket.create_server(("127.0.0.1", port)).close()  # fails if another program listens there
+    show_signs_of_life()
     binary, release = arguments[-2:]
     archive = Path(__file__).resolve().with_name(f"{release}.tar.xz")
     return write(binary, archive) if arguments[0] == "--write" else check(binary, archive)
