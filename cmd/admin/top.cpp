@@ -275,7 +275,7 @@ void sort(std::vector<Traffic>& queues, const Figure& by) {
 }
 
 /// Cuts or fills ASCII text to exactly `width` columns.
-std::string fitted(const std::string& text, std::size_t width) {
+std::string padded(const std::string& text, std::size_t width) {
     auto line = shortened(text, width);
     line.resize(width, ' ');
     return line;
@@ -283,7 +283,7 @@ std::string fitted(const std::string& text, std::size_t width) {
 
 /// A line of `width` columns, with `left` and `right` at its ends.
 std::string spread(const std::string& left, const std::string& right, std::size_t width) {
-    if (left.size() + 2 + right.size() > width) return fitted(left, width);
+    if (left.size() + 2 + right.size() > width) return padded(left, width);
     return left + std::string(width - left.size() - right.size(), ' ') + right;
 }
 
@@ -315,7 +315,7 @@ public:
             state += (has_queues ? ", " : "") + counted(subscriptions, "subscription");
         std::vector<std::string> all{
             tinted(Tint::bold, spread(title, time, width), color_),
-            problem.empty() ? state : tinted(Tint::red, fitted(problem, width), color_)};
+            problem.empty() ? state : tinted(Tint::red, padded(problem, width), color_)};
         if (view.shards && !view.shards->empty()) add_shards(all, *view.shards);
         if (has_queues) all.insert(all.end(), {"", heading(by), row("(all)", view.all)});
         constexpr std::size_t below = 2;
@@ -343,7 +343,7 @@ private:
     static constexpr std::size_t least_name = 8;
 
     std::string heading(const Figure& by) const {
-        auto line = fitted("QUEUE", name_);
+        auto line = padded("QUEUE", name_);
         for (const auto& figure : figures)
             line += right_aligned((&figure == &by ? ">" : "") + std::string(figure.title),
                                   figure.title);
@@ -352,7 +352,7 @@ private:
 
     std::string row(const std::string& name, const Traffic& queue) const {
         const std::string state = queue.is_paused ? " paused" : "";
-        auto line = fitted(shortened(name, name_ - state.size()) + state, name_);
+        auto line = padded(shortened(name, name_ - state.size()) + state, name_);
         for (const auto& figure : figures)
             line += right_aligned(text_of(queue, figure), figure.title);
         return line.substr(0, size_.columns);
@@ -376,7 +376,7 @@ private:
         for (const auto& one : subscriptions) longest = std::max(longest, one.name.size());
         const auto name_width = std::min(longest, std::max(size_.columns / 4, least_name));
         const auto line_of = [&](const std::vector<std::string>& cells) {
-            auto line = fitted(cells.front(), name_width);
+            auto line = padded(cells.front(), name_width);
             for (std::size_t at = 1; at + 1 < cells.size(); ++at)
                 line += right_aligned(cells[at], columns[at].title);
             line += "  ";

@@ -817,7 +817,7 @@ struct Serve final : Command {
         if (dev) access.secret_key = CMQ_TRY(config::read_secret(access.secret_key_file));
         if (print_env) print_environment(context.out, access);
         if (!ready.line.empty()) context.out << printable(ready.line) << std::endl;
-        if (ready.fd && write(*ready.fd, "READY=1\n", 8) != 8)
+        if (ready.fd && ::write(*ready.fd, "READY=1\n", 8) != 8)
             return fail(Code::io,
                         "--ready-fd " + std::to_string(*ready.fd) + ": cannot be written");
         return {};

@@ -13,8 +13,6 @@
 namespace cmq::cmd {
 namespace {
 
-using amazon::Json;
-
 broker::Delivery delivery_of(const client::Message& message) {
     broker::Delivery delivery;
     delivery.id = {parse_digits(message.id).value_or(0)};
@@ -30,15 +28,15 @@ broker::Delivery delivery_of(const client::Message& message) {
     return delivery;
 }
 
-Json lambda_attribute_of(const amazon::Attribute& attribute) {
+amazon::Json lambda_attribute_of(const amazon::Attribute& attribute) {
     return {{"dataType", attribute.type},
             {attribute.is_binary() ? "binaryValue" : "stringValue", attribute.text()},
-            {"stringListValues", Json::array()},
-            {"binaryListValues", Json::array()}};
+            {"stringListValues", amazon::Json::array()},
+            {"binaryListValues", amazon::Json::array()}};
 }
 
-Json lambda_record_of(const amazon::Scope& scope, const std::string& queue,
-                      const client::Message& message) {
+amazon::Json lambda_record_of(const amazon::Scope& scope, const std::string& queue,
+                              const client::Message& message) {
     broker::Properties properties;
     properties.group = message.group;
     for (const auto& [name, value] : message.attributes)
@@ -46,14 +44,14 @@ Json lambda_record_of(const amazon::Scope& scope, const std::string& queue,
     const amazon::Wanted all{{"All"}, {"All"}};
     const auto shown =
         amazon::message_of(scope, queue, delivery_of(message), message.body, properties, all);
-    Json record{{"messageId", shown.id},
-                {"receiptHandle", shown.receipt},
-                {"body", shown.body},
-                {"messageAttributes", Json::object()},
-                {"md5OfBody", hex_md5(shown.body)},
-                {"eventSource", "aws:sqs"},
-                {"eventSourceARN", scope.arn_of("sqs", queue)},
-                {"awsRegion", scope.region}};
+    amazon::Json record{{"messageId", shown.id},
+                        {"receiptHandle", shown.receipt},
+                        {"body", shown.body},
+                        {"messageAttributes", amazon::Json::object()},
+                        {"md5OfBody", hex_md5(shown.body)},
+                        {"eventSource", "aws:sqs"},
+                        {"eventSourceARN", scope.arn_of("sqs", queue)},
+                        {"awsRegion", scope.region}};
     for (const auto& [name, value] : shown.system_attributes)
         record["attributes"][std::string(name)] = value;
     for (const auto& one : shown.attributes)
@@ -68,7 +66,7 @@ Json lambda_record_of(const amazon::Scope& scope, const std::string& queue,
 std::optional<std::size_t> start_of_response(std::string_view output) {
     // One past npos is 0.
     for (const auto start : {std::size_t{0}, output.rfind('\n') + 1, output.rfind("\n{") + 1})
-        if (Json::accept(output.substr(start))) return start;
+        if (amazon::Json::accept(output.substr(start))) return start;
     return {};
 }
 
@@ -92,7 +90,7 @@ LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
                             std::span<const client::Message> messages) {
     if (rules.runtime == Runtime::scf) return event_for_scf(queue, messages);
     LambdaEvent event;
-    auto records = Json::array();
+    auto records = amazon::Json::array();
     for (const auto& message : messages) {
         records.push_back(lambda_record_of({rules.region, rules.account_id}, queue, message));
         event.ids.push_back(records.back().at("messageId").get<std::string>());
@@ -109,13 +107,13 @@ Result<std::set<std::string>> failed_items_in(std::string_view output,
     if (output.empty()) return failed;
     // SCF takes any response for a success.
     if (runtime == Runtime::scf && output.find(list) == output.npos) return failed;
-    if (runtime != Runtime::none && !Json::accept(output))
+    if (runtime != Runtime::none && !amazon::Json::accept(output))
         return fail(Code::invalid, "is not JSON");
     const auto start = start_of_response(output);
     if (!start)
         return fail(Code::invalid,
                     "is not JSON; print logs to standard error, or end with a line such as {}");
-    const auto response = Json::parse(output.substr(*start), nullptr, false);
+    const auto response = amazon::Json::parse(output.substr(*start), nullptr, false);
     if (response.is_array()) return fail(Code::invalid, "is a list instead of an object");
     // A log line in JSON after the response would hide its failures, and they would be deleted.
     if (!response.contains(list) && output.substr(0, *start).find(list) != output.npos)
