@@ -45,8 +45,8 @@ struct Cluster : chaos::Nodes {
         return all;
     }
     void await_members(const std::string& wanted) const {
-        await("the members " + wanted, [&] { return members() == wanted; },
-              {.seen = [&] { return members(); }});
+        support::await("the members " + wanted, [&] { return members() == wanted; },
+                       {.seen = [&] { return members(); }});
     }
 
     /// While the node is up, to another directory.

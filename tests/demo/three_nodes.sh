@@ -27,7 +27,9 @@ start() {
     rm -f "$folder/$number.json"
     "$cmq" serve --dev --data "$folder/node$number" --port 0 --port-file "$folder/$number.json" "$@" 2>>"$folder/$number.log" &
     process[$number]=$!
+    local deadline=$((SECONDS + 180))
     until [ -s "$folder/$number.json" ]; do
+        [ $SECONDS -lt $deadline ] || { echo "timed out waiting for node $number to start" >&2; exit 1; }
         kill -0 "${process[$number]}" 2>/dev/null || { cat "$folder/$number.log" >&2; exit 1; }
         read -rt 0.05 <> <(:) || true
     done

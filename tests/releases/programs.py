@@ -18,7 +18,7 @@ FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[1]
 DIFFERENCES = FOLDER / "differences.diff"
 DRIVERS = [f"tests/{name}.cpp" for name in ("cli/examples", "cli/examples_folder", "cli/first_page", "cli/transcripts",
-                                            "cli/permissions", "api/sdk", "amazon/amazon")]
+                                            "cli/permissions", "api/sdk", "api/crowds", "amazon/amazon")]
 # Endpoints that the broker must refuse. If it failed to, it could push to them, so they are moved to loopback.
 LOOPBACK = {"10.1.2.3": "127.1.2.3", "169.254.169.254": "127.0.0.2", "http://a.org/": "http://127.0.0.1:1/"}
 

@@ -139,12 +139,10 @@ TEST_SUITE("unit/broker") {
         s.now += 300ms;
         s.apply(ClearQueue{"q"});
         const auto begin = s.now;
-        int ticks = 0;
         while (s.state->first_live().value <= last && s.now < begin + 600s) {
             s.now += 1ms;
             if (!s.state->next_due() || *s.state->next_due() > s.now) continue;
             s.apply(Tick{});
-            ++ticks;
             s.now += 2ms;
         }
         CHECK(s.now - begin < 10s);

@@ -13,7 +13,6 @@
 namespace cmq::cluster {
 
 using net::Diary;
-using net::eventually;
 
 inline raft::NodeId node(std::uint64_t number) { return raft::NodeId{number}; }
 
