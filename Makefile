@@ -3,7 +3,8 @@ FLAVOUR  ?= release
 PREFIX   ?= /usr/local
 BUILD    ?= build/$(FLAVOUR)$(if $(CROSS),-$(CROSS))
 # The outermost one says how many jobs; the others share them.
-MAKEFLAGS += $(if $(filter 0,$(MAKELEVEL)),--jobs=$(shell nproc)) --output-sync=target --no-builtin-rules
+jobs      := $(if $(filter 0,$(MAKELEVEL)),$(shell third_party/jobs.sh))
+MAKEFLAGS += $(jobs:%=--jobs=%) --output-sync=target --no-builtin-rules
 
 include third_party/flags.mk
 
@@ -24,12 +25,13 @@ export CCACHE_SLOPPINESS := pch_defines,time_macros
 export CCACHE_NOHASHDIR  := 1
 # g++ 12 warns of strings that it inlined from a precompiled header, wrongly, and takes joined sources for headers.
 flags.gcc   := -Wshadow -Wno-subobject-linkage -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread
-flags.clang := -Wno-sign-conversion -Wno-unknown-warning-option -Xclang -fno-pch-timestamp
+# Valgrind 3.19 cannot read the DWARF 5 of clang.
+flags.clang := -Wno-sign-conversion -Wno-unknown-warning-option -Xclang -fno-pch-timestamp -fdebug-default-version=4
 # Newer ones fill pages with false alarms about moved std::variants.
 flags.gcc   += $(if $(WERROR),,-Wno-maybe-uninitialized)
 # Warnings are errors with WERROR=1, as in CI. A char is signed on every architecture, so that replicas agree.
-CXXFLAGS += -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconversion $(if $(WERROR),-Werror) \
-            $(if $(is_clang),$(flags.clang),$(flags.gcc)) $(flags.$(FLAVOUR))
+flags.any := -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconversion $(if $(WERROR),-Werror)
+CXXFLAGS += $(flags.any) $(if $(is_clang),$(flags.clang),$(flags.gcc)) $(flags.$(FLAVOUR))
 CPPFLAGS += -Isrc -I. -MMD -MP
 # Code that never runs is left out, and mold puts code that rarely runs elsewhere, as GNU ld always does.
 LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release optimized debug,$(FLAVOUR)),$(hardened_link))
@@ -40,19 +42,28 @@ link      = $(CXX) $(CXXFLAGS) $(if $(has_mold),-fuse-ld=mold -z keep-text-secti
 # `make V=1` shows whole commands.
 quiet := $(if $(V),,@)
 say   := @$(if $(V),:,echo)
+define link_all
+	$(say) link $@
+	$(quiet)$(link) $^ $(LDLIBS) -o $@
+endef
+# `make try` and `make test` have another default flavour.
+unless_chosen_quick := $(if $(filter file,$(origin FLAVOUR)),FLAVOUR=quick)
 
 include third_party/compile.mk
 
-.PHONY: all help deps build-deps soak test run-test demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
+.PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
 .DEFAULT_GOAL := all
-all: $(BUILD)/cmq
+all: $(product) $(BUILD)/cmq
 
 help:
 	@printf '%s\n' \
-	  'make            build/release/cmq' \
-	  'make demo       set up, then send and receive through a broker, and say what happens' \
+	  'make try        set up, build without optimization, run the demo, and print the line for the PATH' \
+	  'make            build/release/cmq, optimized' \
+	  'make demo       set up, build that, then send and receive through a broker, and say what happens' \
 	  'make demo-cluster   three nodes on this machine, the leader killed; then seven, and a split' \
-	  'make test       set up, then the first tier of tests; SUITE=unit/broker picks one' \
+	  'make test       set up, then test every module and command; SUITE=unit/broker runs one whole suite' \
+	  'make test-all   also the other tests of CI, against the optimized build; test-rest: only those without a browser' \
+	  'make test-flavour   all test files and ten simulated hours, with tests and product in one FLAVOUR' \
 	  'make test-long  the checks that take hours; goes on where it stopped; PARTS="asan tsan" picks some' \
 	  'make test-console   the web console in Chromium; test-console-short is the part that CI runs' \
 	  'make test-upgrade   build the last release from git, and upgrade clusters under load; RELEASE=commit: another one' \
@@ -72,9 +83,11 @@ help:
 	  'make package    a .tar.gz, a .deb, an .rpm, a container image and their checksums, in build/packages' \
 	  'make package OPTIMIZE=1   the same with link-time and profile-guided optimization' \
 	  'make test-package   unpack those files and run them' \
+	  'make test-dockerfile   the steps of the Dockerfile, in a root from debootstrap' \
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
 	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/console' \
+	  'make lint-gcc   check that g++ accepts the product' \
 	  'make asan tsan  all tests under ASan and UBSan; those with threads under TSan' \
 	  'make soak       simulated clusters for HOURS (300) virtual hours, then all planted bugs; FROM=seed goes on' \
 	  'make fuzz       each decoder against RUNS (100000) mutated inputs' \
@@ -84,14 +97,12 @@ help:
 	  'make clean      remove build/'
 
 include third_party/package/optimize.mk
-$(BUILD)/cmq:      $(SRC) $(CMD)
-$(BUILD)/cmq_test: $(SRC) $(computing) $(cases)
+$(BUILD)/cmq:      $(SRC) $(MAIN)
 # For tests of an upgrade: the same program, but it knows one version of the formats less.
-$(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(filter-out %/newest_format.o,$(SRC)) $(CMD)
-$(BUILD)/cmq_static: $(filter-out $(http_client:%.cpp=$(BUILD)/%.o),$(SRC)) $(CMD) $(static_parts)
-$(BUILD)/cmq $(BUILD)/cmq_test $(BUILD)/cmq_previous $(BUILD)/cmq_static:
-	$(say) link $@
-	$(quiet)$(link) $^ $(LDLIBS) -o $@
+$(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(filter-out %/newest_format.o,$(SRC)) $(MAIN)
+$(BUILD)/cmq_static: $(filter-out $(http_client:%.cpp=$(BUILD)/%.o),$(SRC)) $(MAIN) $(static_parts)
+$(BUILD)/cmq $(BUILD)/cmq_previous $(BUILD)/cmq_static:
+	$(link_all)
 
 # The web console. The folder is a prerequisite because its time changes when a file is removed.
 console_files := $(sort $(wildcard $(addprefix src/console/*.,html css js svg)))
@@ -107,15 +118,13 @@ $(BUILD)/commit-$(commit):
 	@mkdir -p $(@D) && rm -f $(BUILD)/commit-* && touch $@
 
 # The tools are looked for when make begins: so a second one, after they are installed.
-test: deps
 package: package-deps
 demo demo-cluster: build-deps
-test demo demo-cluster chaos:
+demo demo-cluster chaos:
 	@$(MAKE) --no-print-directory run-$@
 package:
 	@$(MAKE) --no-print-directory run-$(if $(filter-out 0,$(OPTIMIZE)),optimized-)$@
-run-test: $(BUILD)/cmq_test $(BUILD)/cmq $(BUILD)/cmq_previous $(if $(filter release,$(FLAVOUR)),check-unit-links)
-	+@CMQ_BINARY=$(BUILD)/cmq CMQ_PREVIOUS_BINARY=$(BUILD)/cmq_previous $(PYTHON) tests/run.py $< $(SUITE)
+include tests/test.mk
 .PHONY: test-console test-console-short run-test-console run-test-console-short
 test-console test-console-short: deps
 	@$(MAKE) --no-print-directory run-$@
@@ -154,16 +163,27 @@ interface: $(BUILD)/cmq
 	@$(PYTHON) -B tests/releases/interface.py --add $<
 manual: $(BUILD)/cmq
 	@$(PYTHON) -B tests/manual/generate.py $<
-run-demo: $(BUILD)/cmq
-	@tests/demo/one_node.sh $<
+# The estimate is the CPU time in man/install.md, spread over the jobs, but no less than the longest unit takes.
+try_minutes = $(or $(word $(or $(jobs),1),8 4 3 3),2)
+try:
+	+@test -e build/quick/cmq || echo 'Installing what is missing, then building cmq without optimization: about $(try_minutes) minutes.'
+	+@third_party/install.sh try
+	@$(MAKE) --no-print-directory $(unless_chosen_quick) run-try
+run-try: run-demo
+	@mkdir -p $(BUILD)/bin && ln -sf ../cmq $(BUILD)/bin/cmq
+	@printf '\nTo use this cmq, put it on the PATH:\n\n    export PATH=%s:"$$PATH"\n\n' "$$(cd $(BUILD)/bin && bash -c 'printf %q "$$PWD"')"
+run-demo: all
+	+@tests/demo/one_node.sh $(BUILD)/cmq
 # With "+", make shows their lines as they come, and a password can be typed.
-.PHONY: package-deps npm-deps test-arm64
+.PHONY: test-deps package-deps npm-deps test-arm64
 build-deps:
 	+@third_party/install.sh
 package-deps:
 	+@third_party/install.sh packaging $(CROSS)
-deps:
+test-deps:
 	+@third_party/install.sh test
+deps:
+	+@third_party/install.sh testall
 	@$(MAKE) --no-print-directory npm-deps
 npm-deps: $(if $(call program,npm),build/npm/installed)
 # Not in CI: tests/arm64.sh says what it runs.
@@ -190,11 +210,11 @@ soak: $(BUILD)/cmq_test
 include tests/long.mk
 run-demo-cluster: $(BUILD)/cmq
 	@tests/demo/three_nodes.sh $<
-# The suite `chaos`, of which `make test` runs a hundredth.
+# The suite `chaos`, of which `make test-all` runs a hundredth.
 CHAOS ?= 100
 chaos: deps
 run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
-	+CHAOS=$(CHAOS) CMQ_BINARY=$(BUILD)/cmq $< --test-suite=chaos
+	+CHAOS=$(CHAOS) $(for_tests) $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
 bench-shards: $(BUILD)/cmq
@@ -211,10 +231,9 @@ parts := $(patsubst tests/bench/%.cpp,$(BUILD)/bench/%,$(wildcard tests/bench/*.
 parts: $(parts)
 $(parts): $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o $(SRC)
 	@mkdir -p $(@D)
-	$(say) link $@
-	$(quiet)$(link) $^ $(LDLIBS) -o $@
+	$(link_all)
 
-clang      = $(or $(call program,clang++-16),clang++)
+clang      = $(or $(new_clang),clang++)
 clang_tidy = $(or $(call program,clang-tidy-16),clang-tidy)
 formatted := $(shell find src cmd tests -name '*.h' -o -name '*.cpp')
 fmt:
@@ -237,6 +256,14 @@ lint: lint-format lint-shell $(BUILD)/tidy $(checked)
 $(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/precompiled/standard.h.gch
 	$(say) check $<
 	$(quiet)$(CXX) $(CPPFLAGS:-M%=) $(library_flags) $(CXXFLAGS) -include $(basename $(word 2,$^)) -fsyntax-only $<
+# Shows that g++ accepts the product, too. In a large unit, a variable may shadow one that it cannot see in its folder.
+gcc_checked := $(product:.o=.gcc-checked)
+.PHONY: lint-gcc $(gcc_checked)
+lint-gcc: $(gcc_checked)
+$(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/console/files.cpp $(libraries).cflags
+	$(say) check $* with g++
+	$(quiet)$(huge_pages) g++ $(CPPFLAGS:-M%=) $(library_flags) $(flags.any) $(flags.gcc) -Wno-shadow -fsyntax-only \
+	    $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
 lint-format:
 	@clang-format --dry-run -Werror $(formatted)
 lint-shell:
@@ -275,8 +302,8 @@ install:
 	    command -v go-md2man >/dev/null || { \
 	        echo 'make install: the manual needs go-md2man; install the package go-md2man, or run make build-deps' >&2; exit 1; }; \
 	    $(MAKE) --no-print-directory run-install
-run-install: $(BUILD)/cmq
-	install -Dm755 --strip --strip-program=$(STRIP) $< $(destination)/bin/cmq
+run-install: all
+	install -Dm755 --strip --strip-program=$(STRIP) $(BUILD)/cmq $(destination)/bin/cmq
 	third_party/man_pages.sh $(destination)/share/man
 	install -Dm644 -t $(destination)/share/doc/cmq README.md
 	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png $(wildcard man/*.svg)
@@ -300,8 +327,7 @@ clean:
 unit_parts = $(call under,$(addprefix src/,$(shell tests/tidy/allowed.sh $(1))),$(SRC)) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
 $(BUILD)/unit: $(if $(MODULES),$(call unit_parts,$(MODULES)))
 	$(if $(MODULES),,$(error name the modules: make unit MODULES="base broker"))
-	$(say) link $@
-	$(quiet)$(link) $^ $(LDLIBS) -o $@
+	$(link_all)
 unit: $(BUILD)/unit
 	$< $(ARGS)
 # Shows that each module's unit tests link in that way.
@@ -314,6 +340,6 @@ $(unit_links): $(BUILD)/unit-%: $(BUILD)/cmq_test tests/tidy/modules.txt
 only: $(SRC) $(call tests_in,support) $(single) | $(BUILD)/cmq
 	$(say) link $(BUILD)/only
 	$(quiet)$(link) $^ $(LDLIBS) -o $(BUILD)/only
-	CMQ_BINARY=$(BUILD)/cmq $(RUNNER) $(BUILD)/only $(ARGS)
+	$(for_tests) $(RUNNER) $(BUILD)/only $(ARGS)
 
 -include $(shell find $(BUILD) build/fuzz -name '*.d' 2>/dev/null)

@@ -1,12 +1,12 @@
 # `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
-long_parts := amazon amazon-tools upgrade programs pipeline console simulation analyzer chaos asan tsan
+long_parts := amazon amazon-tools upgrade programs pipeline console simulation gcc dockerfile costs analyzer chaos asan tsan
 PARTS      ?= $(long_parts)
 .PHONY: test-long asan tsan $(long_parts:%=long-%)
 test-long: deps
 	+@MAKE='$(MAKE)' $(PYTHON) -B tests/long.py build/long $(PARTS)
 
 long-amazon:
-	@AMAZON_CASES=all $(MAKE) test SUITE=amazon
+	@AMAZON_CASES=all $(MAKE) test-flavour SUITE=amazon
 long-amazon-tools: test-amazon-tools
 long-upgrade:      test-upgrade
 long-programs:     test-programs
@@ -14,7 +14,13 @@ long-console:      test-console
 long-pipeline:
 	@PIPELINE_RUNS=100 $(MAKE) only FILES=tests/cli/first_page.cpp ARGS='-tc="*line for CI*"'
 long-simulation:
-	@$(MAKE) test SUITE=simulation HOURS=10
+	@$(MAKE) test-flavour SUITE=simulation HOURS=10
+long-gcc:
+	@HOURS=1 $(MAKE) test-flavour CXX=g++ BUILD=build/gcc WERROR=1
+	@$(MAKE) check-unit-links CXX=g++ BUILD=build/gcc WERROR=1
+long-dockerfile:   test-dockerfile
+long-costs: all
+	+@$(PYTHON) -B tests/bench/unauthenticated.py $(BUILD)/cmq
 long-analyzer:
 	@$(MAKE) lint-new LINT_ANALYZE='*' LINT_SECONDS=inf
 long-chaos:
@@ -32,4 +38,4 @@ tsan: export TEST_EXCLUDE = tests/simulation/* tests/tidy/* tests/unit/broker/* 
 # Under TSan no file mostly waits, and with more than one for each core, leases and reports of nodes expire.
 tsan: export TEST_JOBS ?= $(shell nproc)
 asan tsan:
-	HOURS=1 $(MAKE) test FLAVOUR=$@
+	HOURS=1 $(MAKE) test-flavour FLAVOUR=$@

@@ -39,7 +39,10 @@ struct Count final : doctest::IReporter {
         passed = stats.numTestCasesPassingFilters - failed - skipped;
     }
 
-    void test_case_start(const doctest::TestCaseData& data) override { name = data.m_name; }
+    void test_case_start(const doctest::TestCaseData& data) override {
+        name = data.m_name;
+        std::cout << "started: " << name << std::endl;  // run.py names the case if it never ends
+    }
     void test_case_end(const doctest::CurrentTestCaseStats&) override {
         if (!missing.empty() && told != name) {
             ++skipped;

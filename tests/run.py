@@ -1,6 +1,6 @@
 """Runs the test files in several processes, and prints a line of progress for each.
 
-    tests/run.py build/release/cmq_test [SUITE]
+    tests/run.py [--suite unit/broker] build/release/cmq_test
 
 The whole output of each file goes to test-logs/ beside the program, and is shown if the file fails. TEST_JOBS sets how
 many files that mostly wait run at once (default: twice the number of cores); 1 runs all files one after the other.
@@ -8,8 +8,10 @@ A case that lacks root or a tool is skipped, and named at the end; with TEST_SKI
 A case that belongs to another run, such as `make chaos`, is named there too, with that command, and never fails.
 TEST_EXCLUDE has patterns of files to leave out. TEST_RESUME names a directory that records the files whose cases have
 all passed; those are not run again.
+A file that takes more than TEST_TIMEOUT seconds (default: 1800) is killed, and fails with the name of its running case.
 """
 
+import argparse
 import fnmatch
 import os
 import re
@@ -22,6 +24,9 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 CORES = len(os.sched_getaffinity(0))
+JOBS = int(os.environ.get("TEST_JOBS", 2 * CORES))
+TIMEOUT = float(os.environ.get("TEST_TIMEOUT", 1800))
+POLL_SECONDS = 0.1
 
 # These files run with nothing beside them.
 ALONE = [
@@ -38,7 +43,9 @@ COMPUTING = ["tests/simulation/*", "tests/tidy/*", "tests/unit/broker/*", "tests
 LONGEST = [
     "tests/simulation/clusters.cpp",
     "tests/simulation/fleet_random.cpp",
+    "tests/cli/examples.cpp",
     "tests/amazon/*",
+    "tests/releases/*",
     "tests/api/*",
     "tests/chaos/*",
     "tests/cluster/*",
@@ -49,13 +56,15 @@ FAILURE_LINES_MAX = 200  # of a file's output; the rest is in its log
 
 
 def matches(file, patterns):
-    return any(fnmatch.fnmatch(file, pattern) for pattern in patterns)
+    """The last pattern that fits decides; one that begins with "!" says no."""
+    fitting = [pattern for pattern in patterns if fnmatch.fnmatch(file, pattern.removeprefix("!"))]
+    return bool(fitting) and not fitting[-1].startswith("!")
 
 
 def count_cases(command):
     """Returns the number of test cases in each file. One that doctest::skip hides is counted, so its file fails."""
     options = ["--list-test-cases", "--no-skip", "--reporters=xml"]
-    listing = subprocess.run([*command, *options], check=True, capture_output=True)
+    listing = subprocess.run([*command, *options], check=True, capture_output=True, timeout=600)
     cases = ElementTree.fromstring(listing.stdout).iter("TestCase")
     return Counter(case.get("filename") for case in cases)
 
@@ -69,35 +78,46 @@ def and_skipped(count):
     return f", {count} skipped" if count else ""
 
 
+def cpu_seconds_of_children():
+    return os.times().children_user + os.times().children_system
+
+
 def record_of(name):
     """Returns the file whose existence says that a test file has passed, or None if no records are kept."""
     return Path(os.environ["TEST_RESUME"], name.replace("/", "-")) if os.environ.get("TEST_RESUME") else None
 
 
-def leave_out(cases):
-    """Removes and names the files that are excluded or have passed earlier."""
-    for name in sorted(cases):
-        is_excluded = matches(name, os.environ.get("TEST_EXCLUDE", "").split())
-        if is_excluded or (record_of(name) and record_of(name).exists()):
-            print(f"{'excluded' if is_excluded else 'passed earlier'}: {name}: {cases.pop(name)} cases", flush=True)
+class File:
+    """The cases of one source file, and the process that runs them."""
 
-
-class RunningFile:
-    """The process that runs the cases of one file."""
-
-    def __init__(self, command, name, logs):
+    def __init__(self, command, name, cases):
+        self.command = command
         self.name = name
-        self.log = logs / (name.removeprefix("tests/").replace("/", "-") + ".log")
+        self.cases = cases
+        self.log = Path(command[0]).parent / "test-logs" / (name.removeprefix("tests/").replace("/", "-") + ".log")
+        self.rank = next((at for at, pattern in enumerate(LONGEST) if fnmatch.fnmatch(name, pattern)), len(LONGEST))
+        is_alone = JOBS <= 1 or matches(name, ALONE)
+        self.lane = "alone" if is_alone else "computing" if matches(name, COMPUTING) else "waiting"
+
+    def start(self):
         self.started = time.monotonic()
-        priority = ["nice", "-n", "19"] if matches(name, COMPUTING) else []
+        self.log.parent.mkdir(exist_ok=True)
+        priority = ["nice", "-n", "19"] if matches(self.name, COMPUTING) else []
         with self.log.open("wb") as output:
             self.process = subprocess.Popen(
-                [*priority, *command, f"--source-file={name}"],
+                [*priority, *self.command, f"--source-file={self.name}"],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 process_group=0,
             )
+
+    def seconds(self):
+        return time.monotonic() - self.started
+
+    def has_ended(self):
+        """Leaves the process to be reaped, so that the id of its group stays its own."""
+        return os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOWAIT | os.WNOHANG) is not None
 
     def kill_children(self):
         """Ends the process, and any broker that a crash left behind."""
@@ -107,92 +127,144 @@ class RunningFile:
             pass
 
 
+class Programs:
+    """Hands out the test programs in their order. With `make`, each is built first, at a lower priority."""
+
+    def __init__(self, names, make):
+        self.left = list(names)
+        self.make = make
+        self.build = None
+
+    def take(self):
+        """Returns the next program, or None while it is being built."""
+        if self.make:
+            command = ["nice", os.environ.get("MAKE", "make"), "--no-print-directory", "--silent", self.left[0]]
+            # The open descriptors lead to the job server of the calling make.
+            self.build = self.build or subprocess.Popen(command, close_fds=False, process_group=0)
+            if self.build.poll() is None:
+                return None
+            if self.build.returncode != 0:
+                sys.exit(f"could not build {self.left[0]}")
+            self.build = None
+        return self.left.pop(0)
+
+    def stop(self):
+        if self.build and self.build.poll() is None:
+            os.killpg(self.build.pid, signal.SIGTERM)
+            self.build.wait()
+
+
 class Run:
-    def __init__(self, command, logs):
-        self.command = command
-        self.logs = logs
-        self.cases = count_cases(command)
-        self.running = {}  # by process id
-        self.finished = self.passed = self.failed = self.skipped = 0
+    def __init__(self, options):
+        self.options = options
+        self.programs = Programs(options.programs, options.make)
+        self.queued = []
+        self.running = []
+        self.selected = self.finished = self.passed = self.failed = self.skipped = 0
+        self.unselected = Counter()  # cases, by their folder of tests/
         self.failures = []
         self.skips = []
 
-    def run(self, *lanes):
-        """Runs lanes side by side. A lane is a list of files, and how many of them may run at once."""
-        queues = [(list(files), files, jobs) for files, jobs in lanes]
-        while True:
-            for queue, files, jobs in queues:
-                while queue and sum(file.name in files for file in self.running.values()) < jobs:
-                    file = RunningFile(self.command, queue.pop(0), self.logs)
-                    self.running[file.process.pid] = file
-            if not self.running:
-                return
-            ended = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
-            self.finish(self.running.pop(ended.si_pid))
+    def add(self, program):
+        """Queues the files of a program, and names those that are excluded or have passed earlier."""
+        command = [program, f"--test-suite={self.options.suite}*"]
+        for name, cases in sorted(count_cases(command).items()):
+            if not matches(name, self.options.only) or matches(name, self.options.without):
+                self.unselected[name.split("/")[1]] += cases
+                continue
+            self.selected += 1
+            if matches(name, os.environ.get("TEST_EXCLUDE", "").split()):
+                print(f"excluded: {name}: {cases} cases", flush=True)
+            elif record_of(name) and record_of(name).exists():
+                print(f"passed earlier: {name}: {cases} cases", flush=True)
+            else:
+                self.queued.append(File(command, name, cases))
+        self.queued.sort(key=lambda file: (file.lane == "alone", file.rank, file.name))
+
+    def may_start(self, file):
+        if file.lane == "alone":
+            return not self.running and not self.programs.left
+        return sum(other.lane == file.lane for other in self.running) < (CORES if file.lane == "computing" else JOBS)
+
+    def run(self):
+        while self.programs.left or self.queued or self.running:
+            if program := self.programs.left and self.programs.take():
+                self.add(program)
+            for file in list(self.running):
+                if file.has_ended() or file.seconds() > TIMEOUT:
+                    self.finish(file)
+            for file in list(self.queued):
+                if self.may_start(file):
+                    file.start()
+                    self.queued.remove(file)
+                    self.running.append(file)
+            time.sleep(POLL_SECONDS)
 
     def finish(self, file):
+        is_overdue = not file.has_ended()
         file.kill_children()
+        cpu_before = cpu_seconds_of_children()
         status = file.process.wait()
+        times = f"{file.seconds():.1f} s ({cpu_seconds_of_children() - cpu_before:.1f} s of CPU)"
+        self.running.remove(file)
         output = file.log.read_text(errors="replace")
         counts = re.findall(r"^(\d+) passed, \d+ failed(?:, (\d+) skipped)?$", output, re.MULTILINE)
-        expected = self.cases[file.name]
         passed, skipped = (int(count or 0) for count in counts[-1]) if counts else (0, 0)
         # A sanitizer can fail the process after its last case has passed.
-        failed = max(expected - passed - skipped, int(status != 0))
+        failed = max(file.cases - passed - skipped, int(status != 0))
         self.finished += 1
-        self.passed += max(expected - skipped - failed, 0)
+        self.passed += max(file.cases - skipped - failed, 0)
         self.failed += failed
         self.skipped += skipped
         self.skips += [f"skipped: {file.name}: {case}" for case in reported("skipped", output)]
-        seconds = time.monotonic() - file.started
-        verdict = "FAIL" if failed else "ok"
-        progress = f"[{self.finished}/{len(self.cases)}]"
-        print(f"{progress} {verdict} {file.name}: {expected} cases{and_skipped(skipped)}, {seconds:.1f} s", flush=True)
+        known = self.finished + len(self.running) + len(self.queued)
+        progress = f"[{self.finished}/{known}{'+' if self.programs.left else ''}] {'FAIL' if failed else 'ok'}"
+        print(f"{progress} {file.name}: {file.cases} cases{and_skipped(skipped)}, {times}", flush=True)
         if failed:
             print("\n".join(output.splitlines()[-FAILURE_LINES_MAX:]), flush=True)
-            names = reported("failed", output) or [f"exit status {status}"]
+            end = f"still running after {TIMEOUT:g} s" if is_overdue else f"exit status {status}"
+            running_case = [] if counts else reported("started", output)[-1:]
+            names = reported("failed", output) or [": ".join([*running_case, end])]
             self.failures += [f"failed: {file.name}: {name} (see {file.log})" for name in names]
         elif record_of(file.name):
             lacks_something = any(": needs " in case for case in reported("skipped", output))
             record_of("incomplete" if lacks_something else file.name).touch()
 
     def stop(self):
-        for file in self.running.values():
+        for file in self.running:
             file.kill_children()
+        self.programs.stop()
 
 
-def longest_first(files):
-    def rank(file):
-        return next((at for at, pattern in enumerate(LONGEST) if fnmatch.fnmatch(file, pattern)), len(LONGEST))
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", nargs="+", metavar="PROGRAM")
+    parser.add_argument("--make", action="store_true", help="build each program while the earlier ones' tests run")
+    parser.add_argument("--suite", default="", help="only the suites whose names begin with this")
+    parser.add_argument("--only", type=str.split, default="*", metavar="PATTERNS", help="only these files")
+    parser.add_argument("--without", type=str.split, default="", metavar="PATTERNS", help="not these files")
+    parser.add_argument("--rest", metavar="COMMAND", help="say at the end that this command runs the other files")
+    return parser.parse_args()
 
-    return sorted(files, key=lambda file: (rank(file), file))
 
-
-def main(program, suite=""):
-    logs = Path(program).parent / "test-logs"
-    logs.mkdir(exist_ok=True)
-    run = Run([program, *([f"--test-suite={suite}*"] if suite else [])], logs)
-    if not run.cases:
-        sys.exit(f"no test suite begins with {suite!r}")
-    leave_out(run.cases)
-    jobs = int(os.environ.get("TEST_JOBS", 2 * CORES))
-    files = longest_first(run.cases)
-    alone = [file for file in files if jobs <= 1 or matches(file, ALONE)]
-    computing = [file for file in files if file not in alone and matches(file, COMPUTING)]
-    waiting = [file for file in files if file not in alone + computing]
-    for number in (signal.SIGTERM, signal.SIGHUP):
+def main():
+    options = parse_options()
+    run = Run(options)
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     try:
-        run.run((waiting, jobs), (computing, CORES))
-        run.run((alone, 1))
+        run.run()
     finally:
         run.stop()
+    if not run.selected:
+        sys.exit(f"no test suite begins with {options.suite!r}")
     counts = f"{run.passed} passed, {run.failed} failed{and_skipped(run.skipped)}"
     print(*sorted(run.skips), *run.failures, counts, sep="\n")
+    if options.rest:
+        folders = ", ".join(f"{folder} {cases}" for folder, cases in run.unselected.most_common())
+        print(f"Left to `{options.rest}`: {run.unselected.total()} cases ({folders}).")
     return 1 if run.failed else 0
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3):
-        sys.exit(__doc__)
-    sys.exit(main(*sys.argv[1:]))
+    sys.exit(main())

@@ -34,7 +34,7 @@ jobs:
       - run: make package OPTIMIZE=1
       - name: Check that the tag names this version
         run: test "$(build/package/usr/bin/cmq version | sed -n 1p)" = "cmq ${GITHUB_REF_NAME#v}"
-      - run: make test FLAVOUR=optimized
+      - run: make test-flavour FLAVOUR=optimized
         env:
           TEST_SKIP: never
       - run: make test-package

@@ -9,7 +9,7 @@
 
 namespace cmq::chaos {
 
-/// $CHAOS is a share of the long form in per cent: 100 in `make chaos`, 1 in `make test`.
+/// $CHAOS is a share of the long form in per cent: 100 in `make chaos`, 1 in `make test-all`.
 unsigned share();
 inline bool is_long() { return share() >= 100; }
 void only_in_long_form();  // skips the case otherwise

@@ -10,7 +10,7 @@ using namespace cmq::chaos;
 
 TEST_SUITE("chaos") {
     SCENARIO("nodes are killed, paused, handed over to, all in one run") {
-        cmq::support::skip_if(is_long(), "the long form has a case for each; run make test");
+        cmq::support::skip_if(is_long(), "the long form has a case for each; run make test-all");
         Story story("a little of everything");
         hand_over(story, amount(50, 3));
         kill_leaders(story, amount(100, 2));

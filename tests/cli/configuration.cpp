@@ -422,7 +422,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("a context that cannot be written leaves nothing behind") {
-        skip_if(is_sanitized, "a sanitizer may write a file at the start; run make test");
+        skip_if(is_sanitized, "a sanitizer may write a file at the start; run make test-all");
         Home home;
         const auto folder = home.directory.write(".config/cmq/contexts.yaml", "").parent_path();
         auto options = ProcessOptions{.environment = home.environment};

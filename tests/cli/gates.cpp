@@ -19,14 +19,22 @@ void check_gate(const std::string& gate) {
 }  // namespace
 
 TEST_SUITE("tidy") {
-    SCENARIO("the test runner fails when it should") { check_gate("Runner"); }
+    SCENARIO("the test runner fails when it should") {
+        need_tools({"make"});
+        check_gate("Runner");
+    }
+
+    SCENARIO("the build fits the memory, and an edit compiles little") {
+        need_tools({"make"});
+        check_gate("Build");
+    }
 
     SCENARIO("each kind of machine gets the packages that suit it") {
         const auto outcome = run({python(), "tests/tidy/dependencies.py", "-v"});
         CHECK_MESSAGE(outcome.status == 0, outcome.err);
     }
 
-    SCENARIO("the second tier resumes, and fails when it should") {
+    SCENARIO("make test-long resumes, and fails when it should") {
         need_tools({"git", "make"});
         check_gate("Long");
     }

@@ -156,7 +156,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a broker that can open no more files waits until it can") {
-        skip_if(is_sanitized, "UBSan opens a pipe to check a virtual call; run make test");
+        skip_if(is_sanitized, "UBSan opens a pipe to check a virtual call; run make test-all");
         REQUIRE(broker().cmq({"queue", "create", "waits"}).status == 0);
         auto inside = client();
         inside.write(cmq::net::get("/healthz"));

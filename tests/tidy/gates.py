@@ -1,7 +1,8 @@
-"""Tests of tests/run.py, tests/long.py and tests/tidy/lint.py: a gate that cannot fail would let everything through."""
+"""Tests of the build, run.py, long.py and lint.py: a gate that cannot fail would let everything through."""
 
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -19,12 +20,23 @@ case "$*" in
     for file in $FILES; do echo "<TestCase filename='$file'/><TestCase filename='$file'/>"; done
     echo '</doctest>' ;;
 *fails*) printf 'failed: a promise\\n1 passed, 1 failed\\n'; exit 1 ;;
+*hangs*) printf 'started: one\\nstarted: an endless case\\n'; exec sleep 600 ;;
+*signals*) touch has-run; echo '2 passed, 0 failed' ;;
 *crashes*) kill -SEGV $$ ;;
 *leaks*) echo '2 passed, 0 failed'; exit 23 ;;
 *skips*) echo '0 passed, 0 failed' ;;
 *lacks*) printf 'skipped: a case: needs root\\n1 passed, 0 failed, 1 skipped\\n' ;;
 *) echo '2 passed, 0 failed' ;;
 esac
+"""
+
+# A stand-in for clang: it makes an empty output, and a rule with the files that a joined source includes.
+COMPILER = """#!/bin/sh
+[ "$1" != --version ] || exec echo clang
+while [ $# -gt 3 ]; do shift; done
+[ "$2" = -o ] || exit 0
+: >"$3"
+case $1 in build/*/1.cpp | */units/*) echo "$3:" $(cut -d '"' -f 2 "$1") >"${3%.o}.d" ;; esac
 """
 
 CLEAN = "int twice(int number) { return 2 * number; }\n"
@@ -47,10 +59,10 @@ class InDirectory(unittest.TestCase):
 
 
 class Runner(InDirectory):
-    def run_files(self, files, **variables):
+    def run_files(self, files, *options, **variables):
         self.write("program", TEST_PROGRAM)
         (self.directory / "program").chmod(0o755)
-        return self.execute(sys.executable, ROOT / "tests/run.py", "./program", FILES=files, **variables)
+        return self.execute(sys.executable, ROOT / "tests/run.py", "./program", *options, FILES=files, **variables)
 
     def test_every_file_runs_and_is_counted(self):
         done = self.run_files("tests/cli/a.cpp tests/simulation/b.cpp tests/cli/disk_space.cpp")
@@ -72,6 +84,38 @@ class Runner(InDirectory):
         end = "\nskipped: tests/lacks.cpp: a case: needs root\n3 passed, 0 failed, 1 skipped\n"
         self.assertTrue(done.stdout.endswith(end), done.stdout)
 
+    def test_a_file_that_hangs_is_killed_and_its_case_is_named(self):
+        done = self.run_files("tests/hangs.cpp", TEST_TIMEOUT="10")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("failed: tests/hangs.cpp: an endless case: still running after 10 s", done.stdout)
+
+    def test_tests_run_while_the_next_program_is_built(self):
+        self.write("Makefile", "second: ; timeout 150 sh -c 'until [ -e has-run ]; do sleep 1; done' && cp program $@")
+        done = self.run_files("tests/signals.cpp", "./second", "--make")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertTrue(done.stdout.endswith("\n4 passed, 0 failed\n"), done.stdout)
+
+    def test_a_program_that_cannot_be_built_fails_the_run(self):
+        self.write("Makefile", "second: ; cp program $@ && false")
+        done = self.run_files("tests/good.cpp", "./second", "--make")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("could not build ./second", done.stderr)
+
+    def test_the_two_tiers_run_each_file_once(self):
+        files = "tests/unit/a.cpp tests/cli/b.cpp tests/cli/c.cpp"
+        first = self.run_files(files, "--only", "tests/* !*/cli/*", "--rest", "more").stdout
+        self.assertEqual(re.findall(r"ok (\S+):", first), ["tests/unit/a.cpp"])
+        self.assertTrue(first.endswith("\nLeft to `more`: 4 cases (cli 4).\n"), first)
+        rest = self.run_files(files, "--without", "tests/* !*/cli/*").stdout
+        self.assertEqual(sorted(re.findall(r"ok (\S+):", rest)), ["tests/cli/b.cpp", "tests/cli/c.cpp"])
+
+    def test_the_first_tier_has_every_module_and_names_only_files_that_exist(self):
+        patterns = re.sub("#.*", "", (ROOT / "tests/first.txt").read_text()).split()
+        self.assertEqual([pattern for pattern in patterns if not list(ROOT.glob(pattern.lstrip("!")))], [])
+        matches = runpy.run_path(str(ROOT / "tests/run.py"))["matches"]
+        for module in ROOT.glob("tests/unit/*"):
+            self.assertTrue(any(matches(file.relative_to(ROOT), patterns) for file in module.glob("*.cpp")), module)
+
     def test_a_run_without_cases_fails(self):
         self.assertEqual(self.run_files("").returncode, 1)
 
@@ -87,6 +131,48 @@ class Runner(InDirectory):
         done = self.run_files("tests/good.cpp tests/unit/fails.cpp", TEST_EXCLUDE="other tests/unit/*")
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("excluded: tests/unit/fails.cpp", done.stdout)
+
+
+class Build(InDirectory):
+    def jobs(self, available_gib, limit):
+        files = {"proc/meminfo": f"MemAvailable: {available_gib << 20} kB", "proc/self/cgroup": "0::/outer/inner",
+                 "sys/fs/cgroup/outer/inner/memory.max": "max", "sys/fs/cgroup/outer/memory.max": limit}
+        for name, text in files.items():
+            (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
+            self.write(name, f"{text}\n")
+        return int(self.execute(ROOT / "third_party/jobs.sh", ".", OMP_NUM_THREADS="8").stdout)  # nproc says 8
+
+    def test_no_more_jobs_run_than_there_are_cores_and_the_memory_holds(self):
+        self.assertEqual(self.jobs(64, "max"), 8)
+        self.assertEqual(self.jobs(4, "max"), 2)
+        self.assertEqual(self.jobs(64, 4 << 30), 2)
+        self.assertEqual(self.jobs(1, "max"), 1)
+
+    def compiled(self):
+        done = self.execute("make", "FLAVOUR=quick", "CXX=./clang++", "CCACHE=", "PKG_CONFIG=true")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return re.findall(r"compile build/quick/(\S+)\.cpp", done.stdout)
+
+    def edit(self, name):
+        """Makes the file the only one that is newer than the others."""
+        for file in self.directory.rglob("*"):
+            os.utime(file, (1e9, 1e9), follow_symlinks=False)
+        (self.directory / name).touch()
+
+    def test_a_large_unit_is_compiled_by_folder_once_it_is_edited(self):
+        for folder in ("cmd", "src", "third_party"):
+            shutil.copytree(ROOT / folder, self.directory / folder)
+        (self.directory / "tests").mkdir()
+        for name in ("Makefile", "tests/test.mk", "tests/long.mk"):
+            shutil.copy(ROOT / name, self.directory / name)
+        self.write("clang++", COMPILER)
+        (self.directory / "clang++").chmod(0o755)
+        self.assertIn("units/protocol", self.compiled())
+        self.assertEqual(self.compiled(), [])
+        self.edit("src/protocol/v3.cpp")
+        self.assertEqual(sorted(self.compiled()), ["src/amazon/1", "src/api/1", "src/protocol/1", "src/wire/1"])
+        self.edit("src/protocol/v3.cpp")
+        self.assertEqual(self.compiled(), ["src/protocol/1"])
 
 
 class Long(InDirectory):
