@@ -12,7 +12,7 @@ bool is_optimized();
 
 /// The warning of commands whose users may count on speed.
 inline constexpr std::string_view not_optimized =
-    "this binary is not optimized; for full speed, run `make` in the source directory, then "
+    "this binary is not optimized; for full speed, run `make demo` in the source directory, then "
     "`sudo make install` or use build/release/cmq";
 
 }  // namespace cmq::cmd

@@ -257,12 +257,14 @@ def main():
     finally:
         run.stop()
     if not run.selected:
-        sys.exit(f"no test suite begins with {options.suite!r}")
+        sys.exit(f"none of the selected files has a suite that begins with {options.suite!r}")
     counts = f"{run.passed} passed, {run.failed} failed{and_skipped(run.skipped)}"
     print(*sorted(run.skips), *run.failures, counts, sep="\n")
     if options.rest:
         folders = ", ".join(f"{folder} {cases}" for folder, cases in run.unselected.most_common())
         print(f"Left to `{options.rest}`: {run.unselected.total()} cases ({folders}).")
+        if run.skipped:
+            print("It also installs more tools, which skipped cases may need.")
     return 1 if run.failed else 0
 
 

@@ -27,11 +27,12 @@ run-test: all $(brokers)
 	+@HOURS=$${HOURS:-1} $(run_tests) --make $(if $(SUITE),,--only '$(first_files)' --rest 'make test-all') $(stages)
 
 test-all: deps
+	$(if $(SUITE),$(error make test-all takes no SUITE; run: make deps && make test SUITE=$(SUITE)))
 	@$(MAKE) --no-print-directory test
 	@$(MAKE) --no-print-directory test-rest
 	@$(MAKE) --no-print-directory run-test-console-short
 test-rest: deps
-	@$(MAKE) --no-print-directory FLAVOUR=quick test-objects
+	@$(MAKE) --no-print-directory FLAVOUR=quick BUILD=build/quick test-objects
 	@$(MAKE) --no-print-directory run-test-rest
 test-objects: $(TESTS)
 run-test-rest: all $(brokers) $(BUILD)/test-rest

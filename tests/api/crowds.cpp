@@ -18,7 +18,7 @@ std::string measured(const Broker& broker) {
 }  // namespace
 
 TEST_SUITE("api") {
-    SCENARIO("costly requests without a valid signature are refused before they are processed") {
+    SCENARIO("costly requests without a valid signature are refused, each for its own cause") {
         const Broker broker;
         const auto outcome = run_python(broker, "tests/api/unauthenticated.py");
         CHECK_MESSAGE(outcome.status == 0, outcome.out << outcome.err);

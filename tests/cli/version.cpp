@@ -17,7 +17,7 @@ using namespace cmq::support;
 namespace {
 
 constexpr const char* build_advice =
-    "this binary is not optimized; for full speed, run `make` in the source directory, then "
+    "this binary is not optimized; for full speed, run `make demo` in the source directory, then "
     "`sudo make install` or use build/release/cmq";
 
 /// The Makefile sets CMQ_TEST_OPTIMIZED to 0 or 1. Without it, the commands only have to agree.

@@ -61,10 +61,13 @@ def cases_for(tree):
     readme = (tree / "README.md").read_text()
     for driver in DRIVERS:
         for case in re.split(r"\b(?:SCENARIO|TEST_CASE)\(", (ROOT / driver).read_text())[1:]:
-            if any(words not in readme for words in re.findall(r'block_with\("([^"]+)"', case)):
-                continue
-            if all((tree / file).exists() for file in re.findall(r'"((?:tests|man)/[\w/.]+)[ "]', case)):
-                yield "*" + case.split('"')[1].replace(",", "?") + "*"
+            name = case.split('"')[1]
+            lacks = [words for words in re.findall(r'block_with\("([^"]+)"', case) if words not in readme]
+            lacks += [file for file in re.findall(r'"((?:tests|man)/[\w/.]+)[ "]', case) if not (tree / file).exists()]
+            if lacks:
+                print(f"left out, as the release lacks {lacks[0]}: {name}", flush=True)
+            else:
+                yield "*" + name.replace(",", "?") + "*"
 
 
 def main(program, *options):

@@ -36,7 +36,11 @@ COMPILER = """#!/bin/sh
 while [ $# -gt 3 ]; do shift; done
 [ "$2" = -o ] || exit 0
 : >"$3"
-case $1 in build/*/1.cpp | */units/*) echo "$3:" $(cut -d '"' -f 2 "$1") >"${3%.o}.d" ;; esac
+case $1 in
+build/*/1.cpp | */units/*) files=$(cut -d '"' -f 2 "$1" | xargs) ;;
+*) files=$1 ;;
+esac
+printf '%s: %s\\n%s:\\n' "$3" "$files" "$files" >"${3%.o}.d"
 """
 
 CLEAN = "int twice(int number) { return 2 * number; }\n"
@@ -173,6 +177,11 @@ class Build(InDirectory):
         self.assertEqual(sorted(self.compiled()), ["src/amazon/1", "src/api/1", "src/protocol/1", "src/wire/1"])
         self.edit("src/protocol/v3.cpp")
         self.assertEqual(self.compiled(), ["src/protocol/1"])
+        self.edit("src/auth/added.cpp")
+        self.assertIn("src/auth/1", self.compiled())
+        self.edit("src/auth/added.cpp")
+        (self.directory / "src/auth/added.cpp").unlink()
+        self.assertEqual(self.compiled(), ["src/auth/1"])
 
 
 class Long(InDirectory):
