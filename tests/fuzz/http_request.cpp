@@ -15,7 +15,6 @@ struct Outcome {
     std::size_t requests = 0, body_bytes = 0;
     int fault = 0;
     bool begun = false;
-    friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
 Outcome parse(std::string_view bytes, std::size_t piece) {
