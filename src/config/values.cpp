@@ -1,6 +1,7 @@
 #include "config/values.h"
 
 #include <array>
+#include <optional>
 
 #include "base/text.h"
 #include "base/text_input.h"
@@ -52,6 +53,23 @@ const Unit* find_unit(const std::array<Unit, count>& units, std::string_view nam
     for (const auto& unit : units)
         if (unit.name == name) return &unit;
     return nullptr;
+}
+
+/// Returns the seconds of a rate's period: `/s`, `/10min` or `per day`.
+std::optional<std::uint64_t> parse_rate_period(std::string_view text) {
+    static constexpr std::array periods{Unit{"s", 1},      Unit{"sec", 1},     Unit{"second", 1},
+                                        Unit{"m", 60},     Unit{"min", 60},    Unit{"minute", 60},
+                                        Unit{"h", 3'600},  Unit{"hr", 3'600},  Unit{"hour", 3'600},
+                                        Unit{"d", 86'400}, Unit{"day", 86'400}};
+    if (!text.starts_with('/') && !text.starts_with("per ")) return {};
+    text = trimmed(text.substr(text.starts_with('/') ? 1 : 4));
+    const auto digits = take(text, "0123456789");
+    const auto count = parse_whole(digits.empty() ? "1" : digits);
+    text = trimmed(text);
+    if (text.size() > 2 && text.ends_with('s')) text.remove_suffix(1);  // a plural, unlike ms
+    const auto* unit = find_unit(periods, text);
+    if (!count || !unit || *count == 0 || *count > INT64_MAX / unit->worth) return {};
+    return *count * unit->worth;
 }
 
 }  // namespace
@@ -121,10 +139,16 @@ Result<std::uint64_t> parse_size(std::string_view text) {
 Result<std::int64_t> parse_rate(std::string_view text) {
     auto rest = text;
     const auto number = parse_whole(take(rest, "0123456789"));
-    const auto* unit = find_unit(rate_units, rest.empty() ? "/s" : rest);
-    if (!number || !unit || *number > INT64_MAX / unit->worth)
+    const auto period = parse_rate_period(rest.empty() ? "/s" : trimmed(rest));
+    constexpr std::uint64_t hour_seconds = 3'600;
+    if (!number || !period || *number > INT64_MAX / hour_seconds)
         return fail(Code::invalid, quoted(text) + " is not a rate like 20, 20/s, 30/m or 5/h");
-    return static_cast<std::int64_t>(*number * unit->worth);
+    const auto per_hour = static_cast<std::int64_t>(*number * hour_seconds / *period);
+    if (*number * hour_seconds % *period == 0) return per_hour;
+    return fail(Code::invalid,
+                quoted(text) + " is not a whole number per hour; " +
+                    (per_hour == 0 ? "the lowest rate is 1/h"
+                                   : "the next lower rate is " + format_rate(per_hour)));
 }
 
 std::string format_rate(std::int64_t per_hour) {

@@ -18,7 +18,8 @@ Result<std::chrono::milliseconds> parse_duration(std::string_view text);
 Result<std::chrono::seconds> parse_seconds(std::string_view text);
 /// Bytes: `512B`, `64KiB`, `1.5GiB`, `2Gi`, `10GB` (decimal), or a number of them.
 Result<std::uint64_t> parse_size(std::string_view text);
-/// `20/s`, `30/m`, `5/h`, or a number for each second. Returns how many that is in an hour.
+/// `20/s`, `30/min`, `5/10s`, `48 per day`, or a number for each second. Returns how many that is
+/// in an hour. errors  invalid: also if that is not a whole number.
 Result<std::int64_t> parse_rate(std::string_view text);
 /// Decimal digits. errors  invalid: a leading zero too, since some would read it as octal.
 Result<std::uint64_t> parse_whole(std::string_view text);
