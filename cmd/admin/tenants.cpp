@@ -12,6 +12,7 @@
 #include "cli/text.h"
 #include "cmd/commands.h"
 #include "config/files.h"
+#include "config/lookalikes.h"
 
 namespace cmq::cmd {
 namespace {
@@ -667,12 +668,6 @@ private:
     }
 };
 
-bool is_weak_secret(const std::string& secret) {
-    constexpr std::size_t bytes_min = 16, distinct_min = 8;
-    return secret.size() < bytes_min ||
-           std::set<char>(secret.begin(), secret.end()).size() < distinct_min;
-}
-
 struct KeyImport final : Command {
     KeyImport() : Command("key import", "Add a key whose id and secret exist already") {}
     std::string id, source;
@@ -704,10 +699,7 @@ struct KeyImport final : Command {
         const auto changed = CMQ_TRY(attempted("import the key " + in_quotes(id),
                                                client.tenants().import_key(key, id, secret)));
         print_changed_key(context, form, client, "imported " + id, changed);
-        if (secret == id || is_weak_secret(secret))
-            context.err << "cmq: warning: this secret is weak and can be guessed; replace it: cmq "
-                           "key rotate "
-                        << printable(shell_word(id)) << '\n';
+        config::warn_of_key_secret(id, secret, source == "-" ? "stdin" : source, context.err);
         return {};
     }
 

@@ -11,6 +11,8 @@
 #include "cli/print.h"
 #include "cmd/commands.h"
 #include "config/files.h"
+#include "config/lookalikes.h"
+#include "config/variables.h"
 #include "config/yaml.h"
 #include "expect/expectation.h"
 #include "flow/child.h"
@@ -78,6 +80,14 @@ const std::map<std::string, Assign>& fields() {
     return all;
 }
 
+Status take_expectation_field(Expectation& expectation, const std::string& name,
+                              const config::Yaml& value) {
+    if (name != "match" || value.spelling.style != config::Spelling::Style::block)
+        return fields().at(name)(expectation, value.line());
+    expectation.conditions.push_back(CMQ_TRY(expect::Condition::parse_block(value.text)));
+    return {};
+}
+
 Status check_place(const Expectation& expectation) {
     if (expectation.queue.empty() == expectation.topic.empty())
         return fail(Code::invalid, "one queue is needed, or one topic");
@@ -100,8 +110,7 @@ Result<Expectation> read_expectation(const config::Yaml& map, const std::string&
     Expectation expectation;
     for (std::size_t at = 0; at < map.keys.size(); ++at) {
         const auto& [name, place] = map.keys[at];
-        const auto field = fields().find(name);
-        if (field == fields().end()) {
+        if (!fields().contains(name)) {
             Words known;
             for (const auto& one : fields()) known.push_back(one.first);
             const auto meant = nearest(name, known);
@@ -114,7 +123,7 @@ Result<Expectation> read_expectation(const config::Yaml& map, const std::string&
         for (const auto& one : is_list ? value.items : std::vector{value}) {
             if (one.kind != config::Yaml::Kind::scalar)
                 return wrong(one.place, name + " needs one value");
-            if (const auto taken = field->second(expectation, one.text); !taken)
+            if (const auto taken = take_expectation_field(expectation, name, one); !taken)
                 return wrong(one.place, name + ": " + taken.error().message);
         }
     }
@@ -124,13 +133,15 @@ Result<Expectation> read_expectation(const config::Yaml& map, const std::string&
 }
 
 /// A list of expectations.
-Result<std::vector<Expectation>> read_expectations(const fs::path& file) {
+Result<std::vector<Expectation>> read_expectations(const fs::path& file, std::ostream& err) {
     const auto name = file.string();
     const auto text = CMQ_TRY(config::read_text(file));
     const auto root = CMQ_TRY(config::parse_yaml(text, name));
     if (root.kind != config::Yaml::Kind::list || root.items.empty())
         return tl::unexpected(
             config::wrong_at(name, root.place, "a list is needed: - queue: orders"));
+    config::warn_of_variables(root, name, err);
+    config::warn_of_lookalikes(root, name, err);
     std::vector<Expectation> all;
     for (const auto& item : root.items) all.push_back(CMQ_TRY(read_expectation(item, name)));
     return all;
@@ -239,7 +250,7 @@ struct Expect final : Command {
     }
 
     Status run(Context& context) override {
-        const auto all = CMQ_TRY(expectations());
+        const auto all = CMQ_TRY(expectations(context.err));
         for (const auto& expectation : all)
             for (const auto& condition : expectation.conditions) condition.warn(context.err);
         // Files of an earlier run would mislead programs that wait for this one, or read its
@@ -268,7 +279,7 @@ struct Expect final : Command {
 private:
     using Results = std::vector<Result<expect::Outcome>>;
 
-    Result<std::vector<Expectation>> expectations() {
+    Result<std::vector<Expectation>> expectations(std::ostream& err) {
         for (const auto& text : conditions) CMQ_TRY(take_condition(given, text));
         if (file.empty()) {
             if (given.queue.empty() && given.topic.empty() && program.size() == 1 &&
@@ -288,7 +299,7 @@ private:
             return fail(Code::invalid,
                         "with --file, write what is expected into the file: only --consume, "
                         "--ready-file and --junit go with it");
-        return read_expectations(file);
+        return read_expectations(file, err);
     }
 
     bool says_something() const {

@@ -73,11 +73,20 @@ std::vector<Difference> in_full(const client::SubscriptionDetails& subscription)
     return in_full(std::move(settings), if_absent);
 }
 
+/// Spells ${ so that `cmq apply` does not take it for a forgotten variable. A value that has a $
+/// is always in double quotes.
+std::string with_escaped_dollars(std::string value) {
+    for (auto at = value.find("${"); at != value.npos; at = value.find("${", at))
+        value.replace(at, 1, "\\x24");
+    return value;
+}
+
 void write(std::ostream& out, std::size_t depth, const std::string& name,
            const std::vector<Difference>& settings, bool has_more = false) {
     const std::string indent(depth, ' ');
     out << indent << config::yaml_text(name) << (settings.empty() && !has_more ? ": {}\n" : ":\n");
-    for (const auto& one : settings) out << indent << "  " << one.key << ": " << one.after << '\n';
+    for (const auto& one : settings)
+        out << indent << "  " << one.key << ": " << with_escaped_dollars(one.after) << '\n';
 }
 
 void warn_of_missing_target(Context& context, const client::QueueDetails& queue,

@@ -12,6 +12,7 @@
 #include "cli/errors.h"
 #include "cli/print.h"
 #include "config/files.h"
+#include "config/lookalikes.h"
 
 namespace cmq::cmd {
 namespace {
@@ -49,10 +50,11 @@ Status check_key(const broker::KeyDefinition& before, const broker::KeyDefinitio
     return {};
 }
 
-Result<std::string> secret_of(const KeyWish& wish) {
+Result<std::string> secret_of(const KeyWish& wish, const std::string& id, std::ostream& err) {
     constexpr std::size_t bytes_max = 1'024;
     if (wish.secret_file.empty()) return hex_encode(random_bytes(20));
     auto secret = CMQ_TRY(config::read_secret(wish.secret_file));
+    config::warn_of_key_secret(id, secret, wish.secret_file.string(), err);
     if (is_line_of(secret, bytes_max)) return secret;
     return fail(Code::invalid, "the secret must be text of up to " + counted(bytes_max, "byte"));
 }
@@ -171,7 +173,7 @@ private:
         if (wish.id && (key.id == broker::owner_key_id ||
                         CMQ_TRY(if_there(context_.home.tenants().key(key.id)))))
             return fail(Code::exists, "another key has the id " + in_quotes(key.id));
-        const auto secret = CMQ_TRY(secret_of(wish));
+        const auto secret = CMQ_TRY(secret_of(wish, key.id, context_.err));
         Step step{Step::Action::create, "key", wish.name, differences({}, settings_of(key))};
         std::string stem;
         if (wish.secret_file.empty()) {
@@ -191,7 +193,7 @@ private:
         const auto soon = context_.home.broker_time() + std::chrono::minutes{1};
         if (wish.secret_file.empty() || !key.enabled || key.expires.value_or(soon) < soon)
             return {};
-        const auto secret = CMQ_TRY(secret_of(wish));
+        const auto secret = CMQ_TRY(secret_of(wish, key.id, context_.err));
         auto options = context_.connection;
         options.signer = {key.id, secret};
         options.patience = {};  // Any other refusal, such as for a rate, shows that it is right.

@@ -186,7 +186,7 @@ struct Apply final : Command {
 
 private:
     Status apply(Context& context) {
-        const auto wanted = CMQ_TRY(read_description(file, variables));
+        const auto wanted = CMQ_TRY(read_description(file, variables, context.err));
         if (!wanted.namespaces.empty() && !context.given_namespace().empty())
             return fail(Code::invalid, "--namespace is for a file without namespaces");
         const bool is_empty = wanted.is_empty() && wanted.namespaces.empty();

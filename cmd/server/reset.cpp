@@ -124,10 +124,11 @@ Status send_seed_messages(client::Client& client, const Resources& wanted) {
     return {};
 }
 
-Result<Description> description_of_seed(const Seed& seed, const Description& at_start) {
+Result<Description> description_of_seed(const Seed& seed, const Description& at_start,
+                                        std::ostream& err) {
     auto wanted = at_start;
     if (std::error_code none; std::filesystem::is_regular_file(seed.file, none))
-        wanted = CMQ_TRY(read_description(seed.file, seed.variables));
+        wanted = CMQ_TRY(read_description(seed.file, seed.variables, err));
     else if (seed.file != at_start.file)
         return fail(Code::invalid, seed.file.string() + ": the seed cannot be read again");
     return wanted;
@@ -226,7 +227,7 @@ Status reset_broker(Context& context, const Served& served, Seed seed,
     std::error_code gone;  // A file that is missing then is reported.
     const auto before = std::filesystem::current_path(gone);
     std::filesystem::current_path(seed.directory, gone);
-    const auto wanted = description_of_seed(seed, at_start);
+    const auto wanted = description_of_seed(seed, at_start, context.err);
     auto done = wanted ? return_to_seed(context, served.others, *wanted, seed.queues)
                        : Status(tl::unexpected(wanted.error()));
     std::filesystem::current_path(before, gone);

@@ -167,9 +167,9 @@ Status reopen_as_spare(StartedBroker& started) {
     return {};
 }
 
-Result<Description> read_seed(const fs::path& seed, const Pairs& variables) {
+Result<Description> read_seed(const fs::path& seed, const Pairs& variables, std::ostream& err) {
     if (seed.empty()) return Description{};
-    return read_description(seed, variables);
+    return read_description(seed, variables, err);
 }
 
 Status check_queue_names(const Words& queues) {
@@ -467,7 +467,7 @@ struct Serve final : Command {
                                                        "\": " + made.error().message);
             }
         }
-        const auto wanted = CMQ_TRY(read_seed(seed, seed_variables));
+        const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));
         CMQ_TRY(announce(context, served, wanted));
         const auto added = seed_here(queues, seed, seed_variables);
         return added.is_empty() ? Status{} : record_seed(served.data, added);
@@ -512,7 +512,7 @@ struct Serve final : Command {
         if (verbose) log::set_level(log::Level::all);
         auto options = CMQ_TRY(choose());
         // What can fail comes first: once the node is open, the format may have risen.
-        const auto wanted = CMQ_TRY(read_seed(seed, seed_variables));
+        const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));
         CMQ_TRY(check_queue_names(queues));
         if (CMQ_TRY(files->exists(options.data))) CMQ_TRY(check_can_create(port_file));
         if (!context_name.empty()) CMQ_TRY(config::check_context_name(context_name));

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/text.h"
 #include "config/files.h"
+#include "config/lookalikes.h"
 #include "config/variables.h"
 
 namespace cmq::cmd {
@@ -99,6 +100,7 @@ private:
         if (key.name != "queues" && key.name != "topics" && key.name != "schedules") return false;
         all_.has_section = true;
         all_.names_schedules |= key.name == "schedules";
+        all_.lists_queues |= key.name == "queues" && map.kind == Yaml::Kind::map;
         CMQ_TRY(each(map, [&](const Yaml::Key& name, const Yaml& its) {
             if (key.name == "queues") return add_queue(name, its);
             return key.name == "topics" ? add_topic(name, its) : add_schedule(name, its);
@@ -216,6 +218,9 @@ private:
 
     /// Returns the texts of a list, or the one text.
     Result<Words> texts_of(const Yaml::Key& key, const Yaml& value) const {
+        // The broker stores these as written, so a block keeps its last line end.
+        const bool is_verbatim =
+            config::is_body_key(key.name) || key.name == "cron" || key.name == "filter_policy";
         Words texts;
         const bool is_list = value.kind == Yaml::Kind::list;
         for (const auto& one : is_list ? value.items : std::vector{value}) {
@@ -224,7 +229,7 @@ private:
                                   key.name + " needs a text, and has null or nothing");
             if (one.kind != Yaml::Kind::scalar)
                 return all_.wrong(one.place, key.name + " needs a text; put quotes around JSON");
-            texts.push_back(one.text);
+            texts.push_back(is_verbatim ? one.text : one.line());
         }
         return texts;
     }
@@ -324,12 +329,13 @@ Argument& describe_variables(Arguments& arguments, Pairs& variables) {
     return option;
 }
 
-Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables) {
+Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables,
+                                     std::ostream& err) {
     const auto text = CMQ_TRY(config::read_text(file == "-" ? "/dev/stdin" : file));
     auto root = CMQ_TRY(config::parse_yaml(text, file.string()));
     const config::VariableValues values(variables.rbegin(), variables.rend());  // the last counts
-    if (!values.empty())
-        root = CMQ_TRY(config::with_variables(std::move(root), values, file.string()));
+    root = CMQ_TRY(config::with_variables(std::move(root), values, file.string(), err));
+    config::warn_of_lookalikes(root, file.string(), err);
     return DescriptionReader(file.string()).read(root);
 }
 

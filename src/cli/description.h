@@ -4,6 +4,7 @@
 #include <chrono>
 #include <deque>
 #include <filesystem>
+#include <iosfwd>
 #include <optional>
 #include <string>
 
@@ -71,6 +72,7 @@ struct Resources {
     std::deque<ScheduleWish> schedules{};
     bool names_schedules = false;  // the file has that key, if only with an empty map
     bool has_section = false;      // the same for any of the three
+    bool lists_queues = false;     // `queues` has a map, if only {}
 
     bool is_empty() const { return queues.empty() && topics.empty() && schedules.empty(); }
     Status check_plain_name(config::Place place, const std::string& name) const;
@@ -102,7 +104,9 @@ struct Description : Resources {
 /// Adds --var.
 Argument& describe_variables(Arguments& arguments, Pairs& variables);
 
-/// Fills each ${NAME}, unless `variables` is empty. errors  invalid: with file, line and column.
-Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables);
+/// Fills each ${NAME}, unless `variables` is empty. Warnings go to `err`.
+/// errors  invalid: with file, line and column.
+Result<Description> read_description(const std::filesystem::path& file, const Pairs& variables,
+                                     std::ostream& err);
 
 }  // namespace cmq::cmd

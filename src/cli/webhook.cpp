@@ -4,6 +4,7 @@
 
 #include "api/webhook.h"
 #include "base/text.h"
+#include "config/lookalikes.h"
 
 namespace cmq::cmd {
 namespace {
@@ -58,11 +59,10 @@ Words hidden_settings(const client::SubscriptionDetails& present,
 
 void warn_of_secret(std::string_view secret, const SubscribeOptions& given, std::ostream& err) {
     if (!given.secret_file || secret.starts_with("whsec_")) return;
-    const bool has_prefix = secret.find("whsec_") != secret.npos;
-    const bool is_quoted = secret.find_first_of("\"'") == 0 && secret.back() == secret.front();
-    if (!has_prefix && !is_quoted) return;
-    err << "cmq: warning: " << printable(given.secret_file->string())
-        << (has_prefix ? ": whsec_ is not at the start" : ": quotes are not removed")
+    const auto file = given.secret_file->string();
+    if (secret.find("whsec_") == secret.npos)
+        return config::warn_of_pasted_secret(secret, file, err);
+    err << "cmq: warning: " << printable(file) << ": whsec_ is not at the start"
         << ", so the whole text is the key; put only the secret in the file\n";
 }
 

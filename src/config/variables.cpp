@@ -1,9 +1,11 @@
 #include "config/variables.h"
 
 #include <cstddef>
+#include <optional>
 #include <set>
 
 #include "config/files.h"
+#include "config/lookalikes.h"
 #include "config/values.h"
 
 namespace cmq::config {
@@ -12,42 +14,106 @@ namespace {
 constexpr std::string_view variable_characters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
 
+/// ${NAME}, or ${NAME:-word} and the like.
+struct VariableUse {
+    std::string name;
+    std::string_view sign, word;
+    std::size_t bytes;
+};
+
+/// `text` begins with "${". A word cannot hold another variable.
+std::optional<VariableUse> parse_variable_use(std::string_view text) {
+    const auto end = text.find_first_of("{}", 2);
+    if (end == text.npos || text[end] != '}') return {};
+    const auto inner = text.substr(2, end - 2);
+    const std::string name(inner.substr(0, inner.find_first_not_of(variable_characters)));
+    if (!is_variable_name(name)) return {};
+    const auto rest = inner.substr(name.size());
+    if (rest.empty()) return VariableUse{name, {}, {}, end + 1};
+    for (const std::string_view sign : {":-", "-", ":?", "?"})
+        if (rest.starts_with(sign))
+            return VariableUse{name, sign, rest.substr(sign.size()), end + 1};
+    return {};
+}
+
+/// Whether the `text` that begins with $ is like ${{ env.A }}, ${A:+b} or $NAME.
+bool is_foreign_variable(std::string_view text, Spelling spelling, std::string_view key) {
+    if (text.starts_with("${{")) return true;
+    if (is_body_key(key)) return false;
+    if (text.starts_with("${")) return true;
+    return spelling.style != Spelling::Style::quoted && text.size() > 2 &&
+           text.substr(1, 2).find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == text.npos;
+}
+
 class Substitution {
 public:
-    Substitution(const VariableValues& values, std::string_view file)
-        : values_(values), file_(file) {}
+    /// `values` is null for a kind of file that has no variables.
+    Substitution(const VariableValues* values, std::string_view file, std::ostream& err)
+        : values_(values), file_(file), err_(err) {}
 
-    Status fill(Yaml& node) {
-        node.text = CMQ_TRY(filled(node.text, node.place));
+    /// `node` is the value of `parent_key`, or an item of that value.
+    Status fill(Yaml& node, std::string_view parent_key = {}) {
+        node.text = CMQ_TRY(filled(node.text, node.place, node.spelling, parent_key));
         std::set<std::string_view> known;
         for (auto& key : node.keys) {
-            key.name = CMQ_TRY(filled(key.name, key.place));
+            key.name = CMQ_TRY(filled(key.name, key.place, {Spelling::Style::quoted}, {}));
             if (!known.insert(key.name).second)
                 return wrong(key.place, "with --var, \"" + key.name + "\" is a duplicate key");
         }
-        for (auto& item : node.items) CMQ_TRY(fill(item));
+        for (std::size_t at = 0; at < node.items.size(); ++at) {
+            const auto key = node.keys.empty() ? parent_key : std::string_view(node.keys[at].name);
+            CMQ_TRY(fill(node.items[at], key));
+        }
         return {};
     }
 
 private:
-    Result<std::string> filled(std::string_view text, Place place) {
+    Result<std::string> filled(std::string_view text, Place place, Spelling spelling,
+                               std::string_view key) {
         std::string result;
         std::size_t copied = 0;
-        for (auto at = text.find("${"); at != std::string::npos; at = text.find("${", at + 2)) {
-            const auto end = text.find_first_not_of(variable_characters, at + 2);
-            const std::string name(text.substr(at + 2, end - at - 2));
-            if (end == std::string::npos || text[end] != '}' || !is_variable_name(name)) continue;
+        for (auto at = text.find('$'); at != text.npos; at = text.find('$', at + 1)) {
+            if (at < copied) continue;
+            const auto rest = text.substr(at);
+            const auto use = rest.starts_with("${") ? parse_variable_use(rest) : std::nullopt;
             const bool is_escaped = text.substr(0, at).ends_with('$');
-            result += text.substr(copied, at - copied);
-            if (!is_escaped) result += CMQ_TRY(look_up(name, place));
-            copied = (is_escaped ? at : end) + 1;
+            if (use && replaces(*use, key)) {
+                result += text.substr(copied, at - copied);
+                if (!is_escaped) result += CMQ_TRY(look_up(*use, place));
+                copied = at + (is_escaped ? 1 : use->bytes);
+            } else if (!is_escaped && !spelling.escapes_dollar &&
+                       (use || is_foreign_variable(rest, spelling, key))) {
+                warn(use, place);
+            }
         }
         return result += text.substr(copied);
     }
 
-    Result<std::string> look_up(const std::string& name, Place place) {
-        const auto found = values_.find(name);
-        if (found == values_.end())
+    /// A message may be a script, whose ${TMPDIR:-/tmp} is meant for the shell that runs it.
+    bool replaces(const VariableUse& use, std::string_view key) const {
+        if (!values_ || values_->empty()) return false;
+        return use.sign.empty() || !is_body_key(key) || values_->contains(use.name);
+    }
+
+    /// Shows only the name, because a default or the text around it may be a secret.
+    void warn(const std::optional<VariableUse>& use, Place place) {
+        if (!warned_.insert(use ? use->name : std::to_string(place.line)).second) return;
+        const auto what = use ? "${" + use->name + '}' : "the expression with $";
+        auto advice = use ? "give --var " + use->name + "=VALUE" : "write ${NAME}, and give --var";
+        if (!values_) advice = "this kind of file has no variables";
+        warn_at(file_, place, what + " is not replaced, and counts as text; " + advice, err_);
+    }
+
+    Result<std::string> look_up(const VariableUse& use, Place place) {
+        const auto& name = use.name;
+        const auto found = values_->find(name);
+        const bool is_unset =
+            found == values_->end() || (found->second.empty() && use.sign.starts_with(':'));
+        if (is_unset && use.sign.ends_with('-')) return std::string(use.word);
+        if (is_unset && !use.word.empty())
+            return wrong(place, "${" + name + "} has no value (" + std::string(use.word) +
+                                    "); give --var " + name + "=VALUE");
+        if (is_unset)
             return wrong(place, "${" + name + "} has no value; give --var " + name +
                                     "=VALUE, or write $${" + name + "} to keep the text");
         added_bytes_ += found->second.size();
@@ -59,8 +125,10 @@ private:
         return tl::unexpected(wrong_at(file_, place, what));
     }
 
-    const VariableValues& values_;
+    const VariableValues* values_;
     std::string_view file_;
+    std::ostream& err_;
+    std::set<std::string> warned_;  // names, and the line numbers of other expressions
     std::size_t added_bytes_ = 0;
 };
 
@@ -71,9 +139,14 @@ bool is_variable_name(std::string_view name) {
            name.find_first_not_of(variable_characters) == std::string::npos;
 }
 
-Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file) {
-    CMQ_TRY(Substitution(values, file).fill(root));
+Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file,
+                            std::ostream& err) {
+    CMQ_TRY(Substitution(&values, file, err).fill(root));
     return root;
+}
+
+void warn_of_variables(Yaml root, std::string_view file, std::ostream& err) {
+    (void)Substitution(nullptr, file, err).fill(root);  // Only a replacement can fail.
 }
 
 }  // namespace cmq::config

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <iosfwd>
 #include <map>
 #include <string>
 #include <string_view>
@@ -17,9 +18,15 @@ using VariableValues = std::map<std::string, std::string, std::less<>>;
 /// A letter or '_', then letters, digits and '_'.
 bool is_variable_name(std::string_view name);
 
-/// Replaces each ${NAME} in keys and scalars by its value, and $${NAME} by ${NAME}.
+/// Replaces each ${NAME} in keys and scalars by its value, and $${NAME} by ${NAME}. It also knows
+/// ${NAME:-default} and ${NAME:?message}, with or without the colon. Without `values` it replaces
+/// nothing. It warns of what looks like a variable and stays.
 /// errors  invalid, with file, line and column: a name has no value, two keys become equal, or the
 ///         values add more than file_bytes_max.
-Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file);
+Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string_view file,
+                            std::ostream& err);
+
+/// Only warns, for a kind of file that has no variables.
+void warn_of_variables(Yaml root, std::string_view file, std::ostream& err);
 
 }  // namespace cmq::config

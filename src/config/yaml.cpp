@@ -123,6 +123,20 @@ void restore_final_line_feeds(std::string& scalar, std::string_view source) {
     scalar.append(breaks - 1, '\n');  // the first break only folds the line
 }
 
+/// `source` begins where the scalar with this `text` does.
+Spelling spelling_of(std::string_view text, std::string_view source) {
+    if (source.starts_with('|') || source.starts_with('>')) return {Spelling::Style::block};
+    if (source.starts_with('\'')) return {Spelling::Style::quoted};
+    if (source.starts_with('"')) {
+        const auto written = source.substr(0, closing_quote(source));
+        return {.style = Spelling::Style::quoted,
+                .escapes_dollar = written.find("\\x24") != written.npos};
+    }
+    const auto next = source.starts_with(text) ? source.substr(text.size(), 3) : std::string_view();
+    return {.precedes_hash = next.starts_with(" #") && next.find_first_not_of(" #\t\n") == 2,
+            .follows_exclamation_mark = source.starts_with('!')};
+}
+
 /// Builds the tree from the parser's events. Keeps the first error, and stops the parser at a
 /// limit.
 class Builder final : public YAML::EventHandler {
@@ -157,7 +171,8 @@ public:
         auto text = is_masked_ && !source.empty() ? unmasked(value, source[0]) : value;
         if (source.starts_with('\'')) restore_final_line_feeds(text, source);
         if (scalars_ == Scalars::utf8 && !is_utf8(text)) wrong(place_of(mark), not_utf8_message());
-        add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}});
+        const auto spelling = spelling_of(text, source);
+        add({Yaml::Kind::scalar, place_of(mark), std::move(text), {}, {}, spelling});
     }
     void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                          YAML::EmitterStyle::value style) override {
@@ -332,6 +347,11 @@ const Yaml* Yaml::find(std::string_view key) const {
     for (std::size_t at = 0; at < keys.size(); ++at)
         if (keys[at].name == key) return &items[at];
     return nullptr;
+}
+
+std::string Yaml::line() const {
+    if (spelling.style != Spelling::Style::block) return text;
+    return text.substr(0, text.find_last_not_of('\n') + 1);
 }
 
 Result<Yaml> parse_yaml(std::string_view bytes, std::string_view name, Scalars scalars) {

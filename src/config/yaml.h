@@ -23,6 +23,15 @@ struct Place {
     int column = 1;
 };
 
+/// How a scalar is written in its file.
+struct Spelling {
+    enum class Style { plain, quoted, block };
+    Style style = Style::plain;
+    bool precedes_hash = false;             // as in `order #18`, but not `order # a comment`
+    bool follows_exclamation_mark = false;  // YAML reads that as an empty tag
+    bool escapes_dollar = false;            // it has \x24 between double quotes
+};
+
 struct Yaml {
     enum class Kind { nothing, scalar, list, map };
     Kind kind = Kind::nothing;
@@ -34,8 +43,11 @@ struct Yaml {
         Place place;
     };
     std::vector<Key> keys;  // of a map, in order; keys[i] belongs to items[i]
+    Spelling spelling{};
 
     const Yaml* find(std::string_view key) const;
+    /// Returns `text` without the line feeds with which a block (| or >) ends.
+    std::string line() const;
 };
 
 /// What scalars may hold. Configuration takes any bytes, because paths and keys need not be text.

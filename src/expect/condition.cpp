@@ -171,6 +171,13 @@ Result<Condition> Condition::parse(std::string_view text) {
                            "attributes.zone == \"eu\", with a blank before the operator");
 }
 
+Result<Condition> Condition::parse_block(std::string_view text) {
+    const auto line = text.substr(0, text.find_last_not_of('\n') + 1);
+    auto condition = CMQ_TRY(parse(line));
+    if (line != text) condition.block_end_ = text.substr(line.find_last_not_of(" \t") + 1);
+    return condition;
+}
+
 Status Condition::parse_subject(std::string_view subject) {
     is_about_origin_ = subject.starts_with(origin_prefix);
     if (is_about_origin_) {
@@ -223,11 +230,26 @@ Status Condition::parse_value() {
     return {};
 }
 
+std::string_view Condition::doubt() const {
+    const bool ends_with_quote = trimmed(text_).ends_with('"');
+    if (starts_with_curly_quote(value_) && !ends_with_quote)
+        return "the curly quotes count as part of the text; remove them unless messages contain "
+               "them";
+    const bool was_unquoted = !trimmed(text_).ends_with(value_);
+    if (test_ != Test::matches || was_unquoted) return {};
+    if (value_.starts_with("= ") && trimmed(text_).ends_with('~' + value_))
+        return "the operator is ~, so = counts as part of the pattern";
+    const std::string subject = R"((/\S+|attributes\.\S+|dead_letter_\w+))";
+    const auto comparison = R"(\s)" + subject + " (==|!=|~|[<>]=?) ";
+    const auto after_joint = R"((\n|&&|,| and| or) *(~ |)" + subject + " (exists|missing))";
+    if (!re2::RE2::PartialMatch(value_, comparison + '|' + after_joint)) return {};
+    return "all that follows the first ~ is one pattern; for several conditions, repeat --match, "
+           "or write a list in a file";
+}
+
 void Condition::warn(std::ostream& err) const {
-    if (!starts_with_curly_quote(value_) || trimmed(text_).ends_with('"')) return;
-    err << "cmq: warning: " << printable(text_)
-        << ": the curly quotes count as part of the text; remove them unless messages contain "
-           "them\n";
+    if (const auto what = doubt(); !what.empty())
+        err << "cmq: warning: " << printable(text_) << ": " << what << '\n';
 }
 
 bool Condition::is_ordering() const {
@@ -237,7 +259,8 @@ bool Condition::is_ordering() const {
 
 bool Condition::holds(const std::string& value) const {
     if (test_ == Test::matches) return re2::RE2::PartialMatch(value, *pattern_);
-    return (value == value_) == (test_ == Test::equals);
+    const bool is_equal = value == value_ || (!block_end_.empty() && value == value_ + block_end_);
+    return is_equal == (test_ == Test::equals);
 }
 
 bool Condition::accepts(std::partial_ordering order) const {

@@ -46,6 +46,9 @@ class Condition {
 public:
     /// errors  invalid: what is wrong, and how it should look.
     static Result<Condition> parse(std::string_view text);
+    /// The same for a block of YAML, whose last line end is not part of the condition. A whole body
+    /// is equal with that line end or without it.
+    static Result<Condition> parse_block(std::string_view text);
 
     struct Fault {
         std::string text;  // `/type is "open"`
@@ -64,6 +67,7 @@ public:
 
 private:
     enum class Test { equals, differs, matches, below, at_most, above, at_least, exists, missing };
+    std::string_view doubt() const;  // the warning; empty if there is none
     bool is_ordering() const;
     bool is_about_body() const { return pointer_.empty() && attribute_.empty(); }
     Status parse_subject(std::string_view subject);
@@ -82,6 +86,7 @@ private:
     bool is_about_origin_ = false;     // `attribute_` is one of `origin_keys`
     Test test_ = Test::equals;
     std::string value_;                           // what the whole body is compared with
+    std::string block_end_;                       // may follow `value_` in an equal body
     std::shared_ptr<const nlohmann::json> json_;  // the value at the pointer
     std::shared_ptr<const re2::RE2> pattern_;     // of Test::matches
     Number number_;                               // `json_`, if that is a number
