@@ -9,6 +9,7 @@
 #include "cli/errors.h"
 #include "cmd/plan/keys.h"
 #include "cmd/plan/planning.h"
+#include "config/lookalikes.h"
 
 namespace cmq::cmd {
 namespace {
@@ -77,6 +78,7 @@ private:
         Steps steps;
         if (wish.resources.has_section)
             steps = CMQ_TRY(plan_resources(context_, client, wish.resources));
+        warn_if_emptied(wish, steps);
         if (wish.names_keys) {
             auto keys = CMQ_TRY(plan_keys(context_, client, wish));
             std::ranges::move(keys, std::back_inserter(steps));
@@ -85,6 +87,17 @@ private:
         steps.insert(steps.begin(), first);
         plan_.push_back({wish.name, std::move(steps), std::move(view)});
         return {};
+    }
+
+    /// A section without entries is easily left behind, whereas `queues: {}` is deliberate.
+    void warn_if_emptied(const NamespaceWish& wish, const Steps& steps) const {
+        if (!wish.resources.is_empty() || wish.resources.lists_queues) return;
+        if (std::ranges::count(steps, Step::Action::remove, &Step::action) == 0) return;
+        config::warn_at(wanted_.file, wish.place,
+                        "the file leaves namespace " + in_quotes(wish.name) +
+                            " empty, so --prune deletes all its queues and topics; to keep them, "
+                            "remove the empty section",
+                        context_.err);
     }
 
     Status check_unique(const NamespaceWish& wish, const std::string& name) {
