@@ -134,6 +134,13 @@ public:
         return nlohmann::json::parse(CMQ_TRY(config::read_text(ports(std::to_string(number)))));
     }
 
+    /// Repeats the warnings of the first broker, which has applied the seed.
+    void show_warnings(std::ostream& err) const {
+        const auto said = config::read_text(directory_ / "1.log").value_or("");
+        for (const auto line : split(said, '\n'))
+            if (line.starts_with("cmq: warning: ")) err << line << '\n';
+    }
+
     /// Returns the addresses of all listeners, separated by commas.
     Result<std::string> listeners() const {
         std::string all;
@@ -323,6 +330,7 @@ struct With final : Command {
         for (const auto& [name, value] : seed_variables)
             options.insert(options.end(), {"--var", name + '=' + value});
         CMQ_TRY(brokers.add(options, data));
+        if (!seed.empty()) brokers.show_warnings(context.err);
         const auto first = CMQ_TRY(brokers.said_by(1));
         auto endpoint = first.at("endpoint").get<std::string>();
         const auto key = CMQ_TRY(config::read_secret(first.at("secret_key_file")));
