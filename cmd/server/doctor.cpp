@@ -418,6 +418,11 @@ void add_restart_advice(const client::ClusterDetails& cluster, Finding& finding)
             finding.remedy = how_to_restart(node.endpoint, {}).value_or(finding.remedy);
 }
 
+/// Such a finding stays for a while after its cause is gone, and any client can cause one.
+bool is_about_the_past(const Finding& finding) {
+    return finding.kind == "messages-dropped" || finding.kind == "messages-refused";
+}
+
 const std::vector<Column> doctor_columns{
     {"finding", "FINDING"}, {"what", "WHAT"},  {"why", "WHY"}, {"remedy", "REMEDY"},
     {"severity", ""},       {"namespace", ""}, {"subject", ""}};
@@ -447,6 +452,7 @@ struct Doctor final : Command {
     Doctor() : Command("doctor", "Diagnose problems and suggest commands to fix them") {}
     fs::path data;
     seconds idle{300};
+    bool is_strict = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -455,12 +461,15 @@ struct Doctor final : Command {
             "the cluster and all namespaces; any other key sees what it may inspect. It changes "
             "nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same list are "
             "also tested. The exit status is 1 if there is a problem, or if something could not be "
-            "checked; a suggestion is not a problem.");
+            "checked; a suggestion is not a problem. Recent drops and refusals count only with "
+            "--strict.");
         arguments.about(
             "If no broker responds, it reports what it can find out and what to try. --data checks "
             "the data directory, disk and ports of a stopped broker; to check the data itself, use "
             "cmq verify.");
         arguments.option("--idle", idle, "report messages that nobody has received for this long");
+        arguments.flag("--strict", is_strict,
+                       "also exit with 1 if messages were recently dropped or refused");
         arguments.option("--data", data, "check only this data directory").offers(Offer::directory);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(doctor_columns));
         arguments.connects(Schemes::http);
@@ -477,8 +486,11 @@ struct Doctor final : Command {
             CMQ_TRY(check_data(fs::absolute(data).lexically_normal(), findings));
         }
         print(context.out, findings, form);
-        context.status = std::ranges::any_of(findings, &Finding::is_problem) ? exit_code::failed
-                                                                             : exit_code::done;
+        const auto counts = [this](const Finding& one) {
+            return one.is_problem() && (is_strict || !is_about_the_past(one));
+        };
+        context.status =
+            std::ranges::any_of(findings, counts) ? exit_code::failed : exit_code::done;
         return {};
     }
 

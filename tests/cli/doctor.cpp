@@ -413,6 +413,22 @@ TEST_SUITE("cli") {
         }
     }
 
+    SCENARIO("a recent drop or refusal fails doctor only with --strict") {
+        for (const auto* cause :
+             {"cmq queue create q --retention 1m; cmq send q 1; cmq clock advance 2m",
+              "! cmq send missing 1"}) {
+            const Site site;
+            site.must("cmq doctor --strict");
+            site.must(cause);
+            await("the finding", [&] { return site.own.cmq({"doctor", "--strict"}).status == 1; });
+            const auto lenient = site.own.cmq({"doctor", "-o", "template={severity}"});
+            CHECK(lenient.status == 0);
+            CHECK(lenient.out == "warning\n");
+            site.must("cmq queue create full --max-messages 1; cmq send full 1");
+            CHECK(site.own.cmq({"doctor"}).status == 1);
+        }
+    }
+
     SCENARIO("a drop outlasts a restart, and shows in the metric") {
         need_tools({"curl"});
         Site site;
