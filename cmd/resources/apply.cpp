@@ -108,12 +108,26 @@ void hint_at_defaults(const Context& context, const Steps& steps) {
                 << "; --defaults resets omitted settings\n";
 }
 
+/// Names the settings that could not be compared, and returns whether there are any.
+bool warn_of_uncompared(const Context& context, const Step& step) {
+    const auto warning = "cmq: warning: " + step.kind + ' ' + in_quotes(step.name);
+    if (!step.hidden.empty()) {
+        context.err << warning << ": only a key with the right manage can compare these: "
+                    << joined(step.hidden, ", ") << '\n';
+        return true;
+    }
+    // An unchanged subscription is set again if the broker does not show its secret.
+    if (step.kind != "subscription" || step.action != Step::Action::keep || !step.run) return false;
+    context.err << warning << ": the broker shows no secret to compare with secret_file\n";
+    return true;
+}
+
 struct Apply final : Command {
     Apply() : Command("apply", "Create or update queues, topics and schedules from a file") {}
     fs::path file, secrets;
     Pairs variables;
     bool compares = false, prunes = false, resets = false, is_sure = false, exports = false;
-    bool exports_all = false;
+    bool exports_all = false, is_strict = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -144,6 +158,9 @@ struct Apply final : Command {
                        "return the settings that the file omits to their defaults");
         arguments.flag("--diff", compares,
                        "show the changes without applying them; exit with 11 if there are any");
+        arguments
+            .flag("--strict", is_strict, "also exit with 11 if a setting could not be compared")
+            .goes_with("--diff");
         arguments.flag("--prune", prunes,
                        "delete queues, topics and subscriptions that are not in the file, and "
                        "schedules that send to those queues; if the file has a `schedules` key, "
@@ -212,11 +229,9 @@ private:
     Status compare(Context& context, const Plan& plan, const Steps& steps) const {
         const auto color = context.color_for(context.reader_of_out());
         std::uint64_t count = 0;
+        bool is_complete = true;
         for (const auto& step : steps) {
-            if (!step.hidden.empty())
-                context.err << "cmq: warning: " << step.kind << ' ' << in_quotes(step.name)
-                            << ": only a key with the right manage can compare these: "
-                            << joined(step.hidden, ", ") << '\n';
+            if (warn_of_uncompared(context, step)) is_complete = false;
             if (step.action == Step::Action::keep) continue;
             ++count;
             context.out << described(step, color);
@@ -232,6 +247,9 @@ private:
                         << (resets ? " --defaults" : "") << (variables.empty() ? "" : " --var ...")
                         << (saves ? " --save-secrets DIRECTORY" : "") << context.namespace_option()
                         << '\n';
+        } else if (is_strict && !is_complete) {
+            context.status = exit_code::unmet;
+            context.err << "cmq: some settings could not be compared\n";
         } else if (context.reader_of_err() == Reader::terminal) {
             context.err << "cmq: nothing differs\n";
         }

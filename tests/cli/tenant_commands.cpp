@@ -10,6 +10,7 @@
 #include "client/client.h"
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
+#include "tests/support/remedy.h"
 #include "tests/support/text.h"
 
 using namespace cmq::support;
@@ -155,6 +156,10 @@ TEST_SUITE("cli") {
         const auto same = good(apply_seed(broker().http(), {"--diff"}));
         CHECK(same.out.empty());
         CHECK(has(same.err, "compare these: to, secret_file, header_file, basic_auth_file\n"));
+        CHECK(apply_seed(broker().http(), {"--diff", "--strict"}).status == 11);
+        CHECK(apply_seed(broker().http(), {"--strict"}).status == 2);
+        good({"apply", seed, "--var=URL=" + broker().http(), "--var=F=" + file, "--diff",
+              "--strict"});
         CHECK(apply_seed(broker().https(), {"--diff"}).status == 11);
         CHECK(apply_seed(broker().http(), {}).status == 6);
         std::ofstream(file) << exported.out;
@@ -309,5 +314,18 @@ TEST_SUITE("cli") {
               "1h\n");
         CHECK(good(own.cmq({"audit", "-o", "template={action}"})).out ==
               "CreateQueue\nSetAuditRetention\n");
+    }
+
+    SCENARIO("a strict comparison fails at a secret that the broker shows to nobody") {
+        const Broker own;
+        const OnCall person{own.options()};
+        good(person.shell(R"(
+            echo AKIDfar:made-up-secret > far.key
+            echo "topics: {t: {subscriptions: {far:
+                {to: 'cmq+$CMQ_ENDPOINT/q', secret_file: far.key}}}}" > far.yaml
+            cmq apply far.yaml; cmq apply far.yaml --diff)"));
+        const auto strict = person.shell("cmq apply far.yaml --diff --strict");
+        CHECK(strict.status == 11);
+        CHECK_MESSAGE(has(strict.err, "secret_file"), strict.err);
     }
 }
