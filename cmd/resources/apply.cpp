@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <fstream>
 
 #include "base/text.h"
 #include "cli/description.h"
@@ -14,6 +15,7 @@
 #include "cmd/commands.h"
 #include "cmd/plan/export.h"
 #include "cmd/plan/plan.h"
+#include "config/files.h"
 
 namespace cmq::cmd {
 namespace {
@@ -108,6 +110,27 @@ void hint_at_defaults(const Context& context, const Steps& steps) {
                 << "; --defaults resets omitted settings\n";
 }
 
+/// Lists the files of new keys one by one, since the directory may also hold the user's own.
+void hide_secrets_from_git(const Context& context, const fs::path& directory, const Steps& steps) {
+    if (directory.empty()) return;
+    const auto file = directory / ".gitignore";
+    const auto present = '\n' + config::read_text(file).value_or("");
+    std::string added;
+    for (const auto& step : steps) {
+        if (step.new_secret.empty()) continue;
+        for (const auto* suffix : {".id", ".key"}) {
+            const auto line = '/' + step.new_secret.string() + suffix + '\n';
+            if (present.find('\n' + line) == std::string::npos) added += line;
+        }
+    }
+    if (added.empty()) return;
+    std::ofstream out(file, std::ios::app);
+    out << (present.ends_with('\n') ? "" : "\n") << added << std::flush;
+    if (!out)
+        context.err << "cmq: warning: cannot write " << printable(file.string())
+                    << ", so git may see the new secrets\n";
+}
+
 /// Names the settings that could not be compared, and returns whether there are any.
 bool warn_of_uncompared(const Context& context, const Step& step) {
     const auto warning = "cmq: warning: " + step.kind + ' ' + in_quotes(step.name);
@@ -180,7 +203,7 @@ struct Apply final : Command {
         arguments
             .option("--save-secrets", secrets,
                     "write the id and the secret of each new key to NAMESPACE/NAME.id and .key in "
-                    "this directory (mode 0600)")
+                    "this directory (mode 0600), and list them in its .gitignore")
             .offers(Offer::directory);
         arguments.output({Format::plain}, {});
         arguments.connects_to_namespace();
@@ -223,6 +246,7 @@ private:
         if (compares) return compare(context, plan, steps);
         CMQ_TRY(check_can_run(plan, options, context.err));
         if (!is_sure) CMQ_TRY(ask(context, steps));
+        hide_secrets_from_git(context, secrets, steps);
         return carry_out(context, plan);
     }
 

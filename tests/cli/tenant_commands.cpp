@@ -328,4 +328,16 @@ TEST_SUITE("cli") {
         CHECK(strict.status == 11);
         CHECK_MESSAGE(has(strict.err, "secret_file"), strict.err);
     }
+
+    SCENARIO("saved secrets are hidden from git, and no other file is") {
+        const Broker own;
+        const auto shown = good(OnCall{own.options()}.shell(R"(
+            save() {
+                echo "namespaces: {team: {keys: {$1: {role: admin}}}}" |
+                    cmq apply - --save-secrets secrets >&2
+            }
+            save web; printf mine >> secrets/.gitignore; save app; save app
+            cat secrets/.gitignore)"));
+        CHECK(shown.out == "/team/web.id\n/team/web.key\nmine\n/team/app.id\n/team/app.key\n");
+    }
 }
