@@ -357,6 +357,17 @@ class Chart(unittest.TestCase):
             self.assertEqual(pod["containers"][0].get("lifecycle"), hook)
             self.assertEqual(pod["terminationGracePeriodSeconds"], 60 + seconds)
 
+    def test_the_readiness_probe_follows_the_tag(self):
+        def path_with(values):
+            pod = pod_of(render(*EXISTING_SECRET, "--set-string", values))
+            return pod["containers"][0]["readinessProbe"]["httpGet"]["path"]
+
+        for tag in ("0.1.0", "0.2.0", "0.2", "v0.2.0-arm64"):
+            self.assertEqual(path_with(f"image.tag={tag}"), "/readyz", tag)
+        for tag in ("", "0.3.0", "0.20.0", "1.0.2", "latest"):
+            self.assertEqual(path_with(f"image.tag={tag}"), "/servingz", tag)
+        self.assertEqual(path_with("image.tag=ours,readinessPath=/readyz"), "/readyz")
+
     def test_the_values_of_an_older_chart_get_the_defaults(self):
         absent = "preStopSeconds=null,readinessPath=null,podSecurityContext=null,securityContext=null,extraEnv=null"
         self.assertEqual(render(*EXISTING_SECRET, "--set", absent), render(*EXISTING_SECRET))
