@@ -504,20 +504,14 @@ Result<broker::NamespaceView> changed_namespace_in(const Json& fields) {
     return std::move(views.front());
 }
 
+/// Skips the roles and grants of a newer release.
 Result<broker::Rights> rights_of_key(const Json& fields) {
     broker::Rights rights;
     const auto role = CMQ_TRY(text(fields, "role"));
-    if (!role.empty()) {
-        const auto known = broker::parse_role(role);
-        if (!known) return odd("role is not known");
-        rights.role = *known;
-    }
+    rights.role = broker::parse_role(role).value_or(broker::Role::none);
     const auto grants = CMQ_TRY(texts(fields, "allow"));
-    for (const auto& each : grants) {
-        auto grant = broker::parse_grant(each);
-        if (!grant) return odd("allow holds what is not a grant");
-        rights.grants.push_back(*std::move(grant));
-    }
+    for (const auto& each : grants)
+        if (auto grant = broker::parse_grant(each)) rights.grants.push_back(*std::move(grant));
     return rights;
 }
 
@@ -566,18 +560,19 @@ Result<broker::Finding> finding_in(const Json& object) {
     return finding;
 }
 
-Result<broker::ActivityItem> activity_item_of(const Json& object) {
+/// Returns nothing for a kind of a newer release.
+Result<std::optional<broker::ActivityItem>> activity_item_of(const Json& object) {
     const auto& kinds = broker::activity_kinds;
     const auto kind = CMQ_TRY(text(object, "kind"));
     const auto* const known = std::ranges::find(kinds, kind);
-    if (known == kinds.end()) return odd("an activity is of the unknown kind " + kind);
+    if (known == kinds.end()) return std::nullopt;
     broker::ActivityItem item;
     item.name = CMQ_TRY(text(object, "name"));
     item.kind = static_cast<broker::ActivityKind>(known - kinds.begin());
     item.messages = CMQ_TRY(count(object, "msgCount"));
     item.target = CMQ_TRY(text(object, "target"));
     if (has(object, "dueInMs")) item.due_in.emplace(CMQ_TRY(number(object, "dueInMs")));
-    return item;
+    return std::optional(std::move(item));
 }
 
 Result<broker::OutboxSummary> outbox_of(const Json& fields) {
@@ -744,12 +739,11 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     subscription.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
     subscription.attributes = CMQ_TRY(attributes_in(fields, broker::subscription_table));
     const auto strategy = CMQ_TRY(text(fields, "notifyStrategy"));
-    subscription.retry = strategy == "BACKOFF_RETRY" ? "backoff" : "decay";
+    subscription.retry = strategy == "BACKOFF_RETRY"             ? "backoff"
+                         : strategy == "EXPONENTIAL_DECAY_RETRY" ? "decay"
+                                                                 : lower(strategy);
     const auto format = CMQ_TRY(text(fields, "notifyContentFormat"));
-    subscription.content = format == "JSON"       ? "json"
-                           : format == "ENVELOPE" ? "envelope"
-                           : format == "SCF"      ? "scf"
-                                                  : "body";
+    subscription.content = format == "SIMPLIFIED" ? "body" : lower(format);
     if (has(fields, "filterPolicy"))
         subscription.policy = CMQ_TRY(free_text(fields, "filterPolicy"));
     subscription.scope = is_true(fields, "filterBody") ? "body" : "attributes";
@@ -926,7 +920,13 @@ Result<broker::Diagnosis> decode_diagnosis(std::string_view answer) {
 Result<broker::Activity> decode_activity(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     broker::Activity activity;
-    activity.items = CMQ_TRY(all_of(fields, "activityList", activity_item_of));
+    auto items = CMQ_TRY(all_of(fields, "activityList", activity_item_of));
+    for (auto& item : items)
+        if (item) activity.items.push_back(*std::move(item));
+    // Work of a kind that was skipped still keeps the broker busy.
+    if (activity.is_idle() && !truth(fields, "idle").value_or(true))
+        activity.items.insert(activity.items.begin(),
+                              broker::ActivityItem{"the broker", broker::ActivityKind::firing});
     activity.is_frozen = CMQ_TRY(truth(fields, "frozen"));
     return activity;
 }

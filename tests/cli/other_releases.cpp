@@ -1,0 +1,58 @@
+// The commands against brokers of newer and older releases.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/support/fake_broker.h"
+#include "tests/support/good.h"
+#include "tests/support/remedy.h"
+#include "tests/support/temporary.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+struct OtherRelease {
+    void answers(const std::string& action, const std::string& members) {
+        fake.on(action, [answer = R"({"code":0,"message":"",)" + members + '}'](const auto&) {
+            return answer;
+        });
+    }
+    Outcome shell(const std::string& script) const {
+        OnCall person;
+        person.options.directory = home.path();
+        person.options.environment = {{"HOME", home.path().string()},
+                                      {"CMQ_ENDPOINT", fake.url()},
+                                      {"CMQ_SECRET_ID", "AKIDtest"},
+                                      {"CMQ_SECRET_KEY", "made-up"}};
+        return person.shell(script);
+    }
+
+    FakeBroker fake;
+    TemporaryDirectory home;
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("the roles and verbs of a newer broker are skipped") {
+        OtherRelease newer;
+        newer.answers("ListKeys", R"("totalCount":1,"warningList":[],"keyList":[{
+            "keyId":"AKIDa","namespaceId":1,"namespaceName":"default","description":"",
+            "role":"auditor","allow":["replay:q","send:q"],"enabled":true,"parentKeyId":"",
+            "console":false,"createTimeMs":1,"fromFile":false}])");
+        CHECK(good(newer.shell("cmq key list -o 'template={role} {allow}'")).out == "- send:q\n");
+    }
+
+    SCENARIO("a newer broker decides whether an unknown activity is work") {
+        OtherRelease newer;
+        const std::string activity = R"("frozen":false,"activityList":[{"kind":"archiving"}],)";
+        newer.answers("DescribeActivity", activity + R"("idle":true)");
+        good(newer.shell("cmq wait"));
+        newer.answers("DescribeActivity", activity + R"("idle":false)");
+        CHECK(newer.shell("cmq wait --timeout 200ms").status == 5);
+    }
+}
