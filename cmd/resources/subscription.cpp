@@ -161,8 +161,10 @@ private:
         const auto present = CMQ_TRY(client.topics().subscription(topic, name));
         const auto backlog = CMQ_TRY(client.queue(full_name()));
         if (!backlog.drops)  // An older broker would drop the old secret at once.
-            return fail(Code::exists,
-                        "--keep-old-secret needs a newer broker; upgrade all its nodes");
+            return fail(
+                Code::exists,
+                "--keep-old-secret needs a newer broker; upgrade all its nodes. This one runs " +
+                    client.admin().older_release());
         if (secret.empty() && !present.old_secret_expires &&
             keep_old_secret != std::chrono::seconds{0})
             return fail(Code::invalid, "it has no old secret; give the new one with --secret-file");
@@ -300,7 +302,9 @@ private:
     Status change(client::Client& client) const {
         // An older broker would ignore the request. Other errors recur below.
         if (const auto present = client.queue(queue); present && !present->drops)
-            return fail(Code::exists, "pauses need a newer broker; upgrade all its nodes");
+            return fail(Code::exists,
+                        "pauses need a newer broker; upgrade all its nodes. This one runs " +
+                            client.admin().older_release());
         client::SubscribeOptions options;
         options.attributes.pause = length ? length->count() : pauses ? broker::forever : 0;
         if (!is_queue) return client.topics().set_subscription(topic, name, options);

@@ -78,6 +78,7 @@ public:
 
     /// Whether the broker can acknowledge a durable send. errors  unavailable: it cannot.
     Status ready();
+    std::string older_release();  // as in Session
 
 private:
     Session& session_;

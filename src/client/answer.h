@@ -23,6 +23,8 @@ bool says_no_leader(std::string_view answer);
 bool is_for_later(std::string_view answer);
 /// Whether it was refused because of its signature or timestamp.
 bool refuses_signature(std::string_view answer);
+/// Whether it reports success, and has no member with this name.
+bool lacks_member(std::string_view answer, std::string_view name);
 
 // errors  the broker's; internal: this is no answer of a broker; unknown_outcome: the same after a
 //         request that may have changed something.

@@ -24,15 +24,10 @@ auth::Parameters with_attributes(std::string_view queue, const broker::Attribute
     return parameters;
 }
 
-/// An older broker ignores these limits, and counts no drops. Without an answer here, the change is
-/// still made.
-Status check_limits_known(Client& client, std::string_view queue,
-                          const broker::AttributeChanges& wanted) {
-    if (wanted.max_in_flight.value_or(0) == 0 && wanted.rate.value_or(0) == 0) return {};
-    if (const auto present = client.queue(queue); !present || present->drops) return {};
-    return fail(Code::invalid,
-                "the broker runs an older release. It has the queue, but ignored its rate and its "
-                "limit on messages in flight; upgrade the broker, and set them again");
+Status check_queue_attributes_known(Session& session, std::string_view queue,
+                                    const broker::AttributeChanges& changes) {
+    return check_attributes_known(session, broker::queue_table, changes,
+                                  {"GetQueueAttributes", of_queue(queue)});
 }
 
 /// Sends a request that settles messages once more if the first may have been carried out. Then a
@@ -84,15 +79,12 @@ Result<std::string> Client::create_queue(std::string_view queue,
     auto parameters = with_attributes(queue, with);
     if (!broker::is_plain_name(queue)) parameters.emplace_back("anyName", "true");
     const auto answer = CMQ_TRY(session_->call("CreateQueue", parameters));
-    auto id = decode_queue_id(answer);
-    if (id) CMQ_TRY(check_limits_known(*this, queue, with));
-    if (!id || !broker::is_ranked(broker::usual_attributes(queue, with))) return id;
-    // An older broker ignores these attributes. Without an answer here, the queue is still created.
-    const auto created = this->queue(queue);
-    if (!created || broker::is_ranked(created->attributes)) return id;
-    return fail(Code::invalid,
-                "the broker runs an older release, and made a plain queue instead of one with "
-                "priorities or fairness; delete the queue, and upgrade the broker");
+    auto id = CMQ_TRY(decode_queue_id(answer));
+    auto known = check_queue_attributes_known(*session_, queue, required_at_creation(with));
+    if (known) return id;
+    if (broker::is_ranked(broker::usual_attributes(queue, with)))  // No change can add that.
+        known.error().message += ", then delete the queue and create it again";
+    return tl::unexpected(known.error());
 }
 
 Status Client::set_queue(std::string_view queue, const broker::AttributeChanges& changes) {
@@ -108,7 +100,7 @@ Status Client::set_queue(std::string_view queue, const broker::AttributeChanges&
     const auto answer =
         CMQ_TRY(session_->call("SetQueueAttributes", with_attributes(queue, changes)));
     CMQ_TRY(decode_done(answer));
-    return check_limits_known(*this, queue, changes);
+    return check_queue_attributes_known(*session_, queue, changes);
 }
 
 Status Client::delete_queue(std::string_view queue) {

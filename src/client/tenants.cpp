@@ -24,16 +24,17 @@ void add_quotas(auth::Parameters& parameters, const broker::Quotas& quotas) {
 }
 
 /// An older broker ignores the parameters that it does not know.
-Result<broker::NamespaceView> namespace_with(const broker::Quotas& wanted,
+Result<broker::NamespaceView> namespace_with(Session& session, const broker::Quotas& wanted,
                                              std::string_view answer) {
     auto view = decode_namespace_changed(answer);
     if (!view || view->quotas.needs_ledger_format() ||
         !broker::without_new_defaults(wanted).needs_ledger_format())
         return view;
-    return fail(
-        Code::exists,
-        "this broker cannot suspend a namespace, and has no --quota-scope, --max-subscriptions, "
-        "--max-schedules or --max-delayed; upgrade it. Any other change was made");
+    return fail(Code::exists,
+                "the broker runs " + session.older_release() +
+                    ", which cannot suspend a namespace, and has no --quota-scope, "
+                    "--max-subscriptions, --max-schedules or --max-delayed; upgrade it. "
+                    "Any other change was made");
 }
 
 void add_rights(auth::Parameters& parameters, const broker::Rights& rights) {
@@ -63,7 +64,9 @@ auth::Parameters parameters_of_key(const NewKey& key) {
     return parameters;
 }
 
-constexpr auto names_unsupported = "names of keys need a newer broker";
+std::string names_unsupported(Session& session) {
+    return "names of keys need a newer broker; this one runs " + session.older_release();
+}
 
 template <class Item>
 Result<Item> only_item(std::vector<Item> items) {
@@ -87,7 +90,7 @@ Result<broker::NamespaceView> Tenants::create_namespace(const broker::CreateName
     if (command.home != ShardId{})
         parameters.emplace_back("shard", std::to_string(command.home.value));
     const auto answer = CMQ_TRY(session_.call("CreateNamespace", parameters));
-    return namespace_with(command.quotas, answer);
+    return namespace_with(session_, command.quotas, answer);
 }
 
 Result<broker::NamespaceView> Tenants::set_namespace(const broker::SetNamespace& command) {
@@ -95,7 +98,7 @@ Result<broker::NamespaceView> Tenants::set_namespace(const broker::SetNamespace&
     add_if_given(parameters, "namespaceName", command.name);
     add_quotas(parameters, command.quotas);
     const auto answer = CMQ_TRY(session_.call("SetNamespace", parameters));
-    return namespace_with(command.quotas, answer);
+    return namespace_with(session_, command.quotas, answer);
 }
 
 Status Tenants::delete_namespace(const std::string& space) {
@@ -153,7 +156,7 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     add_if_given(parameters, "keyName", command.name);
     auto changed = decode_key_changed(CMQ_TRY(session_.call("SetKey", parameters)));
     if (changed && command.name && changed->view.key.name != *command.name)
-        return fail(Code::invalid, names_unsupported);
+        return fail(Code::invalid, names_unsupported(session_));
     return changed;
 }
 
@@ -185,7 +188,7 @@ Result<std::optional<broker::KeyView>> Tenants::key_named(const std::string& nam
     if (!found && found.error().code == Code::not_found) return std::nullopt;
     if (!found) return tl::unexpected(found.error());
     auto view = CMQ_TRY(only_item(std::move(found->keys)));
-    if (view.key.name.empty()) return fail(Code::invalid, names_unsupported);
+    if (view.key.name.empty()) return fail(Code::invalid, names_unsupported(session_));
     return std::optional(std::move(view));
 }
 

@@ -58,32 +58,16 @@ void add_topic_attributes(auth::Parameters& parameters, const broker::AttributeC
     add_texts_and_booleans(parameters, broker::topic_table, changes);
 }
 
-/// An older broker ignores the settings that it does not know. The oldest have no counts.
-Status check_not_ignored(Topics& topics, std::string_view topic, std::string_view name,
+Status check_topic_attributes_known(Session& session, std::string_view topic,
+                                    const broker::AttributeChanges& changes) {
+    return check_attributes_known(session, broker::topic_table, changes,
+                                  {"GetTopicAttributes", of_topic(topic)});
+}
+
+Status check_not_ignored(Session& session, std::string_view topic, std::string_view name,
                          const broker::SubscriptionChanges& wanted) {
-    const auto is_on = [](std::optional<std::string_view> value) {
-        return value && !value->empty();
-    };
-    const bool needs_counts = is_on(wanted.dead_letters) || is_on(wanted.headers) ||
-                              is_on(wanted.basic_auth) || is_on(wanted.content_type) ||
-                              wanted.max_receives || wanted.final_4xx.value_or(false);
-    const bool has_rate = wanted.rate.value_or(0) > 0;
-    if (!needs_counts && !wanted.retention && !has_rate) return {};
-    // Without an answer here, the change is still made.
-    const auto present = topics.subscription(topic, name);
-    if (present && wanted.retention && present->attributes.retention != *wanted.retention)
-        return fail(Code::invalid,
-                    "the broker runs an older release. It has the subscription, but ignored its "
-                    "retention; upgrade the broker, and set it again");
-    if (present && has_rate && present->attributes.rate == 0)
-        return fail(Code::invalid,
-                    "the broker runs an older release. It has the subscription, but ignored its "
-                    "rate; upgrade the broker, and set it again");
-    if (!present || present->counts || !needs_counts) return {};
-    return fail(Code::invalid,
-                "the broker runs an older release. It has the subscription, but ignored the "
-                "settings for dead letters, final 4xx answers, headers, credentials and the "
-                "content type; upgrade the broker, and set them again");
+    return check_attributes_known(session, broker::subscription_table, wanted,
+                                  {"GetSubscriptionAttributes", of_subscription(topic, name)});
 }
 
 }  // namespace
@@ -99,14 +83,16 @@ Status Topics::create(std::string_view topic, bool by_routing_key,
     if (!broker::is_plain_name(topic)) parameters.emplace_back("anyName", "true");
     add_topic_attributes(parameters, with);
     const auto answer = CMQ_TRY(session_.call("CreateTopic", parameters));
-    return decode_done(answer);
+    CMQ_TRY(decode_done(answer));
+    return check_topic_attributes_known(session_, topic, required_at_creation(with));
 }
 
 Status Topics::set(std::string_view topic, const broker::AttributeChanges& changes) {
     auto parameters = of_topic(topic);
     add_topic_attributes(parameters, changes);
     const auto answer = CMQ_TRY(session_.call("SetTopicAttributes", parameters));
-    return decode_done(answer);
+    CMQ_TRY(decode_done(answer));
+    return check_topic_attributes_known(session_, topic, changes);
 }
 
 Status Topics::remove(std::string_view topic) {
@@ -137,7 +123,7 @@ Status Topics::subscribe(std::string_view topic, std::string_view name,
         parameters.emplace_back("lifetimeSeconds", std::to_string(options.lifetime.count()));
     const auto answer = CMQ_TRY(session_.call("Subscribe", parameters));
     CMQ_TRY(decode_done(answer));
-    return check_not_ignored(*this, topic, name, options.attributes);
+    return check_not_ignored(session_, topic, name, options.attributes);
 }
 
 Status Topics::set_subscription(std::string_view topic, std::string_view name,
@@ -149,7 +135,7 @@ Status Topics::set_subscription(std::string_view topic, std::string_view name,
     const auto answer =
         CMQ_TRY(session_.call("SetSubscriptionAttributes", parameters, Repeat::once));
     CMQ_TRY(decode_done(answer));
-    return check_not_ignored(*this, topic, name, options.attributes);
+    return check_not_ignored(session_, topic, name, options.attributes);
 }
 
 Status Topics::clear_tags(std::string_view topic, std::string_view name) {

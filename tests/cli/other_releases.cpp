@@ -55,4 +55,28 @@ TEST_SUITE("cli") {
         newer.answers("DescribeActivity", activity + R"("idle":false)");
         CHECK(newer.shell("cmq wait --timeout 200ms").status == 5);
     }
+
+    SCENARIO("an attribute that an older broker ignores is an error that names its release") {
+        OtherRelease older;
+        older.fake.on_get("/metrics", 200, "cmq_build_info{version=\"0.1.0\"} 1\n");
+        for (const auto* action :
+             {"CreateQueue", "SetQueueAttributes", "GetQueueAttributes", "SetTopicAttributes",
+              "GetTopicAttributes", "SetSubscriptionAttributes", "GetSubscriptionAttributes"})
+            older.answers(action, R"("queueId":"queue-1")");
+        const std::vector<std::pair<std::string, std::string>> changes{
+            {"queue set q --results on", "--results"},
+            {"queue set q --rate 5/s --max-in-flight 2", "--max-in-flight, --rate"},
+            {"queue create q --results on", "--results"},
+            {"topic set t --sqs-sizes on", "--sqs-sizes"},
+            {"subscription set t s --retention 2d", "--retention"},
+            {"subscription set t s --sns-rules on", "--sns-rules"}};
+        for (const auto& change : changes) {
+            const auto refused = older.shell("cmq " + change.first);
+            CHECK(refused.status == 2);
+            CHECK(refused.out.empty());
+            CHECK_MESSAGE(has(refused.err, "cmq 0.1.0, which ignored " + change.second + " and"),
+                          refused.err);
+        }
+        good(older.shell("cmq queue set q --results off --retention 1d"));
+    }
 }
