@@ -342,6 +342,7 @@ struct NamespaceShow final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        if (!space) space = context.worker_namespace();
         const auto attempt = "show the namespace" + (space ? ' ' + in_quotes(*space) : "");
         const auto view = CMQ_TRY(attempted(attempt, client.tenants().name_space(space)));
         print(context.out, namespace_record(view), form);
@@ -636,6 +637,7 @@ struct KeyCreate final : Command {
             return fail(Code::invalid, "give either --ttl or --expires, not both");
         if (key.lifetime && !key.name.empty())
             return fail(Code::invalid, "give either --ttl or --name, not both");
+        if (!key.space && !key.lifetime) key.space = context.worker_namespace();
         auto client = CMQ_TRY(context.connect());
         CMQ_TRY(terms.add_to(key, client.broker_time()));
         if (!key.name.empty())
@@ -695,6 +697,7 @@ struct KeyImport final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         CMQ_TRY(terms.add_to(key, client.broker_time()));
+        if (!key.space) key.space = context.worker_namespace();
         const auto secret = CMQ_TRY(secret_from(context));
         const auto changed = CMQ_TRY(attempted("import the key " + in_quotes(id),
                                                client.tenants().import_key(key, id, secret)));

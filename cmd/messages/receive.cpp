@@ -54,7 +54,8 @@ struct Taking : Command {
             "The program's environment has CMQ_QUEUE, CMQ_MESSAGE_ID, CMQ_MESSAGE_HANDLE, "
             "CMQ_MESSAGE_ENQUEUED, CMQ_MESSAGE_RECEIVES, CMQ_MESSAGE_GROUP, CMQ_MESSAGE_PRIORITY, "
             "CMQ_MESSAGE_TAGS and, for a dead letter, CMQ_DEAD_LETTER_FROM. A message attribute "
-            "such as order-id becomes CMQ_ATTRIBUTE_ORDER_ID.\n\n"
+            "such as order-id becomes CMQ_ATTRIBUTE_ORDER_ID. The program's own cmq commands "
+            "inherit --namespace if they use the same endpoint and key.\n\n"
             "The message stays hidden from other consumers while the program runs. It is deleted "
             "if the program exits with 0. Otherwise it is released when cmq exits or, with "
             "--follow, immediately; repeated failures delay redelivery by the queue's "
@@ -111,7 +112,8 @@ struct Taking : Command {
     virtual void each_round(client::Client&) {}
 
     /// Call it before a client starts its threads.
-    Status prepare_for_programs() const {
+    Status prepare_for_programs(const Context& context) const {
+        context.pass_namespace_to_jobs();
         return program || !words.empty() ? leave_process_one() : Status{};
     }
 
@@ -375,7 +377,7 @@ struct Receive final : Taking {
                 rules.lambda->account_id = *parsed;
             }
         }
-        CMQ_TRY(prepare_for_programs());
+        CMQ_TRY(prepare_for_programs(context));
         return take_messages(context);
     }
 };
@@ -416,7 +418,7 @@ struct Subscribe final : Taking {
             return fail(Code::invalid, "--to and what belongs to it need a NAME: cmq subscribe " +
                                            topic + " NAME ...");
         if (name) CMQ_TRY(check_named(context, options));
-        CMQ_TRY(prepare_for_programs());
+        CMQ_TRY(prepare_for_programs(context));
         auto client = CMQ_TRY(context.connect());
         if (name) {
             options = CMQ_TRY(suited(client, topic, std::move(options)));

@@ -218,7 +218,7 @@ struct Apply final : Command {
             (exports && (compares || prunes || resets || !variables.empty() || !secrets.empty())))
             return fail(Code::invalid, "give a FILE to apply, or --export alone to write one");
         if (!exports) return apply(context);
-        if (exports_all && !context.given_namespace().empty())
+        if (exports_all && context.has_given("namespace"))
             return fail(Code::invalid, "give either --namespace or --all-namespaces, not both");
         auto client = CMQ_TRY(context.connect());
         return exports_all ? write_namespaces(context, client) : write_all(context, client);
@@ -227,7 +227,7 @@ struct Apply final : Command {
 private:
     Status apply(Context& context) {
         const auto wanted = CMQ_TRY(read_description(file, variables, context.err));
-        if (!wanted.namespaces.empty() && !context.given_namespace().empty())
+        if (!wanted.namespaces.empty() && context.has_given("namespace"))
             return fail(Code::invalid, "--namespace is for a file without namespaces");
         const bool is_empty = wanted.is_empty() && wanted.namespaces.empty();
         if (is_empty && !prunes)

@@ -72,6 +72,7 @@ void check_names(const Commands& commands, Findings& findings) {
         const std::string_view variable(*at);
         const std::string name(variable.substr(0, variable.find('=')));
         if (!name.starts_with("CMQ_") || std::ranges::find(known, name) != known.end()) continue;
+        if (name.starts_with("CMQ_WORKER_")) continue;  // A worker sets these for its jobs.
         const auto meant = nearest(name, known);
         const bool is_near = meant && meant->size() <= name.size() + 1;  // not just a prefix of it
         if (is_near)

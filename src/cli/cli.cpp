@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <iostream>
 #include <set>
 #include <system_error>
@@ -299,6 +300,18 @@ Error unknown_word(const config::Setting& wish, const std::string& what,
     return {Code::invalid, text};
 }
 
+constexpr auto worker_namespace_variable = "CMQ_WORKER_NAMESPACE";
+constexpr auto worker_endpoint_variable = "CMQ_WORKER_ENDPOINT";
+constexpr auto worker_key_variable = "CMQ_WORKER_SECRET_ID";
+
+bool share_an_endpoint(const std::string& first, const std::string& second) {
+    const auto these = client::parse_endpoints(first), those = client::parse_endpoints(second);
+    const auto is_same = [](const auto& one, const auto& other) {
+        return one.url() == other.url();
+    };
+    return these && those && std::ranges::find_first_of(*these, *those, is_same) != these->end();
+}
+
 /// Reads one line, byte by byte: the rest of the input belongs to the shell.
 std::string read_answer(int in) {
     std::string answer;
@@ -349,8 +362,11 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
 void Context::take(const Arguments& arguments) {
     given_ = arguments.given();
     keys_ = arguments.keys();
-    for (const auto& argument : arguments.all())
+    for (const auto& argument : arguments.all()) {
         if (argument.name == "--output") formats_ = argument.choices;
+        if (argument.name == "--namespace" && argument.group == Argument::Group::connection)
+            inherited_namespace_ = worker_namespace().value_or("");
+    }
 }
 
 Result<config::Settings> Context::settings(config::ContextFrom from) const {
@@ -460,10 +476,32 @@ bool Context::has_given(std::string_view setting) const {
 }
 
 std::string Context::given_namespace() const {
-    std::string space;
+    auto space = inherited_namespace_;
     for (const auto& [name, value] : given_)
         if (name == "namespace") space = value;
     return space;
+}
+
+std::optional<std::string> Context::worker_namespace() const {
+    const char* space = std::getenv(worker_namespace_variable);
+    const char* endpoints = std::getenv(worker_endpoint_variable);
+    const char* key = std::getenv(worker_key_variable);
+    if (!space || !*space || !endpoints || !key) return {};
+    const auto known = settings();  // Commands that need them report the error.
+    if (!known || known->value(config::setting::secret_id) != key ||
+        !share_an_endpoint(known->value(config::setting::endpoint), endpoints))
+        return {};
+    return space;
+}
+
+void Context::pass_namespace_to_jobs() const {
+    const auto space = given_namespace();
+    if (space.empty()) return;
+    const auto known = settings();
+    if (!known) return;  // The worker reports that when it connects.
+    ::setenv(worker_namespace_variable, space.c_str(), 1);
+    ::setenv(worker_endpoint_variable, known->value(config::setting::endpoint).c_str(), 1);
+    ::setenv(worker_key_variable, known->value(config::setting::secret_id).c_str(), 1);
 }
 
 std::string Context::namespace_option() const {

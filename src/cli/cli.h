@@ -76,7 +76,14 @@ public:
     /// unknown form or color in the environment or a file.
     Result<Form> form() const;
     bool has_given(std::string_view setting) const;  // on the command line
-    std::string given_namespace() const;             // empty: none
+    /// Returns the namespace to act in: that of --namespace, else the worker's. Empty: the key's
+    /// own.
+    std::string given_namespace() const;
+    /// Returns the --namespace of the worker whose job runs this command, if both use the same
+    /// broker and key.
+    std::optional<std::string> worker_namespace() const;
+    /// Sets the variables for that in our environment. Call it before any thread starts.
+    void pass_namespace_to_jobs() const;
     std::string namespace_option() const;  // " --namespace NAME" for a command in advice, or empty
 
     Reader reader_of_out() const;
@@ -102,6 +109,7 @@ private:
     Status check_color() const;
 
     GivenSettings given_;
+    std::string inherited_namespace_;
     const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
     std::vector<std::string> formats_;  // that the command has
     std::vector<std::string> keys_;     // of its templates

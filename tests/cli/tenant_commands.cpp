@@ -340,4 +340,26 @@ TEST_SUITE("cli") {
             cat secrets/.gitignore)"));
         CHECK(shown.out == "/team/web.id\n/team/web.key\nmine\n/team/app.id\n/team/app.key\n");
     }
+
+    SCENARIO("a job with its worker's broker and key acts in the worker's namespace") {
+        const Broker own;
+        const OnCall person{own.options()};
+        good(person.shell("cmq namespace create team; cmq queue create jobs --namespace team"));
+        good(own.cmq({"queue", "create", "outside"}));
+        const auto job = [&own](const std::string& script) {
+            good(own.cmq({"send", "jobs", "x", "--namespace", "team"}));
+            return good(own.cmq({"receive", "jobs", "--namespace", "team", "--", "sh", "-ec",
+                                 "cmq() { \"$0\" \"$@\"; }; " + script, cmq_binary()}))
+                .out;
+        };
+        CHECK(job("cmq queue list") == "jobs\n");
+        CHECK(job("cmq namespace show -o 'template={namespace}'") == "team\n");
+        CHECK(job("cmq key create --role admin -o 'template={namespace}'") == "team\n");
+        CHECK(job("cmq queue list --namespace default") == "outside\n");
+        CHECK(job("export $(cmq key create --ttl 1h); cmq queue list") == "outside\n");
+        CHECK(job("cmq with --queue other -- \"$0\" queue list") == "other\n");
+        CHECK(has(job("cmq apply --export --all-namespaces"), "outside"));
+        job("echo 'namespaces: {second: {queues: {q: {}}}}' | cmq apply -");
+        CHECK_FALSE(has(job("cmq doctor || true"), "CMQ_WORKER"));
+    }
 }
