@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cli/print.h"
+#include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
 
 namespace cmq::cmd {
@@ -33,7 +34,8 @@ struct ShowAudit final : Command {
         arguments.option("--namespace", space, "only records of this namespace")
             .placeholder("NAMESPACE")
             .offers(Offer::name_space);
-        arguments.option("--key", key, "only what this key and its temporary keys did")
+        arguments
+            .option("--key", key, "only what this key (an id or a name) and its temporary keys did")
             .placeholder("ID")
             .offers(Offer::key);
         arguments.option("--action", action, "only this API action, such as DeleteQueue")
@@ -57,6 +59,12 @@ struct ShowAudit final : Command {
             if (*filter == "") return fail(Code::invalid, "an option has an empty value");
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        if (key) {
+            // A namespace also has records of operators, whose keys are in another one.
+            const auto id = resolve_key_id(context, client.tenants(), *key, space);
+            if (!id && id.error().code != Code::not_found) return tl::unexpected(id.error());
+            if (id) key = *id;
+        }
         const auto wanted = static_cast<std::size_t>(count);
         auto records = CMQ_TRY(latest(client, wanted + 1));
         if (records.size() > wanted) {

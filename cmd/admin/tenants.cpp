@@ -10,6 +10,7 @@
 #include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
@@ -446,10 +447,37 @@ void describe_key_change(Arguments& arguments) {
     arguments.connects();
 }
 
-Argument& key_argument(Arguments& arguments, std::string& id) {
-    return arguments.required("id", id, "secret id of the key; see cmq key list")
-        .offers(Offer::key);
-}
+constexpr auto namespace_of_chosen_key = "namespace of the key; needed for a name outside your own";
+
+/// The key that a command is about.
+struct ChosenKey {
+    std::string word;  // its id or name
+    std::optional<std::string> space;
+
+    void describe(Arguments& arguments) {
+        arguments.required("id", word, "secret id or name of the key; see cmq key list")
+            .offers(Offer::key);
+        namespace_option(arguments, space, namespace_of_chosen_key);
+    }
+
+    /// Returns `action(id)`. An error says what was attempted.
+    template <class Action>
+    auto attempt(const Context& context, client::Client& client, const std::string& verb,
+                 Action action) const -> decltype(action(word)) {
+        const auto what = verb + " the key " + in_quotes(word);
+        const auto id =
+            CMQ_TRY(attempted(what, resolve_key_id(context, client.tenants(), word, space)));
+        auto done = attempted(what, action(id));
+        if (!done && done.error().code == Code::not_found && !space && !id.starts_with("AKID"))
+            done.error().message += "; a name in another namespace needs --namespace";
+        return done;
+    }
+
+    Result<broker::KeyView> view(const Context& context, client::Client& client) const {
+        return attempt(context, client, "show",
+                       [&](const std::string& id) { return client.tenants().key(id); });
+    }
+};
 
 /// The options that say what a key may do, and until when.
 struct KeyTerms {
@@ -716,7 +744,7 @@ private:
 
 struct KeyRotate final : Command {
     KeyRotate() : Command("key rotate", "Replace a key with a new one that has the same rights") {}
-    std::string id;
+    ChosenKey key;
     std::chrono::seconds grace{broker::rotation_grace.usual};
     SecretDelivery delivery;
 
@@ -724,7 +752,7 @@ struct KeyRotate final : Command {
         arguments.about(
             "Prints the new key as cmq key create does. Both keys work during the grace period; "
             "cmq key list shows when the old one was last used.");
-        key_argument(arguments, id);
+        key.describe(arguments);
         arguments.option("--grace", grace, "how long the old key still works",
                          seconds_within(broker::rotation_grace));
         delivery.describe(arguments);
@@ -736,8 +764,9 @@ struct KeyRotate final : Command {
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
         return delivery.run(context, client, [&] {
-            return attempted("rotate the key " + in_quotes(id),
-                             client.tenants().rotate_key(id, grace));
+            return key.attempt(context, client, "rotate", [&](const std::string& id) {
+                return client.tenants().rotate_key(id, grace);
+            });
         });
     }
 };
@@ -770,13 +799,14 @@ constexpr auto yes_for_last_operator =
 
 struct KeySet final : Command {
     KeySet() : Command("key set", "Change a key's rights, expiry or description") {}
+    ChosenKey key;
     broker::SetKey command;
     KeyTerms terms;
     bool is_sure = false;
 
     void describe(Arguments& arguments) override {
         arguments.about("--allow and --role replace all the rights that the key had.");
-        key_argument(arguments, command.id);
+        key.describe(arguments);
         arguments.option("--name", command.name, "unique name in the namespace; '' removes it")
             .placeholder("NAME");
         arguments.option("--description", command.description, "what the key is for");
@@ -794,29 +824,32 @@ struct KeySet final : Command {
         command.expires = CMQ_TRY(terms.expiry(client.broker_time()));
         if (!command.name && !command.description && !command.rights && !command.expires)
             return fail(Code::invalid, "nothing to change. See: cmq key set --help");
-        const auto changed = CMQ_TRY(attempted("change the key " + in_quotes(command.id),
-                                               change_key(context, client, command, is_sure)));
-        print_changed_key(context, form, client, "changed " + command.id, changed);
+        const auto change = [&](const std::string& id) {
+            command.id = id;
+            return change_key(context, client, command, is_sure);
+        };
+        const auto changed = CMQ_TRY(key.attempt(context, client, "change", change));
+        print_changed_key(context, form, client, "changed " + key.word, changed);
         return {};
     }
 };
 
 /// `verb` is enable or disable.
-Status switch_key(Context& context, const std::string& id, const std::string& verb,
+Status switch_key(Context& context, const ChosenKey& key, const std::string& verb,
                   bool is_sure = false) {
     const auto form = CMQ_TRY(context.form());
     auto client = CMQ_TRY(context.connect());
-    broker::SetKey command{id};
-    command.enabled = verb == "enable";
-    const auto changed = CMQ_TRY(attempted(verb + " the key " + in_quotes(id),
-                                           change_key(context, client, command, is_sure)));
-    print_changed_key(context, form, client, verb + "d " + id, changed);
+    const auto change = [&](const std::string& id) {
+        return change_key(context, client, {.id = id, .enabled = verb == "enable"}, is_sure);
+    };
+    const auto changed = CMQ_TRY(key.attempt(context, client, verb, change));
+    print_changed_key(context, form, client, verb + "d " + key.word, changed);
     return {};
 }
 
 struct KeyDisable final : Command {
     KeyDisable() : Command("key disable", "Refuse all requests with a key") {}
-    std::string id;
+    ChosenKey key;
     bool is_sure = false;
 
     void describe(Arguments& arguments) override {
@@ -824,39 +857,39 @@ struct KeyDisable final : Command {
             "When the command returns, every reachable node refuses the key and its temporary "
             "keys, and ends their long polls and TCP connections. Subscriptions, dead-letter links "
             "and schedules that the key created go on working; the command lists them.");
-        key_argument(arguments, id);
+        key.describe(arguments);
         arguments.flag("--yes", is_sure, yes_for_last_operator);
         describe_key_change(arguments);
         arguments.example("cmq key disable AKIDbilling",
                           "revoke the key; cmq key enable undoes it");
     }
 
-    Status run(Context& context) override { return switch_key(context, id, "disable", is_sure); }
+    Status run(Context& context) override { return switch_key(context, key, "disable", is_sure); }
 };
 
 struct KeyEnable final : Command {
     KeyEnable() : Command("key enable", "Accept a disabled key again") {}
-    std::string id;
+    ChosenKey key;
 
     void describe(Arguments& arguments) override {
-        key_argument(arguments, id);
+        key.describe(arguments);
         describe_key_change(arguments);
         arguments.example("cmq key enable AKIDbilling", "undo cmq key disable");
     }
 
-    Status run(Context& context) override { return switch_key(context, id, "enable"); }
+    Status run(Context& context) override { return switch_key(context, key, "enable"); }
 };
 
 struct KeyDelete final : Command {
     KeyDelete() : Command("key delete", "Delete a key and its temporary keys") {}
-    std::string id;
+    ChosenKey key;
     bool is_sure = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Subscriptions, dead-letter links and schedules that the key created go on working; "
             "the command lists them. A keys file cannot bring the key back.");
-        key_argument(arguments, id);
+        key.describe(arguments);
         arguments.flag("--yes", is_sure,
                        "do not ask for confirmation; required without a terminal");
         describe_key_change(arguments);
@@ -867,24 +900,27 @@ struct KeyDelete final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        if (!is_sure) CMQ_TRY(context.confirm("Delete key " + in_quotes(id) + '?'));
-        const auto deletion = [&](bool force) { return client.tenants().delete_key(id, force); };
-        const auto changed =
-            CMQ_TRY(attempted("delete the key " + in_quotes(id),
-                              confirming_last_operator(context, is_sure, deletion)));
-        print_changed_key(context, form, client, "deleted " + id, changed);
+        if (!is_sure) CMQ_TRY(context.confirm("Delete key " + in_quotes(key.word) + '?'));
+        const auto deletion = [&](const std::string& id) {
+            return confirming_last_operator(context, is_sure, [&](bool force) {
+                return client.tenants().delete_key(id, force);
+            });
+        };
+        const auto changed = CMQ_TRY(key.attempt(context, client, "delete", deletion));
+        print_changed_key(context, form, client, "deleted " + key.word, changed);
         return {};
     }
 };
 
 struct KeyShow final : Command {
     KeyShow() : Command("key show", "Show a key's rights and state") {}
-    std::optional<std::string> id;
+    std::optional<std::string> id, space;
 
     void describe(Arguments& arguments) override {
         arguments.about("Every key may show itself. The secret is never shown.");
-        arguments.optional("id", id, "secret id of the key; by default your own")
+        arguments.optional("id", id, "secret id or name of the key; by default your own")
             .offers(Offer::key);
+        namespace_option(arguments, space, namespace_of_chosen_key);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(key_record({}, {})));
         arguments.connects();
         arguments.example("cmq key show", "show what your own key may do");
@@ -893,8 +929,10 @@ struct KeyShow final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        const auto attempt = "show the key" + (id ? ' ' + in_quotes(*id) : "");
-        const auto view = CMQ_TRY(attempted(attempt, client.tenants().key(id)));
+        if (space && !id) return fail(Code::invalid, "--namespace needs the id or name of a key");
+        const ChosenKey key{id.value_or(""), space};
+        const auto view = CMQ_TRY(id ? key.view(context, client)
+                                     : attempted("show the key", client.tenants().key()));
         print(context.out, key_record(view, client.broker_time()), form);
         return {};
     }

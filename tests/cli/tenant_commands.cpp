@@ -362,4 +362,37 @@ TEST_SUITE("cli") {
         job("echo 'namespaces: {second: {queues: {q: {}}}}' | cmq apply -");
         CHECK_FALSE(has(job("cmq doctor || true"), "CMQ_WORKER"));
     }
+
+    SCENARIO("every command that takes a key takes its name") {
+        good({"namespace", "create", "named"});
+        const auto ours = json_of({"key", "create", "--name", "app", "--role", "admin"});
+        const auto theirs =
+            json_of({"key", "create", "--name", "app", "--role", "admin", "--namespace", "named"});
+        good(with_key(theirs, {"queue", "create", "made"}));
+        CHECK(with_key(theirs, {"audit", "--key", "app", "-o", "template={target}"}).out ==
+              "made\n");
+        const auto actions_of = [](const std::string& key) {
+            return good({"audit", "--namespace", "named", "--key", key, "-o", "template={action}"})
+                .out;
+        };
+        CHECK(actions_of("app") == "CreateQueue\n");
+        CHECK(actions_of(broker().environment().at("CMQ_SECRET_ID")) == "CreateKey\n");
+        CHECK(json_of({"key", "set", "app", "--description", "x"})["secret_id"] ==
+              ours["secret_id"]);
+        for (const auto* verb : {"show", "disable", "enable"}) {
+            CHECK(json_of({"key", verb, "APP"})["secret_id"] == ours["secret_id"]);
+            CHECK(json_of({"key", verb, "app", "--namespace", "named"})["secret_id"] ==
+                  theirs["secret_id"]);
+        }
+        const std::string next = json_of({"key", "rotate", "app"})["secret_id"];
+        CHECK(broker().cmq({"key", "disable", next, "--namespace", "named"}).status == 3);
+        CHECK(broker().cmq({"key", "show", "nobody"}).status == 3);
+
+        good({"key", "import", "app", "--from", "-", "--role", "admin", "--namespace", "named"},
+             "secret");
+        CHECK(broker().cmq({"key", "set", "app", "--role", "operator"}).status == 7);
+        CHECK(json_of({"key", "delete", "app", "--namespace", "default", "--yes"})["secret_id"] ==
+              next);
+        CHECK(json_of({"key", "show", "app"})["secret_id"] == "app");
+    }
 }
