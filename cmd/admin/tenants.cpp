@@ -900,7 +900,11 @@ struct KeyDelete final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        if (!is_sure) CMQ_TRY(context.confirm("Delete key " + in_quotes(key.word) + '?'));
+        if (!is_sure) {
+            const auto view = key.view(context, client);  // An error recurs below.
+            const auto where = view ? " of namespace " + in_quotes(view->namespace_name) : "";
+            CMQ_TRY(context.confirm("Delete key " + in_quotes(key.word) + where + '?'));
+        }
         const auto deletion = [&](const std::string& id) {
             return confirming_last_operator(context, is_sure, [&](bool force) {
                 return client.tenants().delete_key(id, force);

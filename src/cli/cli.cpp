@@ -535,11 +535,12 @@ Progress::Where Context::progress() const {
 bool Context::can_ask() const { return ::isatty(in) && reader_of_out() == Reader::terminal; }
 
 Status Context::confirm(const std::string& question) const {
+    const auto space = given_namespace();
+    const auto text =
+        space.empty() ? question : "In namespace " + in_quotes(space) + ": " + question;
     if (!can_ask())
-        return fail(Code::invalid, question + " There is no terminal to ask on: give --yes");
-    if (const auto space = given_namespace(); !space.empty())
-        err << "In namespace " << printable(in_quotes(space)) << ": ";
-    err << printable(question) << " [y/N] " << std::flush;
+        return fail(Code::invalid, text + " There is no terminal to ask on: give --yes");
+    err << printable(text) << " [y/N] " << std::flush;
     const auto answer = lower(read_answer(in));
     if (answer == "y" || answer == "yes") return {};
     return fail(Code::internal, "nothing was done");

@@ -395,4 +395,19 @@ TEST_SUITE("cli") {
               next);
         CHECK(json_of({"key", "show", "app"})["secret_id"] == "app");
     }
+
+    SCENARIO("a confirmation names the namespace, also without a terminal") {
+        good({"namespace", "create", "asked"});
+        good({"queue", "create", "q", "--namespace", "asked"});
+        const std::string id =
+            json_of({"key", "create", "--role", "admin", "--namespace", "asked"})["secret_id"];
+        for (const auto& words :
+             std::vector<Words>{{"queue", "purge", "q", "--namespace", "asked"},
+                                {"queue", "delete", "q", "--namespace", "asked"},
+                                {"key", "delete", id}}) {
+            const auto refused = broker().cmq(words);
+            CHECK(refused.status == 2);
+            CHECK_MESSAGE(has(refused.err, "namespace \"asked\""), refused.err);
+        }
+    }
 }
