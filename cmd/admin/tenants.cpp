@@ -12,6 +12,7 @@
 #include "cli/text.h"
 #include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
+#include "cmd/plan/plan.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
 
@@ -267,6 +268,28 @@ Status delete_contents(client::Client& client, const std::string& space) {
     return {};
 }
 
+/// Keys are deleted last, and need more rights than the suspension and the other contents.
+Status check_may_delete_keys(client::Client& client, const std::string& caller_id,
+                             const broker::NamespaceView& view) {
+    if (view.usage.keys == 0) return {};
+    const auto caller = CMQ_TRY(caller_of(client, caller_id));
+    if (!caller.parent.empty() && !caller.for_console)
+        return fail(Code::forbidden, "a temporary key cannot delete its keys; nothing was changed");
+    if (caller.id != broker::owner_key_id) return {};  // Any other caller remains as an operator.
+    const auto all = CMQ_TRY(client.tenants().keys());
+    bool loses_operator = false;
+    for (const auto& each : all.keys) {
+        const auto& key = each.key;
+        if (key.rights.role != broker::Role::cluster_operator || !key.parent.empty() ||
+            !key.enabled || (key.expires && *key.expires <= client.broker_time()))
+            continue;
+        if (key.space != view.number) return {};
+        loses_operator = true;
+    }
+    if (!loses_operator) return {};
+    return fail(Code::exists, "it has the last operator key; nothing was changed");
+}
+
 struct NamespaceDelete final : Command {
     NamespaceDelete() : Command("namespace delete", "Delete a namespace") {}
     std::string space;
@@ -292,21 +315,24 @@ struct NamespaceDelete final : Command {
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
-        auto client = CMQ_TRY(context.connect());
+        const auto options = CMQ_TRY(context.client_options());
+        auto client = CMQ_TRY(client::Client::open(options));
         const auto attempt = "delete the namespace " + in_quotes(space);
-        if (with_contents) CMQ_TRY(attempted(attempt, clear(context, client.tenants())));
+        if (with_contents) CMQ_TRY(attempted(attempt, clear(context, client, options)));
         CMQ_TRY(attempted(attempt, client.tenants().delete_namespace(space)));
         print(context.out, "deleted " + space, record(space), form);
         return {};
     }
 
-    Status clear(const Context& context, client::Tenants tenants) const {
+    Status clear(const Context& context, client::Client& client, client::Options options) const {
+        auto tenants = client.tenants();
         const auto view = CMQ_TRY(tenants.name_space(space));
         const auto own = CMQ_TRY(tenants.name_space());
         if (view.number == broker::default_namespace)
             return fail(Code::exists, "namespace 1 always exists");
         if (view.number == own.number)
             return fail(Code::forbidden, "that needs an operator's key from another namespace");
+        CMQ_TRY(check_may_delete_keys(client, options.signer.secret_id, view));
         const auto& used = view.usage;
         if (!is_sure)
             CMQ_TRY(context.confirm(
@@ -315,7 +341,6 @@ struct NamespaceDelete final : Command {
                 counted(used.schedules, "schedule") + ", " + counted(used.keys, "key") + " and " +
                 counted(used.stored_bytes, "byte") + " of messages?"));
         const auto number = std::to_string(view.number.value);
-        auto options = CMQ_TRY(context.client_options());
         options.signer.space = number;
         auto inside = CMQ_TRY(client::Client::open(std::move(options)));
         const broker::SetNamespace suspension{number, {}, {.suspended = true}};

@@ -410,4 +410,15 @@ TEST_SUITE("cli") {
             CHECK_MESSAGE(has(refused.err, "namespace \"asked\""), refused.err);
         }
     }
+
+    SCENARIO("a key that may not delete all of a namespace deletes none of it") {
+        good({"namespace", "create", "kept"});
+        good({"queue", "create", "q", "--namespace", "kept"});
+        good({"key", "create", "--role", "admin", "--namespace", "kept"});
+        const Words deletion{"namespace", "delete", "kept", "--with-contents", "--yes"};
+        const auto before = json_of({"namespace", "show", "kept"});
+        CHECK(with_key(json_of({"key", "create", "--ttl", "1h"}), deletion).status == 6);
+        CHECK(json_of({"namespace", "show", "kept"}) == before);
+        good(with_key(json_of({"key", "create", "--ttl", "1h", "--console"}), deletion));
+    }
 }
