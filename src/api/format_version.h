@@ -51,6 +51,10 @@
 //         the audit log names backups, restores and every setting
 //         RetireShard and DropShard, and the stages that they lead to
 //         more quotas, their defaults and scope (NoteUsage); suspended namespaces
+//     17  successor_format: keys record their successors, and files cannot revive a secret
+//         messages in an outbox keep the rules of their time, and outlast their source
+//         moves of oversized messages; a FIFO queue postpones where the order is kept
+//         the audit log records that an operator read a team's messages
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the
@@ -74,7 +78,7 @@ using FormatVersion = Id<struct FormatVersionTag>;  // 1 .. 255: it is stored in
 
 /// What this source can read. A new log begins with the oldest.
 inline constexpr FormatVersion oldest_format{1};
-inline constexpr FormatVersion latest_format{16};
+inline constexpr FormatVersion latest_format{17};
 inline constexpr FormatVersion format_max{255};
 inline constexpr FormatVersion timed_format{2};  // since then the state is told the time
 inline constexpr FormatVersion topic_format{3};
@@ -95,6 +99,7 @@ inline constexpr FormatVersion amazon_format{13};
 inline constexpr FormatVersion tenant_format{14};
 inline constexpr FormatVersion shard_format{15};
 inline constexpr FormatVersion ledger_format{16};
+inline constexpr FormatVersion successor_format{17};
 
 /// The newest version that this program knows: `latest_format`, except in the program that stands
 /// for the previous release in tests (Makefile, cmq_previous).
