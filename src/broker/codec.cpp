@@ -455,6 +455,7 @@ struct Put : PutFields {
     void operator()(const MoveMessages& move) const {
         tag(tag_move_messages).text(move.queue).text(move.to).varint(move.from).varint(move.count);
         if (version >= ledger_format) FieldWriter{out.u8(move.concludes)}.put(move.targets);
+        if (version >= successor_format) FieldWriter{out}.put(move.allows_oversize);
     }
     void operator()(const AddSchedule& add) const {
         tag(tag_add_schedule).text(add.name).text(add.queue).text(add.body);
@@ -701,6 +702,7 @@ Action get_move_messages(Decoder& in, FormatVersion version) {
     if (version < ledger_format) return move;
     move.concludes = in.u8() != 0;
     FieldReader{in}.get(move.targets);
+    if (version >= successor_format) FieldReader{in}.get(move.allows_oversize);
     return move;
 }
 

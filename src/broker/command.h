@@ -272,9 +272,11 @@ struct MoveMessages {
     /// Moves no more, but takes back what `targets` have refused after all. In the reply, `count`
     /// messages came back, and `left_alone` are still on their way.
     bool concludes = false;
+    bool allows_oversize = false;  // the size limit of `to` does not apply; since version 17
 
     Traits traits() const {
-        return Traits(targets || concludes ? ledger_format : topic_format, Repetition::harmful,
+        const auto format = targets || concludes ? ledger_format : topic_format;
+        return Traits(allows_oversize ? successor_format : format, Repetition::harmful,
                       Issuer::client, concludes ? Cost::free : Cost::control, Effect::uses_ids,
                       queue, no_payload, Needs(Verb::receive).linking_to(to).lasting());
     }

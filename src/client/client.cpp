@@ -243,11 +243,12 @@ Status Client::cancel_message(std::string_view queue, const std::string& id,
 }
 
 Result<Moved> Client::move_messages(std::string_view queue, std::string_view to, std::uint64_t from,
-                                    std::uint32_t count) {
+                                    std::uint32_t count, Oversize oversize) {
     auto parameters = of_queue(queue);
     if (!to.empty()) parameters.emplace_back("targetQueueName", to);
     parameters.emplace_back("startSequence", std::to_string(from));
     parameters.emplace_back("numOfMsg", std::to_string(count));
+    if (oversize == Oversize::allow) parameters.emplace_back("allowOversize", "true");
     const auto answer = CMQ_TRY(session_->call("MoveMessages", parameters));
     return decode_moved(answer);
 }

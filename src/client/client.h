@@ -149,10 +149,11 @@ public:
                                                      Decision decision);
     /// Messages that wait for a decision. Uses only `count` and `from` of `options`.
     Result<Peeked> transactions(std::string_view queue, const PeekOptions& options);
+    enum class Oversize { refuse, allow };  // messages above the size limit of their target
     /// Moves up to `count` ready messages, at most 1000, from sequence `from` on, to the end of
     /// queue `to`. If `to` is empty, each dead letter goes back to the queue that it came from.
     Result<Moved> move_messages(std::string_view queue, std::string_view to, std::uint64_t from,
-                                std::uint32_t count);
+                                std::uint32_t count, Oversize oversize);
     /// A page of the undeleted messages with one of 1 to 100 `ids`, from sequence `from` on. It may
     /// be empty although a later one is not.
     Result<Peeked> find_messages(std::string_view queue, std::span<const std::string> ids,

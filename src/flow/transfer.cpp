@@ -231,7 +231,7 @@ Status Moving::run(client::Moved& all) const {
         const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(at_once, left));
         if (count == 0) return {};
         auto answer = explain(client, "move messages from", queue,
-                              client.move_messages(queue, to, *from, count));
+                              client.move_messages(queue, to, *from, count, oversize));
         if (!answer && answer.error().code == Code::invalid && all.count > 0)
             answer.error().code = Code::partial;
         const auto moved = CMQ_TRY(std::move(answer));

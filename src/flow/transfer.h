@@ -42,6 +42,7 @@ struct Moving {
     std::string queue, to;  // `to` empty: each goes back to where it came from
     std::uint64_t target;   // messages at the start; what comes later stays
     std::string again;      // the command that continues after an error
+    client::Client::Oversize oversize = client::Client::Oversize::refuse;
 
     Status run(client::Moved& all) const;
 };
