@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "api/limits.h"
+#include "broker/apply/apply_outboxes.h"
 #include "broker/apply/apply_shards.h"
 #include "broker/apply/apply_tenants.h"
 #include "broker/apply/core.h"
@@ -70,6 +71,7 @@ void raise_format(Core& core, FormatVersion to) {
     if (core.format < amazon_format && to >= amazon_format)
         core.store.unsalted_ids = core.next_message - 1;
     if (core.format < tenant_format && to >= tenant_format) begin_tenants(core);
+    if (core.format < ledger_format && to >= successor_format) mark_legacy_messages(core);
     core.format = std::max(core.format, to);
     for (auto& [id, queue] : core.queues) {
         if (core.format >= ledger_format && !queue.ledger) {

@@ -10,6 +10,7 @@
 
 #include "api/limits.h"
 #include "api/quotas.h"
+#include "base/text.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/steering.h"
 #include "broker/apply/subscription_limits.h"
@@ -26,14 +27,50 @@ constexpr std::string_view target_is_missing = "the queue does not exist";
 constexpr std::string_view target_is_silent = "the queue's shard does not answer";
 constexpr std::string_view target_was_removed = "the queue's shard was removed";
 
-/// The obstacle is the only label that an outbox has.
-void set_obstacle(Core& core, Queue& outbox, std::string_view obstacle) {
-    if (core.format < ledger_format || obstacle == obstacle_of(outbox)) return;
+// An outbox stores its own state in the labels of its queue. An empty label is absent.
+constexpr const char* obstacle_label = "obstacle";
+constexpr const char* legacy_end_label = "legacy_end";
+
+std::string_view outbox_label(const Queue& outbox, const char* name) {
+    const auto& labels = outbox.attributes.labels;
+    if (!labels) return {};
+    const auto found = labels->find(name);
+    return found == labels->end() ? std::string_view() : found->second;
+}
+
+void set_outbox_label(Core& core, Queue& outbox, const char* name, std::string_view value) {
+    if (value == outbox_label(outbox, name)) return;
+    auto labels = outbox.attributes.labels ? *outbox.attributes.labels : Labels{};
+    labels.erase(name);
+    if (!value.empty()) labels.emplace(name, value);
     core.store.flush.touch(outbox);
     outbox.attributes.labels =
-        obstacle.empty()
-            ? nullptr
-            : std::make_shared<const Labels>(Labels{{"obstacle", std::string(obstacle)}});
+        labels.empty() ? nullptr : std::make_shared<const Labels>(std::move(labels));
+}
+
+void set_obstacle(Core& core, Queue& outbox, std::string_view obstacle) {
+    if (core.format >= ledger_format) set_outbox_label(core, outbox, obstacle_label, obstacle);
+}
+
+/// Returns the sequence below which the messages of `outbox` follow the rules of version 15.
+std::uint64_t legacy_end(const Core& core, const Queue& outbox) {
+    if (core.format < ledger_format) return outbox.next;
+    return parse_digits(outbox_label(outbox, legacy_end_label)).value_or(0);
+}
+
+/// Returns `first`, the first message of `outbox`, or else the next that is not a legacy message.
+std::optional<std::uint64_t> skip_legacy(Core& core, const Queue& outbox,
+                                         std::optional<std::uint64_t> first) {
+    const auto end = legacy_end(core, outbox);
+    if (!first || *first >= end) return first;
+    for (auto number = next_block(outbox, end / block_messages); number;
+         number = next_block(outbox, *number + 1)) {
+        const auto& block = core.store.blocks.get(outbox.id(), *number);
+        const auto bits = block.below(outbox.next) & ~block.below(end) &
+                          ~block.masks(outbox.rewinds, outbox.floors).gone;
+        if (bits != 0) return block.base() + static_cast<std::uint64_t>(std::countr_zero(bits));
+    }
+    return std::nullopt;
 }
 
 OutboxSource link_kind_of(const Core& core, const Queue& source) {
@@ -159,8 +196,8 @@ Intake intake_of(const OutboxName& name, const Feeder& feeder) {
 
 /// Whether a message with this origin came into `outbox` by a link that has changed since.
 bool is_stranded(const Core& core, const Queue& outbox, const Feeder& feeder,
-                 const Origin* origin) {
-    if (core.format < ledger_format || feeder.queue == nullptr) return false;
+                 std::uint64_t sequence, const Origin* origin) {
+    if (sequence < legacy_end(core, outbox) || feeder.queue == nullptr) return false;
     const auto target = ends_of(outbox).target;
     if (is_dead_letter_in(outbox, origin)) return feeder.dead_letter_queue() != target;
     return feeder.subscription != nullptr && !feeder.subscribes(target);
@@ -319,10 +356,10 @@ void redirect_stranded(Core& core, Queue& outbox) {
     if (core.format < ledger_format || feeder.queue == nullptr) return;
     const bool has_younger = feeder.queue->tally.undeleted > 0;
     for (auto left = outbox_backlog_max; left > 0; --left) {
-        const auto first = first_ready(core.store, outbox);
+        const auto first = skip_legacy(core, outbox, first_ready(core.store, outbox));
         if (!first) break;
         const auto origin = origin_at(core, outbox, *first);
-        if (!is_stranded(core, outbox, feeder, origin.get())) break;
+        if (!is_stranded(core, outbox, feeder, *first, origin.get())) break;
         auto& held = *take_ready(core.store, outbox, *first);
         if (origin) {
             redirect_dead_letter(core, outbox, feeder, held, origin);
@@ -339,7 +376,7 @@ void redirect_stranded(Core& core, Queue& outbox) {
 Queue* earlier_way(Core& core, const Queue& source, std::string_view target) {
     for (auto* outbox : outboxes_of(core, source)) {
         if (outbox->tally.undeleted == 0 || ends_of(*outbox).target == target) continue;
-        const auto first = first_undeleted(core.store, *outbox);
+        const auto first = skip_legacy(core, *outbox, first_undeleted(core.store, *outbox));
         if (first && feeder_of(core, *outbox).subscribes(target) &&
             !origin_at(core, *outbox, *first))
             return outbox;
@@ -399,18 +436,19 @@ private:
         return core_.store.blocks.get(outbox_.id(), first_ / block_messages);
     }
     std::uint64_t first_position() const { return position_in(first_block(), first_); }
+    bool is_first_legacy() const { return first_ < legacy_end(core_, outbox_); }
     Held& take_first() {
         --budget_;
         return *take_ready(core_.store, outbox_, first_);
     }
 
     void remove_delivered() {
-        const bool is_published = core_.format < ledger_format
+        const bool is_published = is_first_legacy()
                                       ? feeder_.subscribes(name_.target)
                                       : feeder_.subscription && !first_block().origin(first_);
         if (is_published) core_.topics.count_delivered(*feeder_.subscription);
         if (is_published) take_permits(core_, *feeder_.queue, 1);
-        if (!is_published && feeder_.subscription && core_.format >= ledger_format)
+        if (!is_published && feeder_.subscription && !is_first_legacy())
             core_.topics.count_dead_letter(*feeder_.subscription);
         finish(core_.store, outbox_, take_first(), Ending::moved);
     }
@@ -434,7 +472,7 @@ private:
 
     /// An expired message stays while its redrive queue is full, too.
     bool waits_for_room() {
-        if (core_.format < ledger_format) return true;
+        if (is_first_legacy()) return true;
         if (!feeder_.subscribes(name_.target)) return feeder_.schedule == nullptr;
         if (is_within_retention()) return true;
         const auto* to = way_to(core_, *feeder_.queue, space_of(outbox_.space, Kind::queue),
@@ -583,10 +621,7 @@ std::string_view destination_of(const Queue& queue) {
     return is_outbox(queue) ? ends_of(queue).target : std::string_view(queue.name);
 }
 
-std::string_view obstacle_of(const Queue& outbox) {
-    const auto& labels = outbox.attributes.labels;
-    return labels ? std::string_view(labels->begin()->second) : std::string_view();
-}
+std::string_view obstacle_of(const Queue& outbox) { return outbox_label(outbox, obstacle_label); }
 
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source) {
     const auto& all = core.shards.outboxes.all();
@@ -631,8 +666,8 @@ void end_refused(Core& core, const Queue& source, Ending ending) {
     for (auto* outbox : outboxes_with_transactions(core, source)) {
         const auto obstacle = obstacle_of(*outbox);
         if (ends_of(*outbox).kind != OutboxSource::move &&
-            (obstacle == target_is_full || obstacle == target_is_missing ||
-             obstacle == target_was_removed))
+            ((obstacle == target_is_full && core.format < successor_format) ||
+             obstacle == target_is_missing || obstacle == target_was_removed))
             empty_outbox(core, *outbox, ending);
     }
 }
@@ -642,6 +677,12 @@ void follow_links(Core& core, const Queue& source) {
     core.shards.outboxes.note_change();  // A pause holds up only the outbox to the present target.
     for (auto* outbox : outboxes_with_transactions(core, source))
         if (!obstacle_of(*outbox).empty()) redirect_stranded(core, *outbox);
+}
+
+void mark_legacy_messages(Core& core) {
+    for (auto& [id, queue] : core.queues)
+        if (is_outbox(queue) && queue.tally.undeleted > 0)
+            set_outbox_label(core, queue, legacy_end_label, std::to_string(queue.next));
 }
 
 void hold_outboxes_to(Core& core, ShardId removed) {
@@ -692,7 +733,8 @@ Outcome read_outbox(Core& core, const ReadOutbox& question, Stamp now) {
             item.enqueued = stored.born;
             item.copy = block.extent(sequence)->copy;
             auto origin = block.origin(sequence);
-            if (!obstacle_of(outbox).empty() || is_stranded(core, outbox, feeder, origin.get()))
+            if (!obstacle_of(outbox).empty() ||
+                is_stranded(core, outbox, feeder, sequence, origin.get()))
                 item.phase = Phase::delayed;
             if (is_dead_letter_in(outbox, origin.get())) item.origin = std::move(origin);
         }

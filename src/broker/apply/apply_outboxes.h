@@ -11,6 +11,9 @@
 // only probed, and gets no message until a ConfirmOutbox has started the outbox again. So the
 // messages of a stopped outbox can go elsewhere, with a drain or a changed link, and arrive once.
 // The exception is a silent target, which may have taken them.
+//
+// Legacy messages are those that version 15 stored. They keep its rules: they wait for room without
+// a time limit, and do not follow a changed link. Version 16 does not tell them from others.
 #pragma once
 
 #include <chrono>
@@ -52,10 +55,13 @@ bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
 void count_dead_letter(Core& core, Subscription& subscription, const Queue& to);
 std::uint64_t count_under_way(Core& core, const Queue& source);
 void purge_under_way(Core& core, const Queue& source);
-/// Call it before `source` ends. Removes the messages that would still be in it on a single broker.
+/// Call it before `source` ends. Removes the messages that wait for a missing target, and in
+/// version 16 those that wait for a full one.
 void end_refused(Core& core, const Queue& source, Ending ending);
 /// Call it after a link of `source` may have changed: waiting messages follow the link.
 void follow_links(Core& core, const Queue& source);
+/// Call it when the format rises from 15 past 16.
+void mark_legacy_messages(Core& core);
 /// Makes what waits for a removed shard wait until its target exists again, whatever its link
 /// otherwise does about a missing target.
 void hold_outboxes_to(Core& core, ShardId removed);

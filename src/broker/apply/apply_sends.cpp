@@ -622,8 +622,11 @@ void put_with_delay(Core& core, Queue& queue, const Arrival& arrival) {
 }
 
 void deliver_waiting(Core& core, Queue& waiting, Held& held, Queue& target) {
-    const bool has_rules = core.format >= ledger_format;
     const auto& its = target.attributes;
+    // Only an older release allowed such a delay, and it did not apply to messages that had waited.
+    const bool is_exempt =
+        core.format >= successor_format && expires_first(core, target, its.delay);
+    const bool has_rules = core.format >= ledger_format && !is_exempt;
     const auto& block = core.store.blocks.get(waiting.id(), held.sequence() / block_messages);
     const auto publisher = block.admission(held.sequence()).publisher;
     // Without a publisher it is small, or from a format that did not keep the size of its body.

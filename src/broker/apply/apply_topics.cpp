@@ -251,6 +251,16 @@ void move_now(Core& core, Subscription& subscription) {
     core.attend_later(subscription);
 }
 
+/// Whether a redrive policy ends the wait for a missing queue. Since version 17, only Amazon's
+/// rules drop a waiting message that the redrive queue cannot take.
+bool gives_up_on_missing(Core& core, const Queue& waiting, const Subscription& subscription) {
+    if (!waiting.due.keeps_expired) return false;
+    const auto& its = subscription.attributes;
+    if (core.format < successor_format || its.sns_rules) return true;
+    const auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), its.redrive_queue);
+    return to != nullptr && takes(*to, {Group::none});
+}
+
 /// Moves waiting messages to the queue that the subscription names. Those in flight stay with their
 /// consumers.
 std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Stamp now,
@@ -265,8 +275,9 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
                          : !takes(*target, {Group::none}) ? "the queue is full"
                                                           : "",
                          now);
-    const bool has_redrive_policy = waiting.due.keeps_expired;
-    for (; budget > 0 && (target ? takes(*target, {Group::none}) : has_redrive_policy); --budget) {
+    for (; budget > 0 && (target ? takes(*target, {Group::none})
+                                 : gives_up_on_missing(core, waiting, subscription));
+         --budget) {
         if (!may_forward(waiting, target, now)) break;
         auto* message = lease_next(core.store, waiting, now);
         if (!message) break;
@@ -277,7 +288,7 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
             give_up_waiting(core, waiting, *message, Ending::missing_target,
                             "there is no queue " + subscription.address);
     }
-    const bool goes_on = budget == 0 && (target || has_redrive_policy);
+    const bool goes_on = budget == 0 && (target || waiting.due.keeps_expired);
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
                                       : goes_on                    ? now
                                                                    : next_forward(waiting, now));

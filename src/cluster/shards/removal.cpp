@@ -136,7 +136,7 @@ void ShardRemoval::unblock_upgrade() const {
     const broker::ChangeLayout change{.seen = head.version,
                                       .dropped = nodes_removed_with(head.layout, wish.shard)};
     for (const auto& [node, heard] : coordinator.reports())
-        if (heard.report.knows < broker::ledger_format &&
+        if (heard.report.knows < broker::successor_format &&
             std::ranges::count(change.dropped, node) == 0)
             return done(removal_refused(broker::Reason::format_too_old));
     // If the change is refused, the next request repeats it.

@@ -34,7 +34,7 @@ std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group
         take(node.node, true);
         raise.heard.push_back(node.node);
     }
-    if (raise.to <= in_force_) return {};
+    if (!may_raise_format(in_force_, raise.to)) return {};
     is_rising_ = true;
     return raise;
 }

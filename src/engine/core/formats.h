@@ -16,6 +16,11 @@
 
 namespace cmq::engine {
 
+/// Version 15 never rises to 16, which drops messages that 15 has stored in outboxes.
+constexpr bool may_raise_format(broker::FormatVersion from, broker::FormatVersion to) {
+    return to > from && (from != broker::shard_format || to != broker::ledger_format);
+}
+
 class Formats {
 public:
     Formats(broker::FormatVersion newest, broker::FormatVersion in_force)
