@@ -110,9 +110,15 @@ struct ListKeys {
 struct RecordCall {
     std::string action{}, target{}, detail{};
 
+    /// Since version 17: an operator has read messages of the command's namespace. The detail names
+    /// the hour, and apply drops duplicates.
+    static constexpr std::string_view read_action = "ReadMessages";
+    bool is_read() const { return action == read_action; }
+
     Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::free, Effect::other,
-                      {}, no_payload, Role::cluster_operator);
+        return Traits(is_read() ? successor_format : tenant_format,
+                      is_read() ? Repetition::harmless : Repetition::harmful, Issuer::client,
+                      Cost::free, Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 

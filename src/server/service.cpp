@@ -152,6 +152,36 @@ std::unique_ptr<broker::RecordCall> audit_record_of(const What& what) {
     return drain ? record("DrainNode", drain->node) : nullptr;
 }
 
+/// Returns the namespace of a command or query; for other calls, that of the client.
+broker::Namespace namespace_of_call(const cluster::Call& call) {
+    const auto* command = std::get_if<broker::Command>(&call.what);
+    const auto* query = std::get_if<broker::Query>(&call.what);
+    if (!command && !query) return call.client->space;
+    return broker::space_of(command ? command->space : query->space, broker::Kind::queue);
+}
+
+/// Returns the queue or subscription whose messages `reply` shows; nothing: it shows none.
+std::optional<std::string_view> source_of_messages(const cluster::Call& call,
+                                                   const broker::Reply& reply) {
+    using namespace broker;
+    if (const auto* list = std::get_if<ScheduleList>(&reply); list && !list->schedules.empty())
+        return "(schedules)";
+    if (std::holds_alternative<Received>(reply))
+        return demand_of(std::get<Command>(call.what)).target;
+    const auto* watched = std::get_if<Watched>(&reply);
+    const auto* page = watched ? &watched->page : std::get_if<Peeked>(&reply);
+    if (!page || page->items.empty()) return std::nullopt;
+    return demand_of(std::get<Query>(call.what)).target;
+}
+
+void log_unconfirmed(const broker::RecordCall& entry, const auth::Key& client,
+                     std::string_view remote) {
+    log::warn("audit_unconfirmed", {{"key", client->id},
+                                    {"client", remote},
+                                    {"action", entry.action},
+                                    {"target", entry.target}});
+}
+
 /// What is for the leader, as the router takes it.
 decltype(cluster::Call::what) routed(What& what) {
     if (auto* command = std::get_if<broker::Command>(&what)) return std::move(*command);
@@ -235,6 +265,7 @@ bool Exchange::may_poll() {
 /// The text is made on the connection's loop, not on this thread.
 void Exchange::answered(const broker::Answer& answer) {
     if (answer.outcome && request && request->record) return service.record(self(), answer);
+    if (crosses_namespaces && answer.outcome) service.record_read(*call(), *answer.outcome);
     if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_permitted) {
         const auto& detail = answer.outcome.error().field;
         if (request) {
@@ -343,6 +374,8 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     cluster::Call asked{routed(what), call.polling_wait, request.remote, request.client->id,
                         request.client};
     asked.label = call.label || !exchange->session ? call.label : exchange->session->label;
+    exchange->crosses_namespaces = namespace_of_call(asked) != request.client->space;
+    if (call.for_development) reported_reads_.clear();  // It may advance the clock.
     exchange->set_call(std::move(asked));
     if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
         return options_.on_tenants(*exchange->call(), done);
@@ -418,16 +451,51 @@ void Service::record(const Shared& exchange, const broker::Answer& answer) {
     const auto done = [entry, client, remote, waiting, answer](const broker::Answer& written) {
         if (!written.outcome && std::holds_alternative<broker::JoinToken>(*answer.outcome))
             return waiting->answered(written);
-        if (!written.outcome)
-            log::warn("audit_unconfirmed", {{"key", client->id},
-                                            {"client", *remote},
-                                            {"action", entry.action},
-                                            {"target", entry.target}});
+        if (!written.outcome) log_unconfirmed(entry, client, *remote);
         if (waiting) waiting->answered(answer);
     };
     cluster::Call call{broker::Command{client->space, entry}, {}, *remote, client->id, client};
     router.ask(std::make_shared<cluster::OwnErrand>(clock.steady(), std::move(call), done));
     if (!waiting) exchange->answered(answer);
+}
+
+bool ReportedReads::add(const std::string& read) {
+    constexpr std::size_t reads_max = 10'000;
+    const std::lock_guard lock(mutex_);
+    if (reads_.size() == reads_max) reads_.clear();
+    return reads_.insert(read).second;
+}
+
+void ReportedReads::clear() {
+    const std::lock_guard lock(mutex_);
+    reads_.clear();
+}
+
+/// The record goes to the shard that served the read, so it depends on no other. After a failure,
+/// or once the format allows it, the next read tries again.
+void Service::record_read(const cluster::Call& call, const broker::Reply& reply) {
+    const auto source = source_of_messages(call, reply);
+    if (!source) return;
+    const auto hour = std::chrono::floor<std::chrono::hours>(clock.wall());
+    const broker::RecordCall entry{std::string(broker::RecordCall::read_action),
+                                   std::string(*source), "hour=" + to_rfc3339(hour)};
+    const auto space = namespace_of_call(call);
+    const auto client = call.client;
+    const bool can_record = router.format() >= broker::successor_format;
+    const auto full_name = std::to_string(space.value) + '/' + entry.target;
+    if (!reported_reads_.add(full_name + (can_record ? ' ' : '?') + entry.detail + client->id))
+        return;
+    const broker::RecordCall logged{entry.action, full_name};
+    if (!can_record) return log_unconfirmed(logged, client, call.remote);
+    const auto remote = std::make_shared<const std::string>(call.remote);
+    const auto done = [this, logged, client, remote](const broker::Answer& written) {
+        if (written.outcome) return;
+        reported_reads_.clear();
+        log_unconfirmed(logged, client, *remote);
+    };
+    cluster::Call report{broker::Command{space, entry}, {}, *remote, client->id, client};
+    report.shard = router.shard_of(call);
+    router.ask(std::make_shared<cluster::OwnErrand>(clock.steady(), std::move(report), done));
 }
 
 void Service::log_refusal(const Exchange& exchange, const protocol::WireError& error) const {

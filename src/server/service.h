@@ -9,7 +9,9 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -92,9 +94,22 @@ public:
     std::string_view action{};  // empty: not known, or not authenticated
     bool is_admitted = false;   // the client is authenticated
     bool loses_answer = false;
+    bool crosses_namespaces = false;  // an operator acts outside the namespace of its key
 
 private:
     bool is_counted_ = false;  // in Session::polls
+};
+
+/// The reads that this node has reported to the audit log. It only saves log entries, so it may
+/// forget them at any time. Any thread.
+class ReportedReads {
+public:
+    bool add(const std::string& read);  // false: it is known
+    void clear();
+
+private:
+    std::mutex mutex_;
+    std::set<std::string> reads_;
 };
 
 struct ServiceOptions {
@@ -132,6 +147,8 @@ public:
                         std::string_view detail);
     /// Has the audit log record the exchange's call, and passes `answer` on to the exchange.
     void record(const Shared& exchange, const broker::Answer& answer);
+    /// Has the audit log record an operator's call if `reply` shows messages. Does not wait.
+    void record_read(const cluster::Call& call, const broker::Reply& reply);
     /// What to do once an answer with messages is written, or could not be: then they go back.
     std::function<void(bool written)> giving_back(engine::GiveBack leases, std::string_view action);
     std::uint64_t next_request_id() { return ++request_ids_; }
@@ -152,6 +169,7 @@ private:
 
     const ServiceOptions options_;
     std::atomic<std::uint64_t> request_ids_;
+    ReportedReads reported_reads_;
 };
 
 }  // namespace cmq::server

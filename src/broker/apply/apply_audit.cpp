@@ -69,6 +69,19 @@ bool has_audit_record(const AuditLog& log, const AuditSummary& summary) {
     return false;
 }
 
+/// Each node reports the reads that it served, and does so again after a restart.
+bool is_recorded_read(const Core& core, const Context& context, const AuditSummary& summary) {
+    if (summary.action != RecordCall::read_action) return false;
+    const auto& log = core.audit_log;
+    const auto horizon = core.store.time.born_by(context.now, std::chrono::hours{1});
+    for (const auto* record = log.previous(summary.space, UINT64_MAX);
+         record && record->at > horizon; record = log.previous(summary.space, record->number))
+        if (record->target == summary.target && record->key == context.key &&
+            record->action == summary.action && record->detail == summary.detail)
+            return true;
+    return false;
+}
+
 tl::expected<Authority, Refusal> audit_authority(const Core& core, std::string_view key, Stamp now,
                                                  Role needed) {
     if (core.format < tenant_format) return refuse(Reason::format_too_old);
@@ -125,8 +138,8 @@ Outcome on(Core& core, const Context& context, const SetAuditRetention& command)
 }
 
 /// The call has been carried out, so it is recorded whatever has become of its key.
-Outcome on(Core& core, const Context&, const RecordCall&) {
-    if (core.format < tenant_format) return refuse(Reason::format_too_old);
+Outcome on(Core& core, const Context&, const RecordCall& command) {
+    if (core.format < command.traits().format) return refuse(Reason::format_too_old);
     return Done{};
 }
 
@@ -195,6 +208,7 @@ void CommandAudit::record(const Context& context, const Reply& reply) const {
                        ? summary_of(command_, NamespaceList{1, {deleted_}}, core_.format)
                        : summary_of(command_, reply, core_.format);
     if (!summary || (adds_node && has_audit_record(core_.audit_log, *summary))) return;
+    if (is_recorded_read(core_, context, *summary)) return;
     if (ends_backup_) summary->action = "EndBackup";
     const auto client = command_.caller.substr(0, command_.caller.find(' '));
     add_audit_record(core_, context, client, *std::move(summary), parent_key_);

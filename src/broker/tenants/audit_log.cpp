@@ -87,11 +87,12 @@ void AuditLog::index(const Entry& entry) {
     by_space_[record.space].push_back(record.number);
     if (record.action == "CancelMessage" || record.action == "ConfirmTransaction")
         of_producers_[record.space].push_back(record.number);
+    if (record.action == RecordCall::read_action) of_reads_[record.space].push_back(record.number);
 }
 
 void AuditLog::drop(std::uint64_t number) {
     auto& entry = entries_.at(number);
-    for (auto* lists : {&by_space_, &of_producers_}) {
+    for (auto* lists : {&by_space_, &of_producers_, &of_reads_}) {
         const auto found = lists->find(entry.record.space);
         if (found == lists->end()) continue;
         auto& numbers = found->second;
@@ -105,10 +106,15 @@ void AuditLog::drop(std::uint64_t number) {
 }
 
 /// Producers may cancel messages all day, so their records displace others only up to half the
-/// limit.
+/// limit. Records of reads go first, except the one just added, so they displace at most one other.
 void AuditLog::trim(Namespace space) {
     const auto& all = by_space_.at(space);
     while (std::ssize(all) > limits().records_max) {
+        const auto reads = of_reads_.find(space);
+        if (reads != of_reads_.end() && reads->second.front() != all.back()) {
+            drop(reads->second.front());
+            continue;
+        }
         const auto theirs = of_producers_.find(space);
         const bool are_many =
             theirs != of_producers_.end() && std::ssize(theirs->second) > limits().records_max / 2;

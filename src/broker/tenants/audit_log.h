@@ -70,6 +70,7 @@ private:
     std::map<std::uint64_t, Entry> entries_;                       // by number, and so by time
     std::map<Namespace, std::deque<std::uint64_t>> by_space_;      // rising numbers; none is empty
     std::map<Namespace, std::deque<std::uint64_t>> of_producers_;  // a part of those
+    std::map<Namespace, std::deque<std::uint64_t>> of_reads_;      // another part
     std::uint64_t hashes_ = 0;                                     // the sum over all entries
     std::vector<AuditRecord> announced_;
 };

@@ -304,6 +304,7 @@ struct Summarize {
         return of_cluster("SetScale", {}, detail.take());
     }
     Summary operator()(const RecordCall& command) const {
+        if (command.is_read()) return own(command.action.c_str(), command.target, command.detail);
         return of_cluster(command.action, command.target, command.detail);
     }
     Summary operator()(const MoveClock& command) const {

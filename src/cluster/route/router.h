@@ -93,6 +93,7 @@ public:
     /// Takes a copy of the directory, unless it has a newer one.
     void know(SharedDirectory directory) { routes_.know(std::move(directory)); }
     void hint_leader(ShardId shard, NodeId leader);
+    ShardId shard_of(const Call& call) const { return routes_.shard_of(call); }
 
     /// Handles a call that another node forwards (cluster/route/call_codec.h).
     void on_call(std::string request, const Responder& reply);
