@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
+#include <iostream>
 #include <sstream>
 
 #include "base/log.h"
@@ -423,6 +424,7 @@ struct Serve final : Command {
         Status serving;
         while (serving && wait_for_end(context, *started) == ServeEvent::release) {
             service.reloading();
+            if (!dev) config::warn_of_server_variables(file, std::cerr);
             serving = reopen_as_spare(*started);
             if (serving) service.ready();
         }
@@ -510,6 +512,7 @@ struct Serve final : Command {
         const auto signals = prepare_process();
         if (dev) log::set_level(log::Level::warn);
         if (verbose) log::set_level(log::Level::all);
+        if (!dev) config::warn_of_server_variables(file, context.err);
         auto options = CMQ_TRY(choose());
         // What can fail comes first: once the node is open, the format may have risen.
         const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));

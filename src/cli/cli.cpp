@@ -18,6 +18,7 @@
 #include "cli/temporary_broker.h"
 #include "cli/text.h"
 #include "client/endpoint.h"
+#include "config/variables.h"
 #include "net/addresses.h"
 
 namespace cmq::cmd {
@@ -372,7 +373,18 @@ void Context::take(const Arguments& arguments) {
 Result<config::Settings> Context::settings(config::ContextFrom from) const {
     std::map<std::string, std::string> flags;
     for (const auto& [name, value] : given_) flags[name] = value;
-    return config::Settings::resolve(flags, config::surroundings_of_process(), from);
+    const auto surroundings = config::surroundings_of_process();
+    auto resolved = CMQ_TRY(config::Settings::resolve(flags, surroundings, from));
+    for (const auto& setting : resolved.all()) {
+        const bool is_project = setting.source == config::Source::project;
+        if (!is_project && setting.source != config::Source::context) continue;
+        if (setting.value.find('$') == std::string::npos) continue;
+        const auto file =
+            is_project ? std::filesystem::path(setting.origin.substr(0, setting.origin.rfind(':')))
+                       : CMQ_TRY(config::user_file(surroundings));
+        if (checked_files_.insert(file).second) config::warn_of_variables(file, err);
+    }
+    return resolved;
 }
 
 Result<client::Options> Context::unsigned_options() const {

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -110,6 +111,7 @@ private:
 
     GivenSettings given_;
     std::string inherited_namespace_;
+    mutable std::set<std::filesystem::path> checked_files_;  // for variables
     const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
     std::vector<std::string> formats_;  // that the command has
     std::vector<std::string> keys_;     // of its templates

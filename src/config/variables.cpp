@@ -149,4 +149,13 @@ void warn_of_variables(Yaml root, std::string_view file, std::ostream& err) {
     (void)Substitution(nullptr, file, err).fill(root);  // Only a replacement can fail.
 }
 
+void warn_of_variables(const std::filesystem::path& file, std::ostream& err) {
+    std::error_code ignored;
+    if (!std::filesystem::is_regular_file(file, ignored)) return;  // A pipe can be read only once.
+    const auto text = read_text(file).value_or("");
+    if (text.find('$') == text.npos) return;
+    if (auto root = parse_yaml(text, file.string(), Scalars::any_bytes))
+        warn_of_variables(*std::move(root), file.string(), err);
+}
+
 }  // namespace cmq::config

@@ -2,6 +2,7 @@
 // change the structure of the file, and errors still name the right line and column.
 #pragma once
 
+#include <filesystem>
 #include <functional>
 #include <iosfwd>
 #include <map>
@@ -28,5 +29,7 @@ Result<Yaml> with_variables(Yaml root, const VariableValues& values, std::string
 
 /// Only warns, for a kind of file that has no variables.
 void warn_of_variables(Yaml root, std::string_view file, std::ostream& err);
+/// The same for a configuration file. Whoever loads the file reports its errors.
+void warn_of_variables(const std::filesystem::path& file, std::ostream& err);
 
 }  // namespace cmq::config

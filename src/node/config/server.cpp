@@ -8,6 +8,7 @@
 #include "base/userinfo.h"
 #include "config/files.h"
 #include "config/values.h"
+#include "config/variables.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
 #include "net/tls/certificates.h"
@@ -629,6 +630,14 @@ Result<node::Options> read_server_file(const fs::path& file) {
     CMQ_TRY(check_own(file));
     const auto text = CMQ_TRY(read_text(file));
     return parse_server(text, file);
+}
+
+void warn_of_server_variables(const fs::path& file, std::ostream& err) {
+    std::error_code ignored;  // read_server_file reports all errors
+    if (!fs::is_regular_file(file, ignored) || !check_own(file)) return;
+    warn_of_variables(file, err);
+    if (const auto draft = parse_draft(read_text(file).value_or(""), file))
+        warn_of_variables(file.parent_path() / draft->keys_file, err);
 }
 
 Result<ServerText> read_server_text(const fs::path& file) {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <iosfwd>
 #include <map>
 #include <string>
 #include <string_view>
@@ -18,6 +19,8 @@ namespace cmq::config {
 /// Reads the file and the keys that it names. Relative paths start at the directory of the file.
 /// errors  invalid: "file:line:column: ..." for what is wrong in it; not_found: a file is missing.
 Result<node::Options> read_server_file(const std::filesystem::path& file);
+/// Warns of ${NAME} and the like in that file, and in its keys file.
+void warn_of_server_variables(const std::filesystem::path& file, std::ostream& err);
 
 /// The same from text; `file` gives the name for errors and the place for relative paths.
 Result<node::Options> parse_server(std::string_view text, const std::filesystem::path& file);
