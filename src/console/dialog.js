@@ -208,6 +208,7 @@ class ActionDialog {
 
   #draw() {
     const { title, text, confirm, isDestructive, staysOpen } = this.#action;
+    const { namespace, rights } = this.#context;
     const command = this.#command();
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
@@ -229,6 +230,7 @@ class ActionDialog {
         "form",
         { onsubmit },
         h("h2", { id: "dialog-title" }, title),
+        namespace !== rights.key.namespaceName && h("p", "In namespace ", h("strong", namespace)),
         text && h("p", text),
         h(
           "div.fields",

@@ -24,6 +24,7 @@ const rateUnits = [
   ["/m", 60],
   ["/h", 1],
 ];
+const ratePeriods = /^(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?)$/;
 const digits = "(0|[1-9]\\d{0,14})";
 const durationPattern = new RegExp(`^${timeUnits.map(([u]) => `(?:${digits}${u})?`).join("")}$`);
 
@@ -77,9 +78,15 @@ export function parseWhole(text, label) {
 
 /** @param {string} text @param {string} label @returns {number} How many in an hour. */
 export function parseRate(text, label) {
-  const [, number, unit = "/s"] = new RegExp(`^${digits}(/[smh])?$`).exec(text) ?? [];
-  if (!number) throw new Error(`${label}: write a rate such as 20/s, 30/m or 5/h.`);
-  return Number(number) * Object.fromEntries(rateUnits)[unit];
+  const pattern = new RegExp(`^${digits}(?: *(?:/|per ) *(?:${digits} *)?([a-z]+))?$`);
+  const [, number, count = "1", unit = "s"] = pattern.exec(text) ?? [];
+  const period = ratePeriods.test(unit) && secondsIn(count + unit[0]);
+  if (!number || !period) throw new Error(`${label}: write a rate such as 20/s, 30/m or 5/h.`);
+  const perHour = (Number(number) * 3600) / period;
+  if (Number.isInteger(perHour)) return perHour;
+  const advice =
+    perHour < 1 ? "lowest rate is 1/h" : `next lower rate is ${formatRate(Math.floor(perHour))}`;
+  throw new Error(`${label}: ${text} is not a whole number per hour; the ${advice}.`);
 }
 
 /** @param {number} perHour */
