@@ -73,7 +73,11 @@ void check_drain_and_redrive(const FarQueue& far) {
     far.out({"send", "near", std::string(2'000, 'x')});
     const auto large = far.shards.cmq({"queue", "drain", "near", "far"});
     CHECK_MESSAGE(large.err.find("queue far takes 1024") != std::string::npos, large.err);
-    far.purge("near");
+    far.out({"queue", "drain", "near", "far", "--allow-oversize"});
+    REQUIRE(far.shards.cmq({"receive", "far", "--exec", "false"}).status == 1);
+    far.await_bodies("far", "");
+    far.out({"queue", "redrive", "failed", "--match", "~ xxx"});
+    CHECK(far.out({"receive", "far"}) == std::string(2'000, 'x') + '\n');
 
     far.out({"send", "near", "--lines"}, numbered_lines(1, 20));
     const auto drain = far.shards.cmq({"queue", "drain", "near", "far"});
