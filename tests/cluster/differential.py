@@ -257,8 +257,14 @@ class Run:
         self.both("CreateQueue", queueName=name or self.pick(QUEUES, lambda name: name not in self.state),
                   msgRetentionSeconds=FOREVER, maxMsgHeapNum=self.pick([2, 4, UNLIMITED]))
 
+    def before_deletion(self, name):
+        # Differs: messages that wait for room outlive their source.
+        if self.waits_for(name) and self.waits_for(name) in self.state:
+            self.both("ClearQueue", queueName=name)
+        return name
+
     def delete_queue(self, name=None):
-        self.both("DeleteQueue", queueName=name or self.existing(QUEUES, self.may_refuse))
+        self.both("DeleteQueue", queueName=self.before_deletion(name or self.existing(QUEUES, self.may_refuse)))
 
     def change_queue(self, name=None):
         name = name or self.existing(QUEUES, lambda name: self.is_plain(name) and self.may_refuse(name))
@@ -280,7 +286,7 @@ class Run:
         self.both("Subscribe", **subscription(name), **settings)
 
     def unsubscribe(self):
-        self.both("Unsubscribe", **subscription(self.existing(SUBSCRIPTIONS)))
+        self.both("Unsubscribe", **subscription(self.before_deletion(self.existing(SUBSCRIPTIONS))))
 
     def redirect(self):
         name = self.existing(SUBSCRIPTIONS, lambda name: not self.dead_letter_queue(name))
@@ -414,7 +420,7 @@ class Run:
 
     def delete_all(self):
         for name in SUBSCRIPTIONS:
-            self.both("Unsubscribe", **subscription(name))
+            self.both("Unsubscribe", **subscription(self.before_deletion(name)))
         for action in ("UnbindDeadLetter", "DeleteQueue"):
             for name in QUEUES:
                 self.both(action, queueName=name)

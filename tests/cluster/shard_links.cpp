@@ -108,7 +108,10 @@ void check_waiting_subscription(const FarQueue& far) {
     CHECK(far.bodies("near") == numbered_lines(1, 250));
     far.purge("near");
 
-    far.block("deleted with its subscription\n");
+    far.block("outlives its subscription\n");
+    far.block("joins it\n");
+    CHECK(far.bodies("events.all") == "outlives its subscription\njoins it\n");
+    far.purge("events.all");
     far.block(numbered_lines(1, 5));
     far.out({"subscription", "set", "events.all", "--to", "queue:near"});
     far.out({"publish", "events", "6"});
@@ -148,16 +151,25 @@ void check_waiting_dead_letters(const FarQueue& far) {
           "returned 2\n");
 }
 
-/// Nothing that the other checks removed arrives once there is room.
+/// Nothing that the other checks removed arrives once there is room. Messages whose source was
+/// deleted do.
 void check_room_and_outage(FarQueue& far) {
     far.block("last\n");
+    far.out({"subscription", "delete", "events.all", "--yes"});
+    far.out({"queue", "set", "jobs", "--max-receives", "1", "--dead-letter", "far"});
+    far.fail("jobs", "last");
+    const Shards::Words failures{"cluster", "outboxes", "-o", "template={failure}"};
+    far.shards.nodes().await("two stopped outboxes", [&] {
+        return far.out(failures) == "the queue is full\nthe queue is full\n";
+    });
+    far.out({"queue", "delete", "jobs", "--yes"});
     far.purge("far");
     far.shards.nodes().await("empty outboxes", [&] {
-        return far.bodies("events.all").empty() &&
-               far.shards.status().shards.at(0).outbox_messages == 0;
+        return far.out(failures).empty() && far.shards.status().shards.at(0).outbox_messages == 0;
     });
-    CHECK(far.bodies("far") == "last\n");
+    CHECK(far.bodies("far") == "last\nlast\n");
 
+    far.out({"subscribe", "events", "all", "--to", "queue:far"});
     for (const auto node : far.shards.nodes_of(2)) far.shards.nodes().kill(node);
     far.out({"publish", "events", "1"});
     far.out({"subscription", "set", "events.all", "--to", "queue:near"});

@@ -200,13 +200,14 @@ void check_subscription(Linked& linked) {
         std::get<broker::SubscriptionList>(*linked.look(broker::ListSubscriptions{{}, {}}).outcome)
             .subscriptions.size() == 1);
 
-    // What the target has refused ends with the subscription.
+    // What waits for room outlives the subscription.
     linked.run(broker::Unsubscribe{"events", "all"});
     linked.run(broker::DeleteMessages{"inbox", {linked.receive("inbox").handle.value}});
     linked.await_delivery();
-    CHECK(linked.bodies_in("inbox").empty());
+    CHECK(linked.bodies_in("inbox") == Texts{"second"});
+    linked.run(broker::ClearQueue{"inbox"});
 
-    // What only waits for the target's shard outlives it.
+    // So does what waits for the target's shard.
     linked.run(broker::Subscribe{"events", "all", {broker::Protocol::queue, "inbox", {}}});
     for (const auto node : linked.fleet.replicas_of(target_shard)) linked.fleet.cut_off(node);
     linked.publish("third");
