@@ -271,12 +271,14 @@ struct QueueDrain final : Command {
     std::string queue;
     Destination to;
     Rate rate;
+    bool allows_oversize = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Moves the messages that are ready at the start, in order. In-flight and delayed "
             "messages stay. Within one broker, a message keeps its id. The command stops at a "
-            "message that exceeds the destination's --max-message-size.");
+            "message that exceeds the destination's --max-message-size, unless it is a dead letter "
+            "of that queue or you give --allow-oversize.");
         arguments.about(
             "With --to-context, a message is deleted from the source only after the other broker "
             "has stored it, and is hidden from other consumers in the meantime. If the command "
@@ -285,6 +287,8 @@ struct QueueDrain final : Command {
         arguments.queue(queue).help = "queue name, or TOPIC.SUBSCRIPTION";
         to.describe(arguments);
         describe_rate(arguments, rate);
+        arguments.flag("--allow-oversize", allows_oversize,
+                       "also move messages above the destination's --max-message-size");
         arguments.output({Format::plain, Format::json},
                          keys_of(moving_record({}, client::Moved{})));
         arguments.connects_to_namespace();
@@ -298,6 +302,11 @@ struct QueueDrain final : Command {
         if (to.context.empty()) to.patience = client::Options{}.patience;  // There is no stream.
         auto ends = CMQ_TRY(open_ends(context, "drain", queue, to));
         const bool is_local = CMQ_TRY(is_one_namespace(ends));
+        if (allows_oversize && !is_local)
+            return fail(Code::invalid,
+                        "--allow-oversize works only within one namespace of one broker; raise the "
+                        "--max-message-size of " +
+                            to.text() + " instead");
         rate.deadline = ends.here.deadline;
         const Interrupt interrupt([&ends] {
             ends.source.cancel();
@@ -330,13 +339,16 @@ private:
     }
 
     Status move(Ends& ends, const Environment& environment, client::Moved& all) const {
+        using Oversize = client::Client::Oversize;
         const Moving moving{ends.source,
                             environment,
                             rate,
                             queue,
                             to.queue,
                             ends.from.ready,
-                            "cmq " + path + ' ' + queue + ' ' + to.queue};
+                            "cmq " + path + ' ' + queue + ' ' + to.queue +
+                                (allows_oversize ? " --allow-oversize" : ""),
+                            allows_oversize ? Oversize::allow : Oversize::refuse};
         CMQ_TRY(moving.run(all));
         // Between shards, a deleted target sends messages back after they were counted.
         const auto target = ends.source.queue(to.queue);

@@ -1,5 +1,6 @@
 // `cmq subscription ...` shows, changes and deletes subscriptions; `cmq subscribe` creates them.
 // Pausing a subscription and pausing a queue are one command.
+#include "api/webhook.h"
 #include "cli/attributes.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -126,7 +127,8 @@ struct SubscriptionSet final : SubscriptionCommand {
 
     Status run(Context& context) override {
         CMQ_TRY(check_names());
-        auto options = CMQ_TRY(checked(given));
+        const auto present = CMQ_TRY(url_to_compare(context));
+        auto options = CMQ_TRY(checked(given, present));
         options.keep_old_secret = keep_old_secret;
         warn_of_secret(options.secret, given, context.err);
         if (take_empty_tag(options)) {
@@ -139,6 +141,7 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (!wants_all && options == client::SubscribeOptions{})
             return fail(Code::invalid,
                         "nothing to change is given. See: cmq subscription set --help");
+        if (options.to == present) options.to.clear();
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         if (!options.tags.empty() || !options.bindings.empty())
@@ -156,6 +159,15 @@ struct SubscriptionSet final : SubscriptionCommand {
     }
 
 private:
+    /// Returns the present target if --to is redacted, which an older broker would take literally.
+    Result<std::string> url_to_compare(Context& context) const {
+        if (!broker::is_redacted_url(given.to)) return std::string();
+        auto client = CMQ_TRY(context.connect());
+        return CMQ_TRY(explain(client, "change", full_name(),
+                               client.topics().subscription(topic, name)))
+            .to;
+    }
+
     /// A repeated rotation sends no secret, or the new one would take the place of the old one.
     Result<std::string> secret_to_send(client::Client& client, const std::string& secret) const {
         const auto present = CMQ_TRY(client.topics().subscription(topic, name));

@@ -53,6 +53,7 @@ tl::unexpected<Failure> refuse(const broker::Refusal& refusal) {
             return refuse_value(refusal.field);
         case body_too_large:
         case batch_too_large:
+            if (refusal.field.starts_with("message ")) return refuse(errors::invalid, text());
             return refuse_size(refusal.field);
         case delay_out_of_range:
             if (refusal.field != "retention") return refuse(errors::invalid, text());

@@ -57,6 +57,9 @@ Checked<WebEndpoint> web_endpoint_in(Talk& talk, std::string_view protocol_name)
     const auto endpoint = CMQ_TRY(without_credentials(talk, given));
     const auto url = parse_url(endpoint.address);
     if (!url) return refuse(errors::invalid, "Endpoint is not a URL: " + url.error().message + '.');
+    if (broker::is_redacted_url(endpoint.address))
+        return refuse(errors::invalid,
+                      "Endpoint has *** in place of its path; give the whole URL.");
     if (talk.options->refuses_host && talk.options->refuses_host(url->host))
         return refuse(errors::not_authorized,
                       "Not authorized to subscribe internal endpoints. The broker's setting "

@@ -543,10 +543,13 @@ Result<client::SubscribeOptions> checked(const SubscribeOptions& options,
         return fail(Code::invalid, "--to \"" + without_userinfo(options.to) +
                                        "\" is not queue:NAME, https://HOST/PATH, function:URL or "
                                        "cmq+https://HOST/QUEUE");
-    CMQ_TRY(check_address(options.to));
+    const bool keeps_url =
+        broker::is_redacted_url(options.to) && broker::redact_url(present) == options.to;
+    if (!keeps_url) CMQ_TRY(check_address(options.to));
     if (options.content == "scf" && !options.to.empty() && !is(to_function))
         return fail(Code::invalid, "--content scf is for --to function:URL");
     client::SubscribeOptions all = options;
+    if (keeps_url) all.to = present;
     all.attributes = options.rows.changes();
     if (options.secret_file) all.secret = CMQ_TRY(config::read_secret(*options.secret_file));
     if (all.secret.starts_with("whsec_") && !is(to_function))

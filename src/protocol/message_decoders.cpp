@@ -300,6 +300,7 @@ Decoded<Call> move_messages(const Fields& fields, broker::Namespace space) {
     command.from = static_cast<std::uint64_t>(CMQ_TRY(fields.number("startSequence")).value_or(0));
     command.count = static_cast<std::uint32_t>(
         CMQ_TRY(within(fields, "numOfMsg", broker::redrive)).value_or(broker::redrive.usual));
+    command.allows_oversize = CMQ_TRY(truth(fields, "allowOversize")).value_or(false);
     return call_of(place.space, broker::Action{command});
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/attributes.h"
+#include "api/webhook.h"
 #include "base/text.h"
 #include "base/userinfo.h"
 #include "protocol/attributes.h"
@@ -239,6 +240,9 @@ Decoded<Call> subscribe(const Fields& fields, broker::Namespace space) {
     if (command.name == "fifo")  // "topic.fifo" is the name of a queue
         return refuse(broker::Reason::subscription_name_format, "subscriptionName");
     command.to = CMQ_TRY(endpoint_of(fields));
+    if (broker::is_redacted_url(command.to.address))
+        return refuse(broker::Reason::out_of_range,
+                      "endpoint: it has *** in place of its path; give the whole URL");
     if (command.to.protocol == Protocol::stream && command.to.secret.find(':') == std::string::npos)
         return refuse(Row::missing, "secret");
     command.tags = CMQ_TRY(filled(fields, "filterTag"));

@@ -241,6 +241,43 @@ void fit_to_format(broker::Action& action, const auto& router) {
     };
     fit_quotas(std::get_if<broker::CreateNamespace>(&action));
     fit_quotas(std::get_if<broker::SetNamespace>(&action));
+    auto* move = std::get_if<broker::MoveMessages>(&action);
+    if (move && router.format() < broker::ledger_format) move->allows_oversize = false;
+}
+
+/// Returns null unless `call` changes a subscription's URL to one that ends in `redacted`.
+broker::SetSubscription* redacted_change_in(cluster::Call& call) {
+    auto* command = std::get_if<broker::Command>(&call.what);
+    auto* set = command ? std::get_if<broker::SetSubscription>(&command->action) : nullptr;
+    return set && set->to && broker::is_redacted_url(set->to->address) ? set : nullptr;
+}
+
+/// Submits such a call without its URL if that is the redacted form of the present one, and refuses
+/// it otherwise. No redacted URL reaches the log, where older nodes would take it literally.
+void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::Call call) {
+    auto& service = exchange->service;
+    auto* change = redacted_change_in(call);
+    auto look_up = call;
+    look_up.what = broker::Query{std::get<broker::Command>(call.what).space,
+                                 broker::GetSubscription{change->topic, change->name}};
+    const auto given = *std::exchange(change->to, std::nullopt);
+    const auto compare = [exchange, call, given](const broker::Answer& answer) {
+        if (!answer.outcome) return exchange->answered(answer);
+        const auto& present = std::get<broker::SubscriptionView>(*answer.outcome);
+        const bool keeps_protocol =
+            given.protocol == broker::Protocol{} || given.protocol == present.protocol;
+        if (!keeps_protocol || broker::redact_url(present.address) != given.address) {
+            const broker::Refusal refusal{broker::Reason::out_of_range,
+                                          "endpoint: it has *** in place of its path, and does not "
+                                          "stand for the present URL; give the whole URL"};
+            return exchange->answered({tl::unexpected(refusal), {}});
+        }
+        exchange->set_call(call);
+        exchange->service.router.ask(exchange, exchange->session.get());
+    };
+    service.router.ask(
+        std::make_shared<cluster::OwnErrand>(service.clock.steady(), std::move(look_up), compare),
+        exchange->session.get());
 }
 
 }  // namespace
@@ -376,6 +413,7 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     asked.label = call.label || !exchange->session ? call.label : exchange->session->label;
     exchange->crosses_namespaces = namespace_of_call(asked) != request.client->space;
     if (call.for_development) reported_reads_.clear();  // It may advance the clock.
+    if (redacted_change_in(asked)) return submit_redacted_change(exchange, std::move(asked));
     exchange->set_call(std::move(asked));
     if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
         return options_.on_tenants(*exchange->call(), done);

@@ -255,6 +255,24 @@ def urls_are_shown_only_to_managers():
             assert ("T0KEN" in text, f"http://{host}/***" in text) == (verb == "manage", verb != "manage"), answer
 
 
+def a_hidden_url_is_never_stored():
+    hidden, topic = f"http://{host}/***", {"topicName": "hooks"}
+    web = {"subscriptionName": "a", **topic}
+    operator.must("SetSubscriptionAttributes", endpoint=hidden, **web)
+    operator.must("SetSubscriptionAttributes", protocol="http", endpoint=hidden, filterTag__0="new", **web)
+    assert key_with("receive:hooks").cmq("SetSubscriptionAttributes", endpoint=hidden, **web).error == FORBIDDEN
+    for answer in (operator.cmq("SetSubscriptionAttributes", endpoint=f"https://{host}/***", filterTag__0="x", **web),
+                   operator.cmq("SetSubscriptionAttributes", endpoint=f"http://{host}/in/***", **web),
+                   operator.cmq("SetSubscriptionAttributes", protocol="function", endpoint=hidden, **web),
+                   operator.cmq("Subscribe", subscriptionName="c", protocol="http", endpoint=hidden, **topic),
+                   operator.v3("cmq", "CreateSubscribe", TopicName="hooks", SubscriptionName="c", Protocol="http",
+                               Endpoint=hidden),
+                   operator.sns("Subscribe", TopicArn=ARN.format("sns", "hooks"), Protocol="http", Endpoint=hidden)):
+        assert answer.error and "give the whole URL" in str(answer), answer
+    shown = operator.must("GetSubscriptionAttributes", **web)
+    assert (shown["endpoint"], shown["filterTag"]) == (f"http://{host}/T0KEN", ["new"]), shown
+
+
 def only_senders_are_asked_about_transactions():
     create("tx")
     former, present = key_with("send:tx"), key_with("send:tx")
@@ -313,6 +331,7 @@ if leads():
     operator.must("TransferLead")
 for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, lists_show_what_may_be_inspected,
              temporary_keys_obtain_no_access, operators_are_protected, urls_are_shown_only_to_managers,
+             a_hidden_url_is_never_stored,
              temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions,
              keys_revoke_their_temporary_keys, keys_are_rotated_at_their_quota, the_audit_log_leaves_nothing_out,
              consumers_of_every_protocol_are_listed, operators_name_a_namespace):

@@ -314,6 +314,10 @@ TEST_SUITE("cli") {
         const auto moved = two.here.cmq(drain);
         CHECK(moved.status == 10);
         CHECK_MESSAGE(moved.err.find(why) != std::string::npos, moved.err);
+        const auto forced =
+            two.here.cmq({"queue", "drain", "orders", "--to-context", "other", "--allow-oversize"});
+        CHECK(forced.status == 2);
+        CHECK_MESSAGE(forced.err.find("only within one") != std::string::npos, forced.err);
         CHECK(two.count(two.here, "ready") == 1);
         good(two.other, {"queue", "set", "orders", "--max-message-size", "3KiB"});
         good(two.here, drain);

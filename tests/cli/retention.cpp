@@ -123,11 +123,20 @@ TEST_SUITE("cli") {
         good({"release", "brief", handle, "--delay", "1h"});
     }
 
-    SCENARIO("entrances: a message of a FIFO queue is not postponed") {
+    SCENARIO("entrances: a message of a FIFO queue is postponed, and holds up its group") {
         good({"queue", "create", "strict", "--fifo", "--delay", "1h"});
-        const auto id = line_of({"send", "strict", "x"});
-        check_refused({"cancel", "strict", id, "--delay", "2h"}, "strict order");
-        good({"cancel", "strict", id, "--delay", "0s"});
+        const auto id = line_of({"send", "strict", "a1", "--group", "a"});
+        const auto middle = line_of({"send", "strict", "a2", "--group", "a"});
+        const auto last = line_of({"send", "strict", "a3", "--group", "a"});
+        good({"send", "strict", "b1", "--group", "b"});
+        good({"cancel", "strict", id, "--delay", "2h"});
+        good({"cancel", "strict", middle, "--delay", "3h"});
+        good({"cancel", "strict", last, "--delay", "0s"});
+        check_refused({"cancel", "strict", id, "--delay", "30d"}, "would expire");
+        for (const auto* due : {"b1\n", "a1\n", "a2\na3\n"}) {
+            good({"clock", "advance", "61m"});
+            CHECK(good({"receive", "strict", "--drain"}).out == due);
+        }
     }
 
     SCENARIO("entrances: a message that waited gets the size limit and the delay of its queue") {
@@ -160,10 +169,17 @@ TEST_SUITE("cli") {
         CHECK(broker().cmq({"receive", "large", "--exec", "false"}).status == 1);
         CHECK(shown("small", "{ready}") == "2");
         good({"queue", "set", "large", "--max-message-size", "1KiB"});
-        check_refused({"queue", "redrive", "small"}, cause);
-        check_refused({"queue", "redrive", "small", "--id", id}, cause);
-        good({"queue", "set", "large", "--max-message-size", "2KiB"});
-        good({"queue", "redrive", "small", "--id", id});
+        for (const auto& back :
+             {Words{"queue", "redrive", "small"}, Words{"queue", "redrive", "small", "--id", id}}) {
+            CHECK(has(good(back).out, "moved 1 message"));
+            CHECK(broker().cmq({"receive", "large", "--exec", "false"}).status == 1);
+        }
+        good({"receive", "small"});
+        good({"queue", "create", "third", "--max-message-size", "1KiB"});
+        check_refused({"queue", "drain", "small", "third"}, "--allow-oversize");
+        good({"queue", "drain", "small", "large"});
+        good({"queue", "drain", "large", "third", "--allow-oversize"});
+        CHECK(line_of({"receive", "third"}) == std::string(1'025, 'x'));
     }
 
     SCENARIO("entrances: a redrive stops at the size limit of a backlog") {

@@ -163,6 +163,14 @@ TEST_SUITE("cli") {
         CHECK(apply_seed(broker().https(), {"--diff"}).status == 11);
         CHECK(apply_seed(broker().http(), {}).status == 6);
         std::ofstream(file) << exported.out;
+        good({"apply", file, "--diff"});
+        good({"apply", file});
+        good({"subscription", "set", "hooks.web", "--to", broker().http() + "/***"});
+        CHECK(broker()
+                  .cmq({"subscription", "set", "hooks.web", "--to", broker().https() + "/***"})
+                  .status == 2);
+        CHECK(has(good({"subscription", "show", "hooks.web"}).out, "/in?key=T0KEN"));
+        good({"subscription", "delete", "hooks.web"});
         const auto applied = broker().cmq({"apply", file});
         CHECK(applied.status == 2);
         CHECK_MESSAGE(has(applied.err, "give the whole URL"), applied.err);

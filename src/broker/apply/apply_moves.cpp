@@ -185,6 +185,13 @@ void redrive_to(Core& core, Queue& queue, Held& held, Queue& to,
     core.move(queue, held, to, core.clock, is_outbox(to) ? origin : nullptr);
 }
 
+/// A message of a FIFO queue is not moved while earlier ones of its group are left.
+bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence) {
+    return queue.attributes.fifo &&
+           (queue.swept.regroup_from != Group::none ||
+            !queue.groups->is_first(sequence, group_of(store, queue, sequence).group));
+}
+
 /// Whether `to` has room for the message at `sequence` of `from`.
 bool takes_moved(Core& core, Queue& from, std::uint64_t sequence, const Queue& to) {
     const auto& block = core.store.blocks.get(from.id(), sequence / block_messages);
@@ -192,9 +199,13 @@ bool takes_moved(Core& core, Queue& from, std::uint64_t sequence, const Queue& t
            takes(to, group_of(core.store, from, sequence));
 }
 
+/// A dead letter fits its own source, even if that has lowered its limit.
 std::optional<Refusal> check_size_at(Core& core, const Queue& from, std::uint64_t sequence,
                                      const Queue& to) {
     const auto& block = core.store.blocks.get(from.id(), sequence / block_messages);
+    const auto origin = block.origin(sequence);
+    if (core.format >= successor_format && origin && origin->queue == destination_of(to))
+        return std::nullopt;
     return check_moved_size(core, to, block.stored(sequence).id, block.body_bytes(sequence));
 }
 
@@ -212,7 +223,8 @@ tl::expected<Moved, Refusal> drain_outboxes(Core& core, Queue& queue, Queue& to,
                 moved.full = destination_of(to);
                 return moved;
             }
-            if (auto refusal = check_size_at(core, *outbox, *first, to)) {
+            if (auto refusal = check_size_at(core, *outbox, *first, to);
+                refusal && !command.allows_oversize) {
                 if (moved.count > 0) return moved;  // The next request gets the refusal.
                 return tl::unexpected(std::move(*refusal));
             }
@@ -465,7 +477,8 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
     }
     if (core.format >= content_format && expires_by(core, *held, queue.attributes.retention, due))
         return refuse(Reason::delay_out_of_range, "retention");
-    if (core.format >= ledger_format && queue.attributes.fifo && due > held->until)
+    // Only version 16 refuses this. The order is kept, as a delayed message holds up its group.
+    if (core.format == ledger_format && queue.attributes.fifo && due > held->until)
         return refuse(Reason::delay_out_of_range, "fifo");
     audit_messages(core, context, "CancelMessage", queue,
                    detail + " delaySeconds=" + std::to_string(*command.delay));
@@ -581,19 +594,16 @@ Outcome on(Core& core, const Context& context, const MoveMessages& command) {
         const auto origin = core.store.blocks.get(queue.id(), *number).origin(sequence);
         auto* to =
             chosen || !origin ? chosen : way_back(core, queue, *origin, rights, command.targets);
-        const auto group = group_of(core.store, queue, sequence);
         if (to && !takes_moved(core, queue, sequence, *to)) {
             moved.full = destination_of(*to);
             break;
         }
-        // A message stays while earlier ones of its group are left.
-        const bool waits =
-            queue.attributes.fifo && (queue.swept.regroup_from != Group::none ||
-                                      !queue.groups->is_first(sequence, group.group));
+        const bool waits = waits_for_group(core.store, queue, sequence);
         auto* held = to && !waits ? take_ready(core.store, queue, sequence) : nullptr;
         if (!to) ++moved.left_alone;
         if (!held) continue;
-        if (auto refusal = check_size_at(core, queue, sequence, *to)) {
+        if (auto refusal = check_size_at(core, queue, sequence, *to);
+            refusal && !command.allows_oversize) {
             if (moved.count > 0) break;  // The next request gets the refusal.
             return tl::unexpected(std::move(*refusal));
         }

@@ -276,6 +276,18 @@ def a_task_fails_if_a_group_waits_for_a_message_in_flight(aws):
 
 
 @only("node")
+def a_task_moves_an_oversized_message_only_to_its_source(aws):
+    (source, dead), small = _pair(aws.queue), aws.queue(MaximumMessageSize=1024)
+    _fail(source, "x" * 2000)
+    source.set(MaximumMessageSize=1024)
+    _start(aws, dead.arrived(1), DestinationArn=small.arn)
+    assert "--allow-oversize" in _ended_task(aws, dead)["FailureReason"]
+    _start(aws, dead)
+    assert _ended_task(aws, dead)["Status"] == "COMPLETED"
+    assert bodies(source.drain(1)) == ["x" * 2000]
+
+
+@only("node")
 def a_running_task_excludes_another_and_is_cancelled_without_loss(aws):
     source, dead = _pair(aws.queue)
     dead.send_all([str(n) for n in range(100)])

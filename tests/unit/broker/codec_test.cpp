@@ -46,6 +46,7 @@ std::vector<Command> one_of_each() {
         {Namespace{1}, CancelMessage{"queue", MessageId{7}, {}}},
         {Namespace{1}, CancelMessage{"queue", MessageId{7}, 0}},
         {Namespace{1}, MoveMessages{"queue", "other", 5, 1'000}},
+        {Namespace{1}, MoveMessages{.queue = "queue", .to = "other", .allows_oversize = true}},
         {Namespace{1},
          CreateQueue{"queue", {.max_receives = 5, .dead_letters = "d", .fifo = true}}},
         {Namespace{1}, Receive{"queue", 3}, "1.2.3.4:5 key"},

@@ -37,6 +37,33 @@ bool names_retention(const Outcome& outcome) {
 }  // namespace
 
 TEST_SUITE("unit/broker") {
+    TEST_CASE("content: only format 16 refuses to postpone a message of a FIFO queue") {
+        for (const auto format : {shard_format, ledger_format, successor_format}) {
+            AttributeChanges strict{.fifo = true};
+            strict.delay = 10;
+            AtFormat broker(format, strict);
+            const auto id = std::get<Sent>(broker.send().value()).first;
+            CHECK(broker.apply(CancelMessage{"q", id, 20}).has_value() ==
+                  (format != ledger_format));
+        }
+    }
+
+    TEST_CASE("content: only format 16 refuses a dead letter that is too large for its source") {
+        for (const auto format : {shard_format, ledger_format, successor_format}) {
+            AtFormat broker(format);
+            REQUIRE(broker.apply(CreateQueue{"dead", {}}));
+            REQUIRE(broker.send(std::string(2'000, 'x')));
+            AttributeChanges changes{.max_message_bytes = 1'024};
+            changes.max_receives = 1;
+            changes.dead_letters = "dead";
+            REQUIRE(broker.apply(SetQueueAttributes{"q", changes}));
+            REQUIRE(broker.receive());
+            broker.now += std::chrono::minutes(1);
+            (void)broker.receive();  // The lease ends.
+            CHECK(broker.apply(MoveMessages{"dead"}).has_value() == (format != ledger_format));
+        }
+    }
+
     TEST_CASE("content: a retry with another trace context, or none, is a duplicate") {
         AtFormat broker(content_format);
         REQUIRE(broker.send_with({{"a", "1"}, {"traceparent", first_span}}, "body", "id"));
