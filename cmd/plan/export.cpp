@@ -10,7 +10,6 @@
 #include "cli/attributes.h"
 #include "cli/text.h"
 #include "cli/webhook.h"
-#include "cmd/plan/keys.h"
 #include "cmd/plan/plan.h"
 #include "cmd/plan/planning.h"
 #include "config/yaml.h"
@@ -127,12 +126,25 @@ void write_keys(Context& context, const broker::KeyList& list) {
     std::map<std::string, Pairs> keys;
     for (const auto& view : list.keys) {
         const auto& key = view.key;
-        if (is_managed(view))
-            keys[key.name.empty() ? key.id : key.name] = settings_of(key);
-        else if (!view.is_from_file && key.parent.empty())
-            note_omission(context, 0,
-                          "key " + in_quotes(key.id) +
-                              " has an expiry and no name, so an export leaves it out");
+        if (view.is_from_file || !key.parent.empty()) continue;
+        const auto& name = key.name.empty() ? key.id : key.name;
+        const auto note = [&](const std::string& text) {
+            note_omission(context, 0, "key " + in_quotes(name) + text);
+        };
+        if (key.is_rotated()) {
+            note(std::string(key.origin.empty() ? " has an expiry and no name" : " was rotated") +
+                 ", so an export leaves it out");
+            continue;
+        }
+        auto shown = key;
+        if (!view.unknown_rights.empty()) {
+            note(
+                " has rights that only a newer cmq knows, so an export leaves out all its "
+                "rights: " +
+                printable(joined(view.unknown_rights, ", ")));
+            shown.rights = {};  // Applying some of them would take the others away.
+        }
+        keys[name] = settings_of(shown);
     }
     context.out << (keys.empty() ? "keys: {}\n" : "keys:\n");
     for (const auto& [name, settings] : keys)
@@ -199,7 +211,10 @@ Status write_namespaces(Context& context, client::Client& client) {
             note_omission(inner, 0, "it is suspended, which a file cannot set");
         write_keys(inner, keys);
         CMQ_TRY(write_all(inner, visitor));
-        write(context.out, 2, view.name, differences({}, quota_settings(view.quotas)));
+        const auto alias = std::string(unnamed_namespace_prefix) + view.name;
+        const bool is_unnamed = parse_digits(view.name) && !broker::namespace_among(all, alias);
+        write(context.out, 2, is_unnamed ? alias : view.name,
+              differences({}, quota_settings(view.quotas)));
         for (std::string line; std::getline(text, line);) context.out << "    " << line << '\n';
         for (std::string line; std::getline(warnings, line);)
             context.err << line << " (namespace " << view.name << ")\n";

@@ -8,12 +8,9 @@
 
 namespace cmq::cmd {
 
-/// Whether --export lists the key, and --prune may delete it. The others belong to a node's file of
-/// keys, or have no name and end by themselves, as temporary and rotated keys do.
-bool is_managed(const broker::KeyView& view);
-
+/// `name` is what the broker calls the namespace.
 Result<Steps> plan_keys(const PlanContext& context, client::Client& client,
-                        const NamespaceWish& space);
+                        const NamespaceWish& space, const std::string& name);
 
 /// Checks that the id and the secret of a new key can be saved as `stem`.id and `stem`.key.
 /// errors  exists: nothing is overwritten; io.

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
+#include <sstream>
 #include <utility>
 
 #include "base/text.h"
@@ -40,6 +42,33 @@ broker::Quotas quota_change(const broker::Quotas& before, const broker::Quotas& 
     return given;
 }
 
+Status check_quota(const broker::NamespaceView& view, const Steps& steps,
+                   const broker::QuotaRow& row, std::ostream& err) {
+    const bool is_keys = row.used == &broker::Usage::keys;
+    auto most = static_cast<std::uint64_t>((view.quotas.*row.limit).value_or(INT64_MAX));
+    if (is_keys) most = std::min<std::uint64_t>(most, broker::keys_max);
+    auto total = view.usage.*row.used;
+    bool needs_room = false, deletes = false;
+    for (const auto& step : steps) {
+        const bool is_added_again = step.kind == "schedule" &&
+                                    step.action == Step::Action::change &&
+                                    row.used == &broker::Usage::schedules;
+        total += step.adds.*row.used;
+        needs_room |= step.adds.*row.used > 0 || is_added_again;
+        deletes |= step.action == Step::Action::remove;
+    }
+    if (!needs_room || total <= most) return {};
+    const auto text = "namespace " + in_quotes(view.name) + " needs a quota " + key_of(row.option) +
+                      " of " + std::to_string(total) + ", and has " + std::to_string(most) +
+                      (deletes ? " (deletions come last)" : "");
+    // The usage is known only as the sum of all shards.
+    const bool is_per_shard = !is_keys && scope_of(view.quotas) == broker::QuotaScope::shard;
+    if (!is_per_shard || total > most * view.shards.size())
+        return fail(Code::throttled, text + "; nothing was changed");
+    err << "cmq: warning: " << text << " in each of its shards, so the run may stop halfway\n";
+    return {};
+}
+
 class TenantPlanning {
 public:
     TenantPlanning(const PlanContext& context, const Description& wanted)
@@ -49,6 +78,7 @@ public:
         if (!wanted_.namespaces.empty()) CMQ_TRY(read_cluster());
         for (const auto& wish : wanted_.namespaces) CMQ_TRY(add(wish));
         if (!wanted_.is_empty() || wanted_.namespaces.empty()) CMQ_TRY(add_top_level());
+        if (context_.options.others == Others::go && defaults_) CMQ_TRY(warn_of_other_teams());
         return std::move(plan_);
     }
 
@@ -65,27 +95,90 @@ private:
         return {};
     }
 
+    Status warn_of_other_teams() const {
+        std::map<std::string, Words> teams;
+        const auto now = context_.home.broker_time();
+        const auto all = CMQ_TRY(context_.home.tenants().keys());
+        for (const auto& view : all.keys)
+            if (const auto& key = view.key; key.enabled && key.parent.empty() &&
+                                            key.expires.value_or(Stamp::max()) > now &&
+                                            key.space != broker::default_namespace &&
+                                            !names_.contains(lower(view.namespace_name)))
+                teams[view.namespace_name].push_back(key.name.empty() ? key.id : key.name);
+        for (const auto& [name, keys] : teams)
+            context_.err << "cmq: warning: namespace " << in_quotes(name)
+                         << " is not in the file, and keeps its keys: "
+                         << printable(joined(keys, ", "))
+                         << "; to delete them, list it with `keys: {}`\n";
+        return {};
+    }
+
+    /// A number may be another team's on another broker, so an export has none.
+    Result<std::optional<broker::NamespaceView>> find(const NamespaceWish& wish) const {
+        auto found = context_.home.tenants().name_space(wish.name);
+        if (!found && wish.name.starts_with(unnamed_namespace_prefix)) {
+            const auto number = wish.name.substr(unnamed_namespace_prefix.size());
+            auto unnamed =
+                parse_digits(number) ? context_.home.tenants().name_space(number) : found;
+            if (!unnamed || unnamed->name == number) found = std::move(unnamed);
+        }
+        if (found && parse_digits(wish.name) && !parse_digits(found->name) &&
+            found->number != broker::default_namespace) {
+            const auto text = "namespace " + wish.name + " is " + in_quotes(found->name) +
+                              " on this broker; write its name if you mean that team";
+            if (context_.options.others == Others::go) return fail(Code::exists, text);
+            config::warn_at(wanted_.file, wish.place, text, context_.err);
+        }
+        return if_there(std::move(found));
+    }
+
+    /// Whether a seed's missing namespace lives on under another name, with the seed's keys.
+    Result<bool> was_renamed(const NamespaceWish& wish) const {
+        if (context_.options.occasion != Occasion::seed) return false;
+        for (const auto& key : wish.keys)
+            if (key.id && CMQ_TRY(if_there(context_.home.tenants().key(key.id))))
+                return CMQ_TRY(context_.home.tenants().key_history(key.name, wish.name))
+                    .was_removed;
+        return false;
+    }
+
+    /// Skips a seed's namespace if it lacks room under a quota that only a command can have set.
+    void skip_if_over_quota(NamespacePlan& part, const broker::Quotas& given) const {
+        if (context_.options.occasion != Occasion::seed || !part.view) return;
+        std::ostringstream warnings;  // The check before the run shows them.
+        for (const auto& row : broker::quota_rows) {
+            if (!row.used || given.*row.limit) continue;
+            if (const auto fits = check_quota(*part.view, part.steps, row, warnings); !fits)
+                part.steps = {skipped_step("namespace", part.view->name, fits.error().message)};
+        }
+    }
+
     Status add(const NamespaceWish& wish) {
-        const auto present = if_there(context_.home.tenants().name_space(wish.name));
+        const auto present = find(wish);
         if (!present) return wanted_.wrong(wish.place, present.error());
         auto view = present->value_or(broker::NamespaceView{.name = wish.name});
         CMQ_TRY(check_unique(wish, view.name));
+        if (!present->has_value() && CMQ_TRY(was_renamed(wish))) {
+            plan_.push_back({{}, {skipped_step("namespace", wish.name, "it was renamed")}});
+            return {};
+        }
         const auto first =
-            CMQ_TRY(present->has_value() ? change(wish, view.quotas) : creation(wish));
+            CMQ_TRY(present->has_value() ? change(wish, view.name, view.quotas) : creation(wish));
         view.quotas = quotas_after(
             wish, present->has_value() ? view.quotas : defaults_.value_or(view.quotas));
-        auto client = CMQ_TRY(connect_to(context_.connection, wish.name));
+        auto client = CMQ_TRY(connect_to(context_.connection, view.name));
         Steps steps;
         if (wish.resources.has_section)
             steps = CMQ_TRY(plan_resources(context_, client, wish.resources));
         warn_if_emptied(wish, steps);
         if (wish.names_keys) {
-            auto keys = CMQ_TRY(plan_keys(context_, client, wish));
+            auto keys = CMQ_TRY(plan_keys(context_, client, wish, view.name));
             std::ranges::move(keys, std::back_inserter(steps));
         }
         for (auto& step : steps) step.name = wish.name + '/' + printable(step.name);
         steps.insert(steps.begin(), first);
-        plan_.push_back({wish.name, std::move(steps), std::move(view)});
+        plan_.push_back({view.name, std::move(steps), view});
+        skip_if_over_quota(plan_.back(), wish.quotas);
         return {};
     }
 
@@ -132,7 +225,8 @@ private:
                     differences(quota_settings({}), quota_settings(after)), run};
     }
 
-    Result<Step> change(const NamespaceWish& wish, const broker::Quotas& before) const {
+    Result<Step> change(const NamespaceWish& wish, const std::string& name,
+                        const broker::Quotas& before) const {
         const auto after = quotas_after(wish, before);
         const auto all = differences(quota_settings(before), quota_settings(after));
         Step step{action_for(false, all), "namespace", wish.name, all};
@@ -140,8 +234,8 @@ private:
         for (const auto& one : differences(quota_settings(after), quota_settings(if_new)))
             step.omitted.push_back(one.key);
         if (all.empty()) return step;
-        step.run = [&wish, given = quota_change(before, after)](client::Client& client) -> Status {
-            CMQ_TRY(client.tenants().set_namespace({.space = wish.name, .quotas = given}));
+        step.run = [name, given = quota_change(before, after)](client::Client& client) -> Status {
+            CMQ_TRY(client.tenants().set_namespace({.space = name, .quotas = given}));
             return {};
         };
         step.refusal = context_.refusal(broker::Role::cluster_operator);
@@ -159,6 +253,7 @@ private:
         auto& own = plan_.emplace_back();
         own.steps = CMQ_TRY(plan_resources(context_, context_.home, wanted_));
         if (view) own.view = *view;
+        skip_if_over_quota(own, {});
         return {};
     }
 
@@ -169,33 +264,6 @@ private:
     std::set<std::string> names_, key_ids_;
     Plan plan_;
 };
-
-Status check_quota(const broker::NamespaceView& view, const Steps& steps,
-                   const broker::QuotaRow& row, std::ostream& err) {
-    const bool is_keys = row.used == &broker::Usage::keys;
-    auto most = static_cast<std::uint64_t>((view.quotas.*row.limit).value_or(INT64_MAX));
-    if (is_keys) most = std::min<std::uint64_t>(most, broker::keys_max);
-    auto total = view.usage.*row.used;
-    bool needs_room = false, deletes = false;
-    for (const auto& step : steps) {
-        const bool is_added_again = step.kind == "schedule" &&
-                                    step.action == Step::Action::change &&
-                                    row.used == &broker::Usage::schedules;
-        total += step.adds.*row.used;
-        needs_room |= step.adds.*row.used > 0 || is_added_again;
-        deletes |= step.action == Step::Action::remove;
-    }
-    if (!needs_room || total <= most) return {};
-    const auto text = "namespace " + in_quotes(view.name) + " needs a quota " + key_of(row.option) +
-                      " of " + std::to_string(total) + ", and has " + std::to_string(most) +
-                      (deletes ? " (deletions come last)" : "");
-    // The usage is known only as the sum of all shards.
-    const bool is_per_shard = !is_keys && scope_of(view.quotas) == broker::QuotaScope::shard;
-    if (!is_per_shard || total > most * view.shards.size())
-        return fail(Code::throttled, text + "; nothing was changed");
-    err << "cmq: warning: " << text << " in each of its shards, so the run may stop halfway\n";
-    return {};
-}
 
 }  // namespace
 

@@ -15,6 +15,9 @@
 
 namespace cmq::cmd {
 
+/// In a file, this and a number stand for a namespace that has only that number as its name.
+inline constexpr std::string_view unnamed_namespace_prefix = "namespace-";
+
 struct NamespacePlan {
     std::string space{};  // empty: the one that the command acts in
     Steps steps{};

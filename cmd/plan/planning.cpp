@@ -535,6 +535,28 @@ private:
         return {};
     }
 
+    /// Makes a new secret a rotation if the file asks for that, and drops one that was rotated out.
+    Status plan_secret(const SubscriptionWish& wish, const client::SubscriptionDetails& before,
+                       client::SubscribeOptions& options) {
+        warn_of_secret(options.secret, wish.given, err_);
+        const auto& to = options.to.empty() ? before.to : options.to;
+        if (wish.keep_old_secret && (options.secret.empty() || !to.starts_with("http")))
+            return wanted_.wrong(wish.place, "keep_old_secret is for a webhook with a secret_file");
+        if (options.secret.empty() || options.secret == before.secret) return {};
+        if (client::digest_for(before, options.secret) == before.old_secret_digest &&
+            context_.options.occasion != Occasion::reset) {
+            options.secret.clear();
+            then_.push_back(skipped_step("secret", wish.full_name(),
+                                         "it was rotated; put the new one in secret_file"));
+        } else if (wish.keep_old_secret && before.to.starts_with("http") &&
+                   before.secret != broker::redacted) {
+            if (!CMQ_TRY(client_.queue(wish.full_name())).drops)  // It would ignore the setting.
+                return wanted_.wrong(wish.place, "keep_old_secret needs a newer broker");
+            options.keep_old_secret = wish.keep_old_secret;
+        }
+        return {};
+    }
+
     Status add(const SubscriptionWish& wish) {
         const auto present =
             CMQ_TRY(if_there(client_.topics().subscription(wish.topic, wish.name)));
@@ -546,7 +568,7 @@ private:
         if (options && (is_new || !options->tags.empty() || !options->bindings.empty()))
             options = suited(topics_.at(wish.topic), wish.topic, *std::move(options));
         if (!options) return wanted_.wrong(wish.place, options.error());
-        warn_of_secret(options->secret, wish.given, err_);
+        CMQ_TRY(plan_secret(wish, before, *options));
         auto after = changed(before, *options);
         if (clears_tags) after.tags.clear();
         CMQ_TRY(at(wish.place, check_subscription(after, *options)));

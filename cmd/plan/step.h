@@ -29,15 +29,24 @@ struct Step {
     broker::Usage adds{};
     std::string refusal{};               // why the caller may not run it; empty: it may
     std::filesystem::path new_secret{};  // where it saves one, relative to --save-secrets
+    std::string conflict{};              // why the file's entry is skipped
+    bool has_unchecked_secret = false;
 };
 using Steps = std::vector<Step>;
 
 enum class Others { stay, go };  // what the file does not name
 
+enum class Occasion {
+    apply,
+    seed,   // skips every conflict that a command on keys or namespaces has caused
+    reset,  // creates deleted keys again
+};
+
 struct PlanOptions {
     Others others = Others::stay;
     Omitted omitted = Omitted::keep;
     std::filesystem::path secrets{};  // the directory for those of new keys
+    Occasion occasion = Occasion::apply;
 };
 
 /// What all parts of a plan go by.
@@ -61,6 +70,10 @@ struct PlanContext {
 
 inline Step::Action action_for(bool is_new, const std::vector<Difference>& all) {
     return is_new ? Step::Action::create : all.empty() ? Step::Action::keep : Step::Action::change;
+}
+
+inline Step skipped_step(std::string kind, std::string name, std::string conflict) {
+    return {.kind = std::move(kind), .name = std::move(name), .conflict = std::move(conflict)};
 }
 
 template <class Details>

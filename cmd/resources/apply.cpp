@@ -47,7 +47,7 @@ std::string described(const Step& step, Color color) {
 
 /// "changed orders: retention 4d -> 1d"
 std::string done(const Step& step) {
-    const bool shows_kind = step.kind == "namespace" || step.kind == "key";
+    const bool shows_kind = step.kind == "namespace" || step.kind == "key" || step.kind == "secret";
     const auto name = shows_kind ? step.kind + ' ' + step.name : step.name;
     switch (step.action) {
         case Step::Action::create:
@@ -55,7 +55,7 @@ std::string done(const Step& step) {
         case Step::Action::send:
             return "sent " + step.kind + ' ' + step.name;
         case Step::Action::keep:
-            return "unchanged " + name;
+            return (step.conflict.empty() ? "unchanged " : "skipped ") + name;
         case Step::Action::remove:
             return "deleted " + name;
         case Step::Action::change:
@@ -98,6 +98,16 @@ Status carry_out(Context& context, const Plan& plan) {
     return {};
 }
 
+Words conflicts_in(const Plan& plan) {
+    Words all;
+    for (const auto& part : plan)
+        for (const auto& step : part.steps)
+            if (!step.conflict.empty())
+                all.push_back(step.kind + ' ' + in_quotes(step.name) +
+                              " is skipped: " + step.conflict);
+    return all;
+}
+
 /// Otherwise, deleting a line from the file would seem to have reset that setting.
 void hint_at_defaults(const Context& context, const Steps& steps) {
     const auto omits = [](const Step& step) { return !step.omitted.empty(); };
@@ -134,6 +144,10 @@ void hide_secrets_from_git(const Context& context, const fs::path& directory, co
 /// Names the settings that could not be compared, and returns whether there are any.
 bool warn_of_uncompared(const Context& context, const Step& step) {
     const auto warning = "cmq: warning: " + step.kind + ' ' + in_quotes(step.name);
+    if (step.has_unchecked_secret)
+        context.err << warning
+                    << ": secret_file cannot be compared while the key is disabled or expired\n";
+    if (step.has_unchecked_secret || !step.conflict.empty()) return true;
     if (!step.hidden.empty()) {
         context.err << warning << ": only a key with the right manage can compare these: "
                     << joined(step.hidden, ", ") << '\n';
@@ -243,6 +257,8 @@ private:
         for (const auto& part : plan)
             steps.insert(steps.end(), part.steps.begin(), part.steps.end());
         hint_at_defaults(context, steps);
+        for (const auto& conflict : conflicts_in(plan))
+            context.err << "cmq: warning: " << conflict << '\n';
         if (compares) return compare(context, plan, steps);
         CMQ_TRY(check_can_run(plan, options, context.err));
         if (!is_sure) CMQ_TRY(ask(context, steps));
@@ -296,11 +312,13 @@ private:
 
 }  // namespace
 
-Status apply_file(Context& context, const Description& wanted, Omitted omitted) {
-    const PlanOptions options{.omitted = omitted};
+Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion) {
+    const auto omitted = occasion == Occasion::reset ? Omitted::reset : Omitted::keep;
+    const PlanOptions options{.omitted = omitted, .occasion = occasion};
     const auto plan = CMQ_TRY(make_plan(context, wanted, options));
     CMQ_TRY(check_can_run(plan, options, context.err));
-    return carry_out(context, plan);
+    CMQ_TRY(carry_out(context, plan));
+    return conflicts_in(plan);
 }
 
 MadeCommand make_apply() { return std::make_unique<Apply>(); }

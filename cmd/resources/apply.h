@@ -17,12 +17,13 @@
 
 #include "cli/cli.h"
 #include "cli/description.h"
-#include "cmd/plan/defaults.h"
+#include "cmd/plan/step.h"
 
 namespace cmq::cmd {
 
 /// Applies the file, and prints each step to context.out. errors  invalid, with file, line and
 /// column: mistakes in the file alone are found before anything is changed; those of the commands.
-Status apply_file(Context& context, const Description& wanted, Omitted omitted = Omitted::keep);
+/// Returns a sentence for each entry that was skipped.
+Result<Words> apply_file(Context& context, const Description& wanted, Occasion occasion);
 
 }  // namespace cmq::cmd

@@ -154,7 +154,7 @@ Status return_to_seed(Context& context, const Words& other_nodes, Description wa
         CMQ_TRY(unless_deleted(reset_namespace(visitor, *part)));
     }
     CMQ_TRY(client.admin().move_clock({}, false));
-    CMQ_TRY(apply_file(context, without_messages(wanted), Omitted::reset));
+    CMQ_TRY(apply_file(context, without_messages(wanted), Occasion::reset));
     for (const auto& [space, part] : parts) {
         auto visitor = CMQ_TRY(connect_to(options, space));
         CMQ_TRY(send_seed_messages(visitor, *part));

@@ -470,7 +470,11 @@ struct Serve final : Command {
             }
         }
         const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));
-        CMQ_TRY(announce(context, served, wanted));
+        if (!seed.empty()) {
+            auto client = client_of(context, served.access);
+            log_conflicts(CMQ_TRY(apply_file(client, wanted, Occasion::seed)));
+        }
+        CMQ_TRY(announce(context, served));
         const auto added = seed_here(queues, seed, seed_variables);
         return added.is_empty() ? Status{} : record_seed(served.data, added);
     }
@@ -540,7 +544,12 @@ struct Serve final : Command {
         if (keeps_ports) CMQ_TRY(store_ports(options, node->ports()));
         for (const auto& queue : queues) CMQ_TRY(node->create_queue(queue));
         auto served = CMQ_TRY(served_by(options, *node));
-        CMQ_TRY(announce(context, served, wanted));
+        if (!seed.empty()) {
+            auto conflicts = CMQ_TRY(apply_seed(context, served.access, wanted, options, *node));
+            log_conflicts(conflicts);
+            node->set_seed_conflicts(std::move(conflicts));
+        }
+        CMQ_TRY(announce(context, served));
         if (dev) record_running(served);
         return StartedBroker{std::move(node),
                              std::move(served),
@@ -797,12 +806,33 @@ struct Serve final : Command {
                       queues, node.others(), ::getpid(), options.console};
     }
 
-    Status announce(Context& context, const Served& served, const Description& wanted) const {
+    /// Signs with the node's first key, or as the owner if a command has revoked or narrowed it.
+    static Result<Words> apply_seed(const Context& context, const Access& access,
+                                    const Description& wanted, const node::Options& options,
+                                    const node::Node& node) {
+        auto client = client_of(context, access);
+        auto applied = apply_file(client, wanted, Occasion::seed);
+        if (applied || options.keys.empty() ||
+            (applied.error().code != Code::unauthenticated &&
+             applied.error().code != Code::forbidden))
+            return applied;
+        client.take({{std::string(config::setting::endpoint), access.endpoint},
+                     {std::string(config::setting::ca_file), access.ca_file},
+                     {std::string(config::setting::secret_id), std::string(broker::owner_key_id)},
+                     {std::string(config::setting::secret_key), node.owner_secret()},
+                     {"namespace", std::to_string(options.keys.front().space.value)}});
+        const auto first = CMQ_TRY(client.connect()).tenants().key_history(access.secret_id);
+        if (!first || first->is_from_file) return applied;
+        return apply_file(client, wanted, Occasion::seed);
+    }
+
+    static void log_conflicts(const Words& conflicts) {
+        for (const auto& conflict : conflicts)
+            log::warn("seed_entry_skipped", {{"detail", conflict}});
+    }
+
+    Status announce(Context& context, const Served& served) const {
         auto access = served.access;
-        if (!seed.empty()) {
-            auto client = client_of(context, access);
-            CMQ_TRY(apply_file(client, wanted));
-        }
         const auto stop = how_to_stop(served.data);
         if (!port_file.empty()) CMQ_TRY(write_port_file(*files, port_file, served, goes_on));
         if (dev) {

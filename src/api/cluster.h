@@ -150,6 +150,7 @@ struct NodeHealth {
     bool lacks_files = false;  // for as many connections as it is to take
     std::uint64_t pending_faults = 0;
     std::vector<RecentRefusal> refusals{};
+    std::vector<std::string> seed_conflicts{};  // entries of --seed that its start skipped
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

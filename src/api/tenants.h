@@ -146,7 +146,16 @@ struct KeyDefinition {
     bool for_console = false;  // a temporary key that may also revoke keys and make links
     std::string
         name{};  // unique in its namespace, whatever the case; empty: none. Since version 16
+    // Since version 17:
+    std::string origin{};     // id of the first key in its series of rotations; empty: unknown
+    std::string successor{};  // id of the key that its latest rotation made
     friend bool operator==(const KeyDefinition&, const KeyDefinition&) = default;
+
+    /// For a key from before version 17, this is a guess.
+    bool is_rotated() const {
+        return origin.empty() ? parent.empty() && name.empty() && expires : !successor.empty();
+    }
+    const std::string& series() const { return origin.empty() ? id : origin; }
 };
 
 /// A subscription, dead-letter queue or schedule that a key made.
@@ -162,6 +171,11 @@ struct KeyView {
     Stamp created{};
     bool is_from_file = false;         // declared in a file, and no command has changed it since
     std::optional<Stamp> last_used{};  // filled in by the node that answers, not by the state
+    bool has_origin_in_file = false;   // it succeeds a key that a node's file declares
+    /// Only in a key's history: a command has removed the id or name that was asked for. The
+    /// key's namespace is 0 unless a key has that id again.
+    bool was_removed = false;
+    std::vector<std::string> unknown_rights{};  // of a newer broker; filled in by the client
 };
 struct KeyList {
     std::uint64_t total = 0;

@@ -98,6 +98,7 @@ struct ListNamespaces {
     std::uint64_t limit = tenant_page_max;
 };
 /// The answer is a KeyList, also for one. Together with `space`, `id` is the name of a key.
+/// With `id`, a `limit` of 0 asks for its history (KeyView::was_removed).
 struct ListKeys {
     std::optional<std::string> space{};  // only its keys; nothing: all that the caller may see
     std::optional<std::string> id{};     // only this key; empty: the caller's own

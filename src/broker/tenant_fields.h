@@ -35,6 +35,9 @@ auto members(MaybeConst<KeyDefinition> auto& v) {
                     v.for_console);
 }
 auto ledger_members(MaybeConst<KeyDefinition> auto& v) { return std::tie(v.name); }
+auto successor_members(MaybeConst<KeyDefinition> auto& v) {
+    return std::tie(v.origin, v.successor);
+}
 
 auto members(MaybeConst<CreateNamespace> auto& v) { return std::tie(v.name, v.quotas); }
 auto members(MaybeConst<SetNamespace> auto& v) { return std::tie(v.space, v.name, v.quotas); }
@@ -65,6 +68,9 @@ auto members(MaybeConst<NamespaceList> auto& v) { return std::tie(v.total, v.nam
 auto members(MaybeConst<LinkView> auto& v) { return std::tie(v.kind, v.from, v.to); }
 auto members(MaybeConst<KeyView> auto& v) {
     return std::tie(v.key, v.namespace_name, v.created, v.is_from_file, v.last_used);
+}
+auto successor_members(MaybeConst<KeyView> auto& v) {
+    return std::tie(v.has_origin_in_file, v.was_removed);
 }
 auto members(MaybeConst<KeyList> auto& v) { return std::tie(v.total, v.keys, v.warnings); }
 auto members(MaybeConst<KeyChanged> auto& v) {
@@ -211,6 +217,9 @@ auto ledger_members(MaybeConst<Usage> auto& v) {
     return std::tie(v.subscriptions, v.schedules, v.delayed);
 }
 
+// The same for `successor_format` and `successor_members`, which come first.
+inline constexpr std::uint64_t successor_members_mark = ledger_members_mark + 1;
+
 /// Encodes numbers, texts, containers, and structs that have `members`.
 struct FieldWriter {
     Encoder& out;
@@ -255,6 +264,12 @@ struct FieldWriter {
             out.u8(static_cast<std::uint8_t>(value));
         } else {
             const auto put_each = [this](const auto&... each) { (this->put(each), ...); };
+            if constexpr (requires { successor_members(value); }) {
+                if (const T plain{}; successor_members(value) != successor_members(plain)) {
+                    put(successor_members_mark);
+                    std::apply(put_each, successor_members(value));
+                }
+            }
             if constexpr (requires { ledger_members(value); }) {
                 if (const T plain{}; ledger_members(value) != ledger_members(plain)) {
                     put(ledger_members_mark);
@@ -309,6 +324,12 @@ struct FieldReader {
             value = static_cast<T>(in.u8());
         } else {
             const auto get_each = [this](auto&... each) { (this->get(each), ...); };
+            if constexpr (requires { successor_members(value); }) {
+                if (auto ahead = in; ahead.varint() == successor_members_mark) {
+                    in = ahead;
+                    std::apply(get_each, successor_members(value));
+                }
+            }
             if constexpr (requires { ledger_members(value); }) {
                 if (auto ahead = in; ahead.varint() == ledger_members_mark) {
                     in = ahead;

@@ -255,6 +255,8 @@ void TopicWish::describe(Arguments& arguments) {
 void SubscriptionWish::describe(Arguments& arguments) {
     describe_filter(arguments, given.tags, given.bindings);
     describe_target(arguments, given);
+    arguments.option("--keep-old-secret", keep_old_secret, "",
+                     seconds_within({0, broker::rotation_grace.most, 0}));
 }
 
 void ScheduleWish::describe(Arguments& arguments) {
@@ -298,6 +300,8 @@ void KeyWish::describe(Arguments& arguments) {
     };
     arguments.option("--description", description, "");
     arguments.option("--secret-file", secret_file, "");
+    arguments.option("--keep-old-secret", keep_old_secret, "",
+                     seconds_within({0, broker::rotation_grace.most, 0}));
     describe_choice(arguments, "--enabled", enabled);
 }
 

@@ -37,6 +37,7 @@ struct SubscriptionWish {
     std::string topic, name;
     config::Place place;
     SubscribeOptions given{};
+    std::optional<std::chrono::seconds> keep_old_secret{};
 
     void describe(Arguments& arguments);
     std::string full_name() const { return topic + '.' + name; }
@@ -59,6 +60,7 @@ struct KeyWish {
     std::optional<Stamp> expires{};  // 0: never
     std::optional<bool> enabled{};
     std::filesystem::path secret_file{};
+    std::optional<std::chrono::seconds> keep_old_secret{};  // lets a new id rotate the key
 
     void describe(Arguments& arguments);
 };

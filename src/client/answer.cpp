@@ -504,14 +504,18 @@ Result<broker::NamespaceView> changed_namespace_in(const Json& fields) {
     return std::move(views.front());
 }
 
-/// Skips the roles and grants of a newer release.
-Result<broker::Rights> rights_of_key(const Json& fields) {
+/// Puts the roles and grants of a newer release into `unknown`.
+Result<broker::Rights> rights_of_key(const Json& fields, std::vector<std::string>& unknown) {
     broker::Rights rights;
     const auto role = CMQ_TRY(text(fields, "role"));
     rights.role = broker::parse_role(role).value_or(broker::Role::none);
+    if (role != broker::name_of(rights.role)) unknown.push_back(role);
     const auto grants = CMQ_TRY(texts(fields, "allow"));
     for (const auto& each : grants)
-        if (auto grant = broker::parse_grant(each)) rights.grants.push_back(*std::move(grant));
+        if (auto grant = broker::parse_grant(each))
+            rights.grants.push_back(*std::move(grant));
+        else
+            unknown.push_back(each);
     return rights;
 }
 
@@ -521,11 +525,15 @@ Result<broker::KeyView> key_view_of(const Json& fields) {
     key.id = CMQ_TRY(free_text(fields, "keyId"));
     key.space.value = CMQ_TRY(count(fields, "namespaceId"));
     key.description = CMQ_TRY(free_text(fields, "description"));
-    key.rights = CMQ_TRY(rights_of_key(fields));
+    key.rights = CMQ_TRY(rights_of_key(fields, view.unknown_rights));
     key.enabled = CMQ_TRY(truth(fields, "enabled"));
     key.expires = CMQ_TRY(optional_stamp(fields, "expireTimeMs"));
     key.parent = CMQ_TRY(free_text(fields, "parentKeyId"));
     if (has(fields, "keyName")) key.name = CMQ_TRY(free_text(fields, "keyName"));
+    if (has(fields, "originKeyId")) key.origin = CMQ_TRY(free_text(fields, "originKeyId"));
+    if (has(fields, "successorKeyId")) key.successor = CMQ_TRY(free_text(fields, "successorKeyId"));
+    view.has_origin_in_file = is_true(fields, "originFromFile");
+    view.was_removed = is_true(fields, "removed");
     key.for_console = CMQ_TRY(truth(fields, "console"));
     view.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
     view.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
@@ -761,6 +769,8 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
     if (has(fields, "oldSecretExpireTime"))
         subscription.old_secret_expires = CMQ_TRY(time(fields, "oldSecretExpireTime"));
+    if (has(fields, "oldSecretDigest"))
+        subscription.old_secret_digest = CMQ_TRY(text(fields, "oldSecretDigest"));
     if (is_true(fields, "secretHidden")) subscription.secret = broker::redacted;
     if (has(fields, "failure")) {
         subscription.failure = CMQ_TRY(free_text(fields, "failure"));

@@ -160,9 +160,12 @@ Result<broker::KeyChanged> Tenants::set_key(const broker::SetKey& command) {
     return changed;
 }
 
-Result<broker::KeyChanged> Tenants::rotate_key(const std::string& id, std::chrono::seconds grace) {
-    const auth::Parameters parameters{{"keyId", id},
-                                      {"graceSeconds", std::to_string(grace.count())}};
+Result<broker::KeyChanged> Tenants::rotate_key(const std::string& id, std::chrono::seconds grace,
+                                               const std::string& new_id,
+                                               const std::string& secret) {
+    auth::Parameters parameters{{"keyId", id}, {"graceSeconds", std::to_string(grace.count())}};
+    if (!new_id.empty())
+        parameters.insert(parameters.end(), {{"newKeyId", new_id}, {"keySecret", secret}});
     return decode_key_changed(CMQ_TRY(session_.call("RotateKey", parameters)));
 }
 
@@ -190,6 +193,17 @@ Result<std::optional<broker::KeyView>> Tenants::key_named(const std::string& nam
     auto view = CMQ_TRY(only_item(std::move(found->keys)));
     if (view.key.name.empty()) return fail(Code::invalid, names_unsupported(session_));
     return std::optional(std::move(view));
+}
+
+Result<broker::KeyView> Tenants::key_history(const std::string& text,
+                                             const std::optional<std::string>& space) {
+    auth::Parameters parameters{{space ? "keyName" : "keyId", text}, {"history", "true"}};
+    add_if_given(parameters, "namespace", space);
+    auto found =
+        decode_keys(CMQ_TRY(session_.call("GetKey", parameters, Session::Repeat::elsewhere)));
+    if (found) return only_item(std::move(found->keys));
+    if (found.error().code == Code::not_found) return broker::KeyView{};  // An older broker.
+    return tl::unexpected(found.error());
 }
 
 Result<broker::KeyList> Tenants::keys(const std::optional<std::string>& space) {

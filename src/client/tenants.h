@@ -45,14 +45,19 @@ public:
     Result<broker::KeyChanged> import_key(const NewKey& key, const std::string& id,
                                           const std::string& secret);
     Result<broker::KeyChanged> set_key(const broker::SetKey& command);
-    /// Returns the new key.
-    Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace);
+    /// Returns the new key. A broker that shows no origins ignores `new_id` and `secret`.
+    Result<broker::KeyChanged> rotate_key(const std::string& id, std::chrono::seconds grace,
+                                          const std::string& new_id = {},
+                                          const std::string& secret = {});
     Result<broker::KeyChanged> delete_key(const std::string& id, bool force);  // as in SetKey
     /// Without `id`, returns the caller's.
     Result<broker::KeyView> key(const std::optional<std::string>& id = {});
     /// Returns nothing if there is no such key, or no such namespace.
     Result<std::optional<broker::KeyView>> key_named(const std::string& name,
                                                      const std::optional<std::string>& space);
+    /// Returns what became of an id, or with `space`, of a name; see KeyView::was_removed.
+    Result<broker::KeyView> key_history(const std::string& text,
+                                        const std::optional<std::string>& space = {});
     /// All pages. Without `space`, returns all keys that the caller may see.
     Result<broker::KeyList> keys(const std::optional<std::string>& space = {});
 

@@ -194,6 +194,9 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
              "requests fail, are delayed or are repeated on purpose",
              "cmq chaos --clear" + (is_alone ? "" : " --endpoint " + shell_word(node.endpoint))});
     if (!report.facts.asked.is_for_operator()) return;
+    for (const auto& conflict : health.seed_conflicts)
+        add({"seed-not-in-force", conflict, "the seed of " + name + " is out of date",
+             "cmq key list   # correct the seed; the next start reads it"});
     if (health.lacks_files)
         add({"open-files", name + " may open too few files",
              "it cannot take as many clients as it was told to",

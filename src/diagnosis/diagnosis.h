@@ -62,6 +62,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"certificate-ends", "warning"},
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},
+    {"seed-not-in-force", "warning"},
     {"namespace-suspended", "suggestion"},
     {"quota-reached", "suggestion"},
     {"no-subscriber", "suggestion"},

@@ -25,6 +25,8 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     for (auto left = in.varint(); left > 0 && in.ok(); --left)
         health.refusals.push_back({in.varint(), static_cast<broker::Reason>(in.u8()), in.u8() != 0,
                                    in.u8() != 0, std::string(in.text()), in.varint()});
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
+        health.seed_conflicts.emplace_back(in.text());
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -74,6 +76,8 @@ std::string health_answer(const broker::NodeHealth& own) {
         out.varint(one.space).u8(static_cast<std::uint8_t>(one.reason)).u8(one.is_quota ? 1 : 0);
         out.u8(one.is_topic ? 1 : 0).text(one.name).varint(one.size);
     }
+    out.varint(own.seed_conflicts.size());
+    for (const auto& conflict : own.seed_conflicts) out.text(conflict);
     return answer;
 }
 

@@ -59,6 +59,9 @@ public:
     /// Creates a queue in the namespace of the first key. A queue that exists stays as it is.
     /// errors  invalid: the name; unavailable: there is no leader within 10 s.
     Status create_queue(const std::string& name);
+    std::string owner_secret() const;  // of broker::owner_key_id
+    /// Tells `cmq doctor` which entries of --seed were skipped. Call it at most once.
+    void set_seed_conflicts(std::vector<std::string> conflicts);
     /// Runs `reset` if clients have asked for that, and answers them.
     void serve_resets(const std::function<Status()>& reset);
     /// Reads the certificates and the file of keys again; the old ones stay when the new are bad.

@@ -82,6 +82,14 @@ Decoded<std::optional<Stamp>> optional_time(const Fields& fields, std::string_vi
     return CMQ_TRY(time_of(fields, name));
 }
 
+/// The secret is still plain: the node seals it before it routes the command.
+Decoded<std::string> key_secret_in(const Fields& fields) {
+    std::string secret = CMQ_TRY(required_word(fields, "keySecret"));
+    if (has_control_characters(secret))
+        return refuse_because("keySecret", "one line without control characters");
+    return secret;
+}
+
 /// What CreateKey and ImportKey share.
 Decoded<broker::CreateKey> new_key_in(const Fields& fields) {
     broker::CreateKey command;
@@ -133,6 +141,10 @@ void write_key(JsonWriter& json, const broker::KeyView& view) {
     if (view.last_used) json.number("lastUseTimeMs", milliseconds_of(*view.last_used));
     json.text("parentKeyId", to_utf8_lossy(key.parent)).truth("console", key.for_console);
     json.truth("fromFile", view.is_from_file).text("keyName", to_utf8_lossy(key.name));
+    if (!key.origin.empty()) json.text("originKeyId", to_utf8_lossy(key.origin));
+    if (!key.successor.empty()) json.text("successorKeyId", to_utf8_lossy(key.successor));
+    if (view.has_origin_in_file) json.truth("originFromFile", true);
+    if (view.was_removed) json.truth("removed", true);
 }
 
 void write_audit_record(JsonWriter& json, const broker::AuditRecord& record) {
@@ -195,13 +207,10 @@ Decoded<Call> create_key(const Fields& fields, broker::Namespace space) {
     return call_of(space, broker::Action{std::move(command)});
 }
 
-/// The secret is still plain: the node seals it before it routes the command.
 Decoded<Call> import_key(const Fields& fields, broker::Namespace space) {
     auto command = CMQ_TRY(new_key_in(fields));
     command.key.id = CMQ_TRY(required_word(fields, "keyId"));
-    command.key.sealed_secret = CMQ_TRY(required_word(fields, "keySecret"));
-    if (has_control_characters(command.key.sealed_secret))
-        return refuse_because("keySecret", "one line without control characters");
+    command.key.sealed_secret = CMQ_TRY(key_secret_in(fields));
     return call_of(space, broker::Action{std::move(command)});
 }
 
@@ -222,6 +231,10 @@ Decoded<Call> rotate_key(const Fields& fields, broker::Namespace space) {
     command.id = CMQ_TRY(required_word(fields, "keyId"));
     const auto grace = CMQ_TRY(within(fields, "graceSeconds", broker::rotation_grace));
     command.grace = grace.value_or(broker::rotation_grace.usual);
+    if (fields.names("newKeyId") || fields.names("keySecret")) {
+        command.new_id = CMQ_TRY(required_word(fields, "newKeyId"));
+        command.sealed_secret = CMQ_TRY(key_secret_in(fields));
+    }
     return call_of(space, broker::Action{std::move(command)});
 }
 
@@ -235,6 +248,8 @@ Decoded<Call> delete_key(const Fields& fields, broker::Namespace space) {
 Decoded<Call> get_key(const Fields& fields, broker::Namespace space) {
     broker::ListKeys list;
     list.id = CMQ_TRY(optional_word(fields, "keyId")).value_or("");
+    // An older leader ignores the limit, whereas it could not decode a new field.
+    if (CMQ_TRY(truth(fields, "history")).value_or(false)) list.limit = 0;
     if (auto name = CMQ_TRY(optional_word(fields, "keyName"))) {
         if (fields.names("keyId")) return refuse_because("keyName", "give it or keyId, not both");
         list.id = std::move(name);

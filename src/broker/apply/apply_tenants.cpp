@@ -248,6 +248,7 @@ OrRefusal<KeyDefinition> permanent_key(const Core& core, const Authority& who,
     auto key = command.key;
     key.space = CMQ_TRY(namespace_for(core, who, command.space));
     key.parent.clear();
+    if (core.format >= successor_format) key.origin = key.id;
     if (key.for_console) return refuse(Reason::out_of_range, "console: only for a temporary key");
     if (key.expires) CMQ_TRY(check_expiry(*key.expires, wall));
     return key;
@@ -261,6 +262,18 @@ OrRefusal<std::optional<Stamp>> new_expiry(const KeyRow& row, Stamp expires, Sta
     if (expires == Stamp{}) return std::optional<Stamp>();
     CMQ_TRY(check_expiry(expires, wall));
     return std::optional(expires);
+}
+
+/// Ends the guess about an older key that cannot have been rotated.
+void fill_origin(const Core& core, KeyDefinition& key) {
+    if (core.format >= successor_format && key.parent.empty() && !key.is_rotated())
+        key.origin = key.series();
+}
+
+void note_former_name(Core& core, const KeyDefinition& key) {
+    const auto* space = core.tenants.find(key.space);
+    if (core.format >= successor_format && space && !key.name.empty())
+        core.tenants.note_former_name(space->name, key.name);
 }
 
 // Answers.
@@ -298,6 +311,10 @@ KeyView key_view_of(const Core& core, const KeyRow& row) {
     KeyView view{row.key, space ? space->name : "", row.created, row.source != NodeId{}};
     view.key.sealed_secret.clear();
     view.key.sealed_token.clear();
+    fill_origin(core, view.key);
+    if (row.key.series() != row.key.id)
+        for (const auto& [node, file] : core.tenants.files().all())
+            view.has_origin_in_file |= file.value.entries.contains(row.key.origin);
     return view;
 }
 
@@ -311,6 +328,29 @@ KeyView effective_view_of(const Core& core, const KeyRow& row) {
     key.enabled = key.enabled && parent->key.enabled;
     if (const auto& end = parent->key.expires)
         key.expires = std::min(key.expires.value_or(*end), *end);
+    return view;
+}
+
+/// Returns what became of the id `text`, or with `space`, of that name.
+OrRefusal<KeyView> key_history(const Core& core, const Authority& who, const std::string& text,
+                               const std::optional<std::string>& space) {
+    if (who.rights.role == Role::none) return refuse(Reason::not_permitted, "it needs an admin");
+    const auto& tenants = core.tenants;
+    KeyView view{{.id = text}};
+    if (space) {
+        if (!who.is_operator()) CMQ_TRY(namespace_for(core, who, *space));
+        view.was_removed = tenants.is_former_name(*space, text) || tenants.is_former_name(*space);
+        return view;
+    }
+    CMQ_TRY(check_key_id(text));
+    const auto* deleted = tenants.find_deleted(text);
+    if (const auto* row = tenants.find_key(text); row && who.sees(row->key.space)) {
+        view = effective_view_of(core, *row);
+    } else if (deleted && who.sees(deleted->space)) {
+        view.key.origin = deleted->origin;
+        view.key.successor = deleted->successor;
+    }
+    view.was_removed = deleted != nullptr;
     return view;
 }
 
@@ -406,6 +446,9 @@ Outcome on(Core& core, const Context& context, const SetNamespace& command) {
     }
     row.quotas = CMQ_TRY(changed_quotas(row.quotas, command.quotas));
     follow_suspension(core, space, row.quotas);
+    if (const auto& former = core.tenants.find(space)->name;
+        core.format >= successor_format && !equal_ignoring_case(former, row.name))
+        core.tenants.note_former_name(former);
     core.tenants.put(space, std::move(row));
     const bool concerns_nodes = command.name || command.quotas.suspended.has_value();
     return namespace_list_of(core, space,
@@ -444,6 +487,8 @@ Outcome on(Core& core, const Context& context, const SetKey& command) {
     auto row = CMQ_TRY(command.only_disables() ? key_to_revoke(core, context, command.id)
                                                : key_to_change(core, context, command.id));
     auto& key = row.key;
+    const auto before = key;
+    fill_origin(core, key);
     if (command.description) CMQ_TRY(check_description(*command.description));
     if (command.rights) {
         CMQ_TRY(check_rights(*command.rights));
@@ -461,6 +506,7 @@ Outcome on(Core& core, const Context& context, const SetKey& command) {
     key.enabled = command.enabled.value_or(key.enabled);
     if (!command.force) CMQ_TRY(check_operator_remains(core, key, context.now));
     row.source = {};
+    if (!equal_ignoring_case(before.name, key.name)) note_former_name(core, before);
     core.tenants.put(row);
     return key_changed(core, context, row);
 }
@@ -473,6 +519,11 @@ Outcome on(Core& core, const Context& context, const RotateKey& command) {
     if (!rotation_grace.holds(command.grace))
         return refuse(Reason::out_of_range, "graceSeconds: up to 365 days");
     const auto wall = wall_time(core, context.now);
+    if (core.format >= successor_format) {
+        if (core.tenants.was_deleted(command.new_id)) return refuse(Reason::key_exists, "newKeyId");
+        old.key.origin = old.key.series();
+        old.key.successor = command.new_id;
+    }
     const KeyRow row{{.id = command.new_id,
                       .space = old.key.space,
                       .sealed_secret = command.sealed_secret,
@@ -480,7 +531,8 @@ Outcome on(Core& core, const Context& context, const RotateKey& command) {
                       .rights = old.key.rights,
                       .allow_sha1 = old.key.allow_sha1,
                       .allow_unsigned_at = old.key.allow_unsigned_at,
-                      .name = old.key.name},
+                      .name = old.key.name,
+                      .origin = old.key.origin},
                      wall};
     CMQ_TRY(check_new_key(core, who, row.key));
     CMQ_TRY(check_room_for_successor(core, row.key));
@@ -497,6 +549,7 @@ Outcome on(Core& core, const Context& context, const DeleteKey& command) {
     const auto row = CMQ_TRY(key_to_revoke(core, context, command.id));
     if (!command.force) CMQ_TRY(check_operator_remains(core, {.id = command.id}, context.now));
     core.tenants.remove_key(command.id);
+    note_former_name(core, row.key);
     return key_changed(core, context, row);
 }
 
@@ -537,6 +590,10 @@ Outcome list_namespaces(Core& core, std::string_view key, Stamp now,
 
 Outcome list_keys(Core& core, std::string_view key, Stamp now, const ListKeys& question) {
     const auto who = CMQ_TRY(authority_of(core, key, now));
+    if (question.id && question.limit == 0) {
+        auto view = CMQ_TRY(key_history(core, who, *question.id, question.space));
+        return KeyList{1, {std::move(view)}};
+    }
     if (question.id) {
         auto id = question.id->empty() ? key : std::string_view(*question.id);
         if (question.space) {

@@ -201,16 +201,18 @@ tl::expected<OldSecret, Refusal> old_secret_after(const Core& core, const SetSub
     const auto wall = core.store.time.wall(core.clock);
     const bool signs = protocol == Protocol::http && subscription.protocol == protocol &&
                        subscription.attributes.confirmation.empty();
-    auto old =
-        signs && subscription.old_secret.expires > wall ? subscription.old_secret : OldSecret{};
+    const bool is_live = subscription.old_secret.expires > wall;
+    const bool remembers = core.format >= successor_format;  // so that no file brings it back
+    auto old = signs && (is_live || remembers) ? subscription.old_secret : OldSecret{};
     if (!command.keep_old_secret) return old;
     const auto grace = *command.keep_old_secret;
     if (!signs || !rotation_grace.holds(grace))
         return refuse(Reason::out_of_range,
                       "keepOldSecretSeconds: up to 365 days, and only for a webhook");
     if (command.secret) old.value = subscription.secret;
-    old.expires = wall + std::chrono::seconds(grace);
-    return old.value.empty() || grace == 0 ? OldSecret{} : old;
+    const bool goes_on = grace != 0 && (command.secret || is_live);
+    old.expires = goes_on ? wall + std::chrono::seconds(grace) : Stamp{};
+    return old.value.empty() || (!goes_on && !remembers) ? OldSecret{} : old;
 }
 
 /// After a change of the endpoint, tries waiting messages again at once: a bounded number of them,

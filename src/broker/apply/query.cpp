@@ -283,6 +283,8 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
     view.attributes.pause = view.queue.attributes.pause;
     if (subscription.old_secret.expires > core.store.time.wall(now))
         view.old_secret = subscription.old_secret;
+    else if (core.format >= successor_format)
+        view.old_secret.value = subscription.old_secret.value;
     if (view.queue.drops)
         view.dropped += total_of(*view.queue.drops);
     else if (core.format >= push_format)  // Messages may have expired since the last tick.

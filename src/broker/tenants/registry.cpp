@@ -13,6 +13,11 @@ bool is_usable(const KeyDefinition& key, Stamp now) {
     return key.enabled && (!key.expires || now < *key.expires);
 }
 
+/// No key has such an id.
+std::string id_of_name(std::string_view space, std::string_view key) {
+    return lower(space) + '\n' + lower(key);
+}
+
 }  // namespace
 
 Tenants::Tenants(Flush& flush)
@@ -187,19 +192,41 @@ void Tenants::remove_key(const std::string& id, bool by_file) {
     keys_.erase(number);
     has_changed_ = true;
     const bool may_return = by_file && row.source != NodeId{};
-    if (may_return || !row.key.parent.empty() || was_deleted(row.key.id)) return;
+    const auto& key = row.key;
+    if (may_return || !key.parent.empty()) return;
+    const auto* known = find_deleted(key.id);
+    const bool was_declared = known ? known->was_declared : !row.fingerprint.empty();
+    if (!key.successor.empty())
+        remember({key.id, was_declared, key.space, key.origin, key.successor});
+    else if (!known)
+        remember({key.id, was_declared});
+}
+
+const DeletedKey* Tenants::find_deleted(const std::string& id) const {
+    const auto found = deleted_by_id_.find(id);
+    return found == deleted_by_id_.end() ? nullptr : deleted_.find(found->second);
+}
+
+void Tenants::note_former_name(std::string_view space, std::string_view key) {
+    remember({id_of_name(space, key)});
+}
+
+bool Tenants::is_former_name(std::string_view space, std::string_view key) const {
+    return was_deleted(id_of_name(space, key));
+}
+
+void Tenants::remember(DeletedKey deleted) {
+    forget_deleted(deleted.id);
     const auto place = deleted_.next_number();
-    index(deleted_.edit(place) = DeletedKey{row.key.id, !row.fingerprint.empty()}, place);
+    index(deleted_.edit(place) = std::move(deleted), place);
     if (forgettable_.size() > deleted_keys_max)
         forget_deleted(deleted_.all().at(*forgettable_.begin()).value.id);
 }
 
 void Tenants::keep_deleted(const std::string& id) {
-    const auto found = deleted_by_id_.find(id);
-    if (found != deleted_by_id_.end() && !forgettable_.contains(found->second)) return;
-    forget_deleted(id);
-    const auto place = deleted_.next_number();
-    index(deleted_.edit(place) = DeletedKey{id, true}, place);
+    const auto* known = find_deleted(id);
+    auto deleted = known ? *known : DeletedKey{id};
+    if (!std::exchange(deleted.was_declared, true)) remember(std::move(deleted));
 }
 
 void Tenants::remove_expired(Stamp now) {

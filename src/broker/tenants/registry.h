@@ -37,6 +37,9 @@ struct KeyRow {
 struct DeletedKey {
     std::string id{};
     bool was_declared = false;  // in a file; such an id is never forgotten
+    // Only of a key that was rotated:
+    Namespace space{};
+    std::string origin{}, successor{};
 };
 
 /// What a file says about a key.
@@ -74,6 +77,9 @@ auto members(MaybeConst<KeyRow> auto& v) {
     return std::tie(v.key, v.created, v.fingerprint, v.source);
 }
 auto members(MaybeConst<DeletedKey> auto& v) { return std::tie(v.id, v.was_declared); }
+auto successor_members(MaybeConst<DeletedKey> auto& v) {
+    return std::tie(v.space, v.origin, v.successor);
+}
 auto members(MaybeConst<Declaration> auto& v) {
     return std::tie(v.space, v.fingerprint, v.enabled, v.allow_sha1, v.allow_unsigned_at);
 }
@@ -122,6 +128,11 @@ public:
     /// key is temporary, or is only a file's and `by_file` holds.
     void remove_key(const std::string& id, bool by_file = false);
     bool was_deleted(const std::string& id) const { return deleted_by_id_.contains(id); }
+    const DeletedKey* find_deleted(const std::string& id) const;
+    /// Records that a key's name, or without `key` a namespace's, is no longer in use. Such names
+    /// are kept and forgotten among the deleted ids.
+    void note_former_name(std::string_view space, std::string_view key = {});
+    bool is_former_name(std::string_view space, std::string_view key = {}) const;
     void keep_deleted(const std::string& id);  // as one that a file declared
     void remove_expired(Stamp now);            // temporary keys; permanent ones stay listed
     void move(std::chrono::milliseconds by);   // all expiries, as if so much had passed
@@ -162,6 +173,7 @@ private:
     void index(const KeyDefinition& key, std::uint64_t number);
     void unindex(const KeyDefinition& key);
     void index(const DeletedKey& deleted, std::uint64_t number);
+    void remember(DeletedKey deleted);  // replaces what is known about its id
     void forget_deleted(const std::string& id);
 
     RowTable<NamespaceRow> namespaces_;
