@@ -10,6 +10,7 @@
 #include "tests/support/file_broker.h"
 #include "tests/support/good.h"
 #include "tests/support/process.h"
+#include "tests/support/remedy.h"
 #include "tests/support/temporary.h"
 #include "tests/support/text.h"
 
@@ -194,6 +195,31 @@ TEST_SUITE("cli") {
                 CHECK_FALSE(has(outcome.err, secret));
             }
         }
+    }
+
+    SCENARIO("lookalikes: configuration files have no variables") {
+        const TemporaryDirectory files;
+        const auto shell = [&](const std::string& script) {
+            return OnCall{}
+                .shell("umask 077; cd '" + files.path().string() +
+                       "'; export HOME=$PWD XDG_CONFIG_HOME=$PWD\n" + script)
+                .err;
+        };
+        const auto server = shell(R"(
+            cmq init b >&2
+            echo 'keys: [{id: "${ID}", secret_key_file: "${FILE:-hidden}"}]' > b/keys.yaml
+            sed -i 's/^data:.*/data: ${DATA}/; s/^keys:.*/keys: keys.yaml/' b/cmq.yaml
+            cmq serve --config b/cmq.yaml)");
+        for (const std::string name : {"ID", "FILE", "DATA"})
+            CHECK_MESSAGE(count(server, "${" + name + "} is not replaced") == 1, server);
+        const auto client = shell("mkdir -p cmq; URL=" + broker().http() + R"(
+            echo 'contexts: {c: {secret_id: a, secret_key: "${KEY:-hidden}",' \
+                "endpoint: '$URL'}}" > cmq/contexts.yaml
+            cmq queue list --context c || echo 'endpoint: ${URL}' > .cmq.yaml
+            cmq config explain)");
+        for (const std::string name : {"KEY", "URL"})
+            CHECK_MESSAGE(count(client, "${" + name + "} is not replaced") == 1, client);
+        CHECK_FALSE(has(client, "hidden"));
     }
 
     SCENARIO("lookalikes: --prune names a namespace that an empty section empties") {

@@ -12,6 +12,7 @@
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
 #include "tests/support/good.h"
+#include "tests/support/shards.h"
 #include "tests/support/text.h"
 
 using namespace cmq;
@@ -133,6 +134,28 @@ TEST_SUITE("cluster") {
         REQUIRE(later.size() > records.size());
         later.erase(later.begin() + std::ssize(records), later.end());
         CHECK(later == records);
+    }
+
+    SCENARIO("the shard of a queue records an operator's reads once, whichever node is asked") {
+        Shards cluster(6);
+        good(cluster.cmq({"namespace", "create", "team"}));
+        for (const auto* queue : {"first", "last"}) {
+            good(cluster.cmq({"queue", "create", queue, "--namespace", "team"}));
+            good(cluster.cmq({"send", queue, "body", "--namespace", "team"}));
+        }
+        const auto leader = cluster.leader_of(cluster.split({"--namespace", "team"}));
+        auto& nodes = cluster.nodes();
+        const auto peek_at = [&](chaos::Number node, const std::string& queue) {
+            good(cluster.cmq_at(node, {"queue", "peek", queue, "--namespace", "team"}));
+            const auto line = "action=ReadMessages target=" + queue;
+            nodes.await("the record", [&] { return has(nodes.log(leader), line); });
+        };
+        for (chaos::Number node = 0; node < nodes.count(); ++node) peek_at(node, "first");
+        const auto hours =
+            good(cluster.cmq({"audit", "--action", "ReadMessages", "-o", "template={detail}"})).out;
+        CHECK(count(hours, hours.substr(0, hours.find('\n') + 1)) == 1);
+        for (const auto node : cluster.nodes_of(1)) nodes.kill(node);
+        peek_at(leader, "last");
     }
 
     SCENARIO("rotating a key under load causes no client error") {
