@@ -67,6 +67,12 @@ TEST_SUITE("releases") {
         CHECK(count >= 4);
     }
 
+    SCENARIO("every message that 63365e8a would deliver arrives after an upgrade or a restore") {
+        need_tools({"tar", "xz"});
+        check_script("stored.py", {cmq_binary(), "63365e8a-waiting"},
+                     {.environment = {{"CC", c_compiler()}}});
+    }
+
     SCENARIO("the first release's keys have the values of their successors") {
         const Broker broker;
         const auto cmq = [&](const std::vector<std::string>& words, const std::string& input = {}) {

@@ -13,6 +13,9 @@ one, and the release's own answers. Every kind of object (objects.py) exists thr
 The cluster has three nodes. If the release has shards, it splits after the first generation, and so
 has seven: two shards and a spare. The later generations also leave messages in outboxes.
 
+With RELEASE-waiting in place of RELEASE, the archive has two shards whose messages wait for their
+targets (waiting_messages.py). All that the release delivers must also arrive after an upgrade.
+
 The nodes keep their ports, so all of this runs in a private network namespace if the machine allows
 one. Messages and certificates expire, so the wall clock is set to when the archive was written.
 """
@@ -30,6 +33,7 @@ from datetime import datetime
 from pathlib import Path
 
 import objects
+import waiting_messages
 from brokers import PATIENCE, Broker, PatientClient, Program, show_signs_of_life, wait_until
 
 NODES = tuple(f"node{number}" for number in range(1, 8))
@@ -72,6 +76,11 @@ class Cluster:
     def stop(self):
         while self.nodes:
             self.nodes.popitem()[1].stop()
+
+    def kill(self):
+        for node in self.nodes.values():
+            node.process.kill()
+            node.process.wait(PATIENCE)
 
     def status(self):
         return self.api.signed("DescribeCluster")
@@ -137,8 +146,7 @@ def split(cluster, version):
     run("cluster", "split", *departing)
 
 
-def write_nodes(program):
-    """Returns the release's format, and what clients keep of each generation."""
+def start_first_node(program):
     keys = program.home / "node1/identity/keys.yaml"
     keys.parent.mkdir(parents=True)
     keys.write_text("keys:\n" + "".join(f"  - id: {name}\n    secret_key: {key}\n    namespace: {space}\n"
@@ -146,6 +154,12 @@ def write_nodes(program):
     keys.chmod(0o600)
     cluster = Cluster(program)
     cluster.start("node1")
+    return cluster
+
+
+def write_nodes(program):
+    """Returns the release's format, and what clients keep of each generation."""
+    cluster = start_first_node(program)
     version = cluster.await_newest_format()
     nodes, kept = nodes_of(version), {}
 
@@ -180,14 +194,24 @@ def write_nodes(program):
     fill("logged")
     joined = program.json("cluster", "join", *cluster.join_options(), "--data", "removed", "--port", "7880")
     program.run("cluster", "remove", joined["node"], "--yes")
-    for node in cluster.nodes.values():
-        node.process.kill()
-        node.process.wait(PATIENCE)
+    cluster.kill()
     if checkpoints() != checkpointed:
         sys.exit("A checkpoint took the last generation out of the log's tail; try again on a quieter machine.")
-    for pool in list(program.home.glob("node*/log/pool")):
-        shutil.rmtree(pool)  # spare files, see cmq-durability(7)
     return version, kept
+
+
+def write_waiting(program):
+    cluster = start_first_node(program)
+    version = cluster.await_newest_format()
+    program.run("cluster", "set", "--replicas", "3", "--split-at-disk", "0")
+    for name in NODES[1:]:
+        cluster.start(name, options=["--join", *cluster.join_options()])
+    words = ("cluster", "split", *(f"--queue={name}" for name in waiting_messages.FAR_QUEUES))
+    wait_until("the spares report", lambda: program.run(*words, "--dry-run", statuses=(0, 7)))
+    program.run(*words)
+    waiting_messages.fill(cluster.api)
+    cluster.kill()
+    return version, {}
 
 
 def tar(*words):
@@ -209,15 +233,25 @@ def record(program, version, kept):
     return answers
 
 
+def record_waiting(program):
+    cluster = Cluster(program)
+    cluster.start(*NODES)
+    program.run("backup", "backups")
+    return {"delivered": waiting_messages.collect(cluster.api)}
+
+
 def write(binary, archive):
+    is_waiting = "-waiting" in archive.name
     with tempfile.TemporaryDirectory() as home, tempfile.TemporaryDirectory() as copy:
         with Program(binary, home) as program:
-            version, kept = write_nodes(program)
+            version, kept = write_waiting(program) if is_waiting else write_nodes(program)
+        for pool in list(Path(home).glob("node*/log/pool")):
+            shutil.rmtree(pool)  # spare files, see cmq-durability(7)
         for name in nodes_of(version):
             shutil.copytree(Path(home, name), Path(copy, name))
         begun = time.time()
         with Program(binary, copy) as program:
-            answers = record(program, version, kept)
+            answers = record_waiting(program) if is_waiting else record(program, version, kept)
         written = int(time.time()) + 1  # after the backup, so that no clock goes back
         if written - begun > RECORDING:
             sys.exit("Recording the answers took too long; try again on a quieter machine.")
@@ -306,7 +340,7 @@ def compare_nodes(program, expected):
     verify_nodes(program, version)
 
 
-def compare_backup(program, expected):
+def restore(program):
     restored = program.home / "restored"
     program.run("restore", "backups", "--data", restored)
     shards = sorted(restored.glob("shard-*")) or [restored]
@@ -316,6 +350,11 @@ def compare_backup(program, expected):
     cluster = Cluster(program)
     cluster.start(*NODES[:len(shards)])
     cluster.await_newest_format()
+    return cluster
+
+
+def compare_backup(program, expected):
+    cluster = restore(program)
     cluster.await_repair()
     # A backup has no traces. All of it is in a checkpoint, so e75e2e40 lost every maxQueryCount.
     shown = {asked: answer for asked, answer in expected["shown"].items() if not asked.startswith("QueryMessageTrace")}
@@ -325,6 +364,23 @@ def compare_backup(program, expected):
     if "resumed" in expected:
         yield from differences(expected["resumed"], objects.resume(cluster.api, expected["kept"]), "restored, resumed")
     cluster.stop()
+
+
+def compare_waiting(program, expected):
+    cluster = Cluster(program)
+    cluster.start(*NODES)
+    cluster.await_newest_format()
+    waiting_messages.check_new_rules(cluster.api)
+    cluster.stop()
+    verify_nodes(program, expected["format"])
+    cluster.start(*NODES)
+    yield from differences(expected["delivered"], waiting_messages.collect(cluster.api), "delivered")
+
+
+def compare_waiting_in_backup(program, expected):
+    cluster = restore(program)
+    waiting_messages.check_new_rules(cluster.api)
+    yield from differences(expected["delivered"], waiting_messages.collect(cluster.api), "restored, delivered")
 
 
 def compare_weights(program, _):
@@ -358,6 +414,8 @@ def check(binary, archive):
         with program_as_then() as program:
             verify_nodes(program, expected["format"])
         steps = [compare_nodes, compare_backup] if Path(home, "backups").exists() else [compare_nodes]
+        if "delivered" in expected:
+            steps = [compare_waiting, compare_waiting_in_backup]
         for compare in steps + [compare_weights] * (expected["format"] == LOSSY_FORMAT):
             if compare is compare_weights:
                 extract(archive, home)  # The other steps have consumed the messages.
