@@ -394,6 +394,14 @@ const repairCases = [
     confirm: "Save",
     effect: [show("queue show bank", "{max_in_flight}"), "5"],
   },
+  {
+    name: "give a rate with another period",
+    at: "/queues/bank",
+    press: "Edit",
+    fill: { "Maximum rate": "50 per 10 seconds" },
+    confirm: "Save",
+    effect: [show("queue show bank", "{rate}"), "5/s"],
+  },
   ...Object.entries({ bank: "queue", "news.a": "subscription" }).flatMap(([name, kind]) =>
     ["Pause", "Resume"].map((press) => ({
       name: `${press.toLowerCase()} a ${kind}`,

@@ -238,6 +238,7 @@ export const fullRunOnly = {
     await tab.showsColumn("Messages", "Body", ["of team"]);
     await tab.button("Purge").click();
     await tab.shows(tab.field("Command", tab.dialog), "--namespace team");
+    await tab.shows(tab.dialog, "In namespace team");
     await tab.button("Purge", tab.dialog).click();
     await tab.notice();
     assert.equal((await broker.json("queue", "show", "orders", "--namespace", "team")).ready, 0);
@@ -249,6 +250,7 @@ export const fullRunOnly = {
       Namespace: "team",
       By: new RegExp(`^${broker.key.id}with temporary key`),
     });
+    await tab.showsRow("Audit log", { Action: "ReadMessages", Namespace: "team" });
 
     test.step("another key cannot");
     const admin = await test.console(broker, await broker.createKey("--role", "admin"));
