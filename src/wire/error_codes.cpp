@@ -290,7 +290,7 @@ WireError wire_error(const broker::Refusal& refusal) {
                (refusal.field == "1" ? " delayed message" : " delayed messages") +
                " would expire before delivery; cancel or reschedule them first";
     if (refusal.reason == body_too_large && refusal.field.starts_with("message "))
-        text += ": " + refusal.field + "; to move it anyway: cmq queue drain --allow-oversize";
+        text += ": " + refusal.field + " (cmq queue drain --allow-oversize skips this limit)";
     if (refusal.field == broker::quota_field ||
         (refusal.reason == queue_full && refusal.field.starts_with(broker::quota_field)))
         text.append(": the namespace has reached its quota of ")
