@@ -181,6 +181,21 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("only format 16 drops what waited for a queue whose delay exceeds its retention") {
+        for (const auto format : {shard_format, ledger_format, successor_format}) {
+            Limited broker(backlog_bytes.usual, skip_format);
+            AttributeChanges delayed{.retention = 60};
+            delayed.delay = 90;
+            REQUIRE(broker.create(delayed));
+            broker.publish(1);
+            REQUIRE(broker.apply(RaiseFormat{format, {}}));
+            REQUIRE(broker.apply(SetSubscription{
+                .topic = "news", .name = "s", .to = Endpoint{Protocol::queue, "q", {}}}));
+            broker.settle();
+            CHECK(broker.view().ready == (format == ledger_format ? 0 : 1));
+        }
+    }
+
     SCENARIO("a redrive policy of SNS takes what waited too long, or is too large by then") {
         Limited broker(backlog_bytes.usual);
         REQUIRE(broker.create({.max_messages = 1, .any_range = true}));

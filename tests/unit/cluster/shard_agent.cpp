@@ -225,10 +225,9 @@ TEST_SUITE("unit/cluster") {
         CHECK(around.count_proposed<broker::SetNode>() == 1);
     }
 
-    SCENARIO("the format rises only when the spares know it, too") {
+    SCENARIO("the format rises only when the spares know it, too, and never from 15 to 16") {
         auto copy = copy_at(7);
-        const broker::FormatVersion older{broker::newest_format().value - 1};
-        copy.head.format = older;
+        copy.head.format = broker::shard_format;
         Noted around(1);
         ShardAgent agent(around, nullptr);
         lead(around, agent, copy);
@@ -237,7 +236,8 @@ TEST_SUITE("unit/cluster") {
         };
         report(2, broker::newest_format());
         report(3, broker::newest_format());
-        report(4, older);
+        report(4, broker::shard_format);
+        report(4, broker::ledger_format);
         CHECK(around.count_proposed<broker::RaiseFormat>() == 0);
         report(4, broker::newest_format());
         CHECK(around.count_proposed<broker::RaiseFormat>() == 1);
