@@ -383,6 +383,9 @@ private:
         if constexpr (requires { ledger_members(all); }) {
             if (version_ >= ledger_answers) put_each(ledger_members(all));
         }
+        if constexpr (requires { successor_members(all); }) {
+            if (version_ >= successor_answers) put_each(successor_members(all));
+        }
     }
     void put_each(const auto& tied) {
         std::apply([&](const auto&... each) { (put(each), ...); }, tied);
@@ -584,6 +587,9 @@ private:
         get_each(members(all));
         if constexpr (requires { ledger_members(all); }) {
             if (version_ >= ledger_answers) get_each(ledger_members(all));
+        }
+        if constexpr (requires { successor_members(all); }) {
+            if (version_ >= successor_answers) get_each(successor_members(all));
         }
     }
     void get_each(const auto& tied) {

@@ -24,6 +24,7 @@
 //     13  shards: in a refusal, and in the views of nodes, namespaces and the cluster
 //     14  for the console: messages ever sent, dead-letter queues and filters in lists
 //     15  dropped messages by reason; results of jobs; holders and blocked messages; parent keys
+//     16  the origins and successors of keys
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.
@@ -44,8 +45,8 @@ namespace cmq::cluster {
 using AnswerVersion = Id<struct AnswerVersionTag>;
 inline constexpr AnswerVersion first_answers{5}, tagged_answers{10}, amazon_answers{11};
 inline constexpr AnswerVersion tenant_answers{12}, shard_answers{13}, console_answers{14};
-inline constexpr AnswerVersion ledger_answers{15};
-inline constexpr AnswerVersion newest_answers = ledger_answers;
+inline constexpr AnswerVersion ledger_answers{15}, successor_answers{16};
+inline constexpr AnswerVersion newest_answers = successor_answers;
 
 struct WaitingCall {
     Call call;

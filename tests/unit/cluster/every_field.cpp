@@ -56,8 +56,14 @@ void constrain(broker::ClusterView& view) {
 void constrain(broker::ShardState& state) {
     for (auto& member : state.report.members) member.view.health.reset();  // the same
 }
-void constrain(broker::KeyChanged& changed) { changed.unlisted_shards.clear(); }  // the same
-void constrain(broker::Moved& moved) { moved.pending = 0; }                       // the same
+void constrain(broker::Moved& moved) { moved.pending = 0; }  // the same
+void constrain(broker::KeyChanged& changed) {
+    changed.unlisted_shards.clear();      // the same
+    changed.view.unknown_rights.clear();  // only a client has any
+}
+void constrain(broker::KeyList& list) {
+    for (auto& view : list.keys) view.unknown_rights.clear();
+}
 void constrain(broker::Query& query) { query.key = {}; }  // the leader sets it
 void constrain(broker::Command& command) {
     std::visit([](auto& action) { constrain(action); }, command.action);
