@@ -45,6 +45,22 @@ TEST_SUITE("cli") {
             "role":"auditor","allow":["replay:q","send:q"],"enabled":true,"parentKeyId":"",
             "console":false,"createTimeMs":1,"fromFile":false}])");
         CHECK(good(newer.shell("cmq key list -o 'template={role} {allow}'")).out == "- send:q\n");
+
+        newer.answers("GetKey", R"("totalCount":1,"warningList":[],"keyList":[{
+            "keyId":"AKIDtest","namespaceId":1,"namespaceName":"default","description":"",
+            "role":"operator","allow":[],"enabled":true,"parentKeyId":"",
+            "console":false,"createTimeMs":1,"fromFile":true}])");
+        for (const auto* action : {"ListNamespaces", "GetNamespace"})
+            newer.answers(action, R"("totalCount":1,"namespaceList":[{"namespaceName":"default",
+                "namespaceId":1,"createTimeMs":1,"queueNum":0,"topicNum":0,"keyNum":1,
+                "storedBytes":0}])");
+        for (const auto* action :
+             {"namespace:ListQueue", "namespace:ListTopic", "namespace:ListSchedule"})
+            newer.answers(action,
+                          R"("totalCount":0,"queueList":[],"topicList":[],"scheduleList":[])");
+        const auto exported = good(newer.shell("cmq apply --export --all-namespaces"));
+        CHECK(has(exported.err, "auditor, replay:q"));
+        CHECK(has(exported.out, "AKIDa: {}"));
     }
 
     SCENARIO("a newer broker decides whether an unknown activity is work") {

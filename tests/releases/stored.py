@@ -353,6 +353,20 @@ def restore(program):
     return cluster
 
 
+def compare_after_old_file(program, name, keys):
+    """A file from before the release's rotations and deletions revives no key, and prunes no successor."""
+    secret = program.home / "retired.key"
+    secret.write_text(keys["named deleted"][1])
+    entries = {keys["leaked"][0]: {"allow": "inspect:*"},
+               "retired": {"allow": "inspect:*", "id": keys["named deleted"][0], "secret_file": str(secret)}}
+    file = json.dumps({"namespaces": {name: {"keys": entries}}})
+    program.run("apply", "-", "--defaults", "--prune", "--yes", stdin=file.encode())
+    listed = program.run("key", "list", "--namespace", name, "-o", "template={secret_id} {state}")
+    states = dict(line.split() for line in listed.splitlines())
+    for kind, state in ("leaked", "expired"), ("successor of leaked", "enabled"), ("named deleted", None):
+        yield from differences(state, states.get(keys[kind][0]), f"after an old file, the key {kind}")
+
+
 def compare_backup(program, expected):
     cluster = restore(program)
     cluster.await_repair()
@@ -363,6 +377,9 @@ def compare_backup(program, expected):
     yield from differences(shown, cluster.show(expected["kept"], expected["format"]), "restored")
     if "resumed" in expected:
         yield from differences(expected["resumed"], objects.resume(cluster.api, expected["kept"]), "restored, resumed")
+    for name, its in expected["kept"].items():
+        if "leaked" in its.get("keys", {}):
+            yield from compare_after_old_file(program, name, its["keys"])
     cluster.stop()
 
 

@@ -1,0 +1,293 @@
+// Files and commands on the same keys: no file revives a secret, and no seed stops the broker.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <array>
+#include <random>
+#include <set>
+#include <sstream>
+
+#include "tests/support/broker.h"
+#include "tests/support/remedy.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+/// A broker without --dev, which applies seed.yaml at each start. The secret of a key is in ID.key.
+class SeededBroker {
+public:
+    explicit SeededBroker(const std::string& keys) {
+        person.options = {{{"HOME", home.path()}}, home.path()};
+        out("cmq init real");
+        for (const auto* id : {"A1", "A2", "A3", "B1"}) add_secret(id);
+        seed(keys);
+        good(restart());
+    }
+    SeededBroker(const SeededBroker&) = delete;
+    SeededBroker& operator=(const SeededBroker&) = delete;
+    ~SeededBroker() { stop(); }
+
+    void add_secret(const std::string& id) const {
+        home.write(id + ".key", "made-up-0123456789-" + id);
+    }
+    void seed(const std::string& keys) const {
+        home.write("seed.yaml", "namespaces: {team: {queues: {q: {}}, keys: {" + keys + "}}}");
+    }
+    Outcome restart() {
+        stop();
+        auto& environment = person.options.environment = {{"HOME", home.path()}};
+        auto started = person.shell(R"(
+            cmq serve --config real/cmq.yaml --background --port 0 --seed seed.yaml \
+                --print-env > env
+            . ./env; echo "$CMQ_ENDPOINT"; echo "$CMQ_CA_FILE"
+            cmq key owner real/data/identity/secrets.pem | cut -d= -f2-)");
+        std::istringstream lines(started.out);
+        for (const auto* name : {"CMQ_ENDPOINT", "CMQ_CA_FILE", "CMQ_SECRET_ID", "CMQ_SECRET_KEY"})
+            std::getline(lines, environment[name]);
+        return started;
+    }
+    std::string out(const std::string& script) const { return good(person.shell(script)).out; }
+    Outcome apply(const std::string& words) const { return person.shell("cmq apply " + words); }
+    /// Runs `cmq key WORDS`, and returns the id of the new key.
+    std::string make(const std::string& words) const {
+        return out("id=$(cmq key " + words +
+                   " --save-secret new -o 'template={secret_id}'); mv new $id.key; printf $id");
+    }
+    bool works(const std::string& id) const {
+        const auto shown = person.shell("CMQ_SECRET_ID=" + id + " CMQ_SECRET_KEY=$(cat " + id +
+                                        ".key) \"$0\" key show");
+        REQUIRE_MESSAGE((shown.status == 0 || shown.status == 6), shown.err);
+        return shown.status == 0;
+    }
+    std::string conflict() const { return person.finding("seed-not-in-force", "what"); }
+
+    TemporaryDirectory home;
+    OnCall person;
+
+private:
+    void stop() const { person.shell("cmq stop --data real/data"); }
+};
+
+std::string key_entry(const std::string& name, const std::string& id,
+                      const std::string& more = "") {
+    return name + ": {role: admin, id: " + id + ", secret_file: " + id + ".key, " + more + "}, ";
+}
+
+/// Mixes files and commands, and knows which secrets must never work again.
+class RandomKeyChanges {
+public:
+    explicit RandomKeyChanges(unsigned seed) : random_(seed) {
+        live_.insert(site_.make("create --role admin --namespace team"));
+        site_.out("cmq apply --export --all-namespaces > export.yaml");
+    }
+
+    void step() {
+        const auto choice = random_() % 10;
+        CAPTURE(choice);
+        if (choice < 3)
+            command(choice);
+        else if (choice == 3)
+            edit_seed();
+        else if (choice == 4)
+            site_.out("cmq apply --export --all-namespaces > export.yaml");
+        else if (choice < 7)
+            good(site_.restart());
+        else
+            apply();
+        const auto states = site_.out("cmq key list -o 'template={secret_id} {state}'");
+        const auto is_enabled = [&states](const std::string& id) {
+            return has(states, id + " enabled");
+        };
+        for (const auto& id : dead_) REQUIRE_MESSAGE(!is_enabled(id), id);
+        for (const auto& id : live_)
+            if (!is_enabled(id)) dead_.insert(id);
+        std::erase_if(live_, [this](const std::string& id) { return dead_.contains(id); });
+    }
+
+    void check_secrets() const {
+        for (const auto& id : dead_) CHECK_MESSAGE(!site_.works(id), id);
+        for (const auto& id : live_) CHECK_MESSAGE(site_.works(id), id);
+    }
+
+private:
+    void command(std::uint64_t choice) {
+        std::erase_if(order_, [this](const std::string& id) { return dead_.contains(id); });
+        for (const auto& id : live_)
+            if (std::ranges::count(order_, id) == 0) order_.push_back(id);
+        if (order_.empty()) return edit_seed();
+        const auto id = order_[random_() % order_.size()];
+        if (choice != 0) live_.insert(site_.make("rotate " + id + " --grace 0s"));
+        if (choice != 1) site_.out("cmq key delete --yes " + id);
+        dead_.insert(id);
+    }
+
+    void edit_seed() {
+        const auto id = "V" + std::to_string(++version_);
+        site_.add_secret(id);
+        site_.out("cp seed.yaml old.yaml");
+        site_.seed(key_entry("app", id, "keep_old_secret: 0s, enabled: true, expires: never"));
+        good(site_.apply("seed.yaml"));
+        REQUIRE(site_.works(id));
+        live_.insert(id);
+    }
+
+    void apply() {
+        constexpr std::array files{"seed.yaml", "export.yaml", "old.yaml"};
+        std::string words = files.at(random_() % (version_ == 0 ? 2 : 3));
+        if (random_() % 2 == 0) words += " --prune --yes";
+        if (random_() % 2 == 0) words += " --defaults";
+        const auto done = site_.apply(words + " --save-secrets $(mktemp -d -p .)");
+        REQUIRE_MESSAGE((done.status == 0 || has(done.err, "this name has the id")), done.err);
+    }
+
+    SeededBroker site_{key_entry("app", "A1") + key_entry("web", "B1")};
+    std::mt19937 random_;
+    std::set<std::string> live_{"A1", "B1"}, dead_;
+    std::vector<std::string> order_{"A1", "B1"};  // by age, since new ids are random
+    int version_ = 0;
+};
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("seeded keys: a start skips a rotated or deleted key, and says so") {
+        SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
+        CHECK(site.conflict().empty());
+        const auto next = site.make("rotate A1 --grace 0s");
+        site.out("cmq key delete B1 --yes; cmq queue delete q --namespace team --yes");
+        const auto log = good(site.restart()).err;
+        CHECK_MESSAGE(has(log, "seed_entry_skipped"), log);
+        CHECK(has(site.conflict(), "\"team/app\" is skipped: it was rotated to \"" + next));
+        CHECK((site.works(next) && !site.works("A1") && !site.works("B1")));
+        CHECK(site.out("cmq queue list --namespace team") == "q\n");
+        CHECK(site.apply("seed.yaml").status == 7);
+
+        site.seed(key_entry("web", "B1"));
+        CHECK(has(good(site.apply("seed.yaml")).out, "skipped key team/web\n"));
+        CHECK(site.apply("seed.yaml --diff --strict").status == 11);
+        site.out("cmq key import B1 --from B1.key --role admin --namespace team");
+        good(site.restart());
+        CHECK((site.works("B1") && site.conflict().empty()));
+
+        site.seed(key_entry("app", "A2"));  // No command has caused these conflicts.
+        CHECK(site.restart().status == 7);
+        site.seed("fresh: {role: admin}");
+        CHECK(site.restart().status == 2);
+    }
+
+    SCENARIO("seeded keys: no other command on keys or namespaces stops a start") {
+        SeededBroker site(key_entry("app", "A1"));
+        const auto conflict_after = [&site](const std::string& script) {
+            CAPTURE(script);
+            site.out(script);
+            good(site.restart());
+            return site.conflict();
+        };
+        CHECK(conflict_after("cmq namespace suspend team").empty());
+        site.out("cmq namespace resume team");
+        for (const std::string change : {"set --allow send:q", "delete"})  // the key that seeds
+            CHECK(conflict_after("cmq key " + change + " --yes $(. ./env; echo $CMQ_SECRET_ID)")
+                      .empty());
+        CHECK(has(conflict_after("cmq namespace set team --name crew"), "it was renamed"));
+        site.out("cmq namespace set crew --name team --max-queues 0");
+        CHECK(has(conflict_after("cmq queue delete q --namespace team --yes"), "max_queues"));
+        site.out("cmq namespace set team --max-queues 1; cmq key set A1 --name other");
+        CHECK(has(conflict_after("cmq key create --name app --role admin --namespace team"),
+                  "renamed"));
+        site.seed("app: {role: admin}, " + key_entry("other", "A1"));
+        CHECK(has(conflict_after("cmq namespace delete team --with-contents --yes"), "deleted"));
+        CHECK_FALSE(site.works("A1"));
+    }
+
+    SCENARIO("seeded keys: an old export neither prunes a successor nor revives a leaked key") {
+        const SeededBroker site("");
+        const auto leaked = site.make("create --role admin --namespace team");
+        const auto dated = site.make("create --role admin --namespace team --expires 1h");
+        CHECK(has(site.out("cmq apply --export --all-namespaces | tee all.yaml"), dated));
+        const auto second = site.make("rotate " + leaked + " --grace 0s");
+        const auto third = site.make("rotate " + second + " --grace 0s");
+        const auto of_keys_file = site.make("rotate $(. ./env; echo $CMQ_SECRET_ID)");
+        for (const auto& gone : {second, leaked}) {
+            site.out("cmq key delete --yes " + gone);
+            CHECK(has(good(site.apply("all.yaml --prune --yes --defaults")).err,
+                      third + " of team stays"));
+            CHECK((site.works(third) && site.works(of_keys_file) && !site.works(leaked)));
+        }
+    }
+
+    SCENARIO("seeded keys: a file rotates a key, and revokes its predecessors with it") {
+        const SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
+        site.make("rotate B1");
+        site.seed("app: {id: A2, secret_file: A1.key, keep_old_secret: 1h}");
+        CHECK(has(site.apply("seed.yaml").err, "still has the secret"));
+        site.seed(key_entry("app", "A2", "keep_old_secret: 1h, description: new"));
+        CHECK(has(good(site.apply("seed.yaml --prune --yes")).out, "id A1 -> A2\n"));
+        good(site.apply("seed.yaml --prune --defaults --diff --strict"));
+        CHECK((site.works("A1") && site.works("A2") && !site.works("B1")));
+        CHECK(has(good(site.apply("--export --all-namespaces")).err, "\"A1\" was rotated"));
+
+        site.home.write("other.yaml", "namespaces: {other: {}}");
+        CHECK(has(good(site.apply("other.yaml --prune --yes")).err,
+                  "\"team\" is not in the file, and keeps its keys: A1, app;"));
+        site.seed(key_entry("app", "A2", "enabled: false"));
+        good(site.apply("seed.yaml"));
+        CHECK_FALSE(site.works("A1"));
+        CHECK(has(good(site.apply("seed.yaml --diff")).err, "secret_file cannot be compared"));
+        CHECK(site.apply("seed.yaml --diff --strict").status == 11);
+    }
+
+    SCENARIO("seeded keys: a file rotates a webhook's secret, and never back") {
+        const Broker own;
+        const OnCall person{own.options()};
+        const auto apply = [&person](const std::string& secret) {
+            return good(person.shell("echo " + secret + R"( > secret
+                echo 'topics: {t: {subscriptions: {s: {to: "http://127.0.0.1:1/",
+                      secret_file: secret, keep_old_secret: 1h}}}}' | cmq apply -
+                cmq subscription show t.s -o 'template=until {old_secret_expires}')"))
+                .out;
+        };
+        CHECK(has(apply("first"), "until -"));
+        CHECK(has(apply("second"), "until 2"));
+        good(person.shell("cmq clock advance 2h; cmq subscription set t.s --parallel 2"));
+        CHECK(has(apply("first"), "skipped secret t.s\n"));
+        CHECK(apply("second") == "unchanged t\nunchanged t.s\nuntil -\n");
+    }
+
+    SCENARIO("seeded keys: an export suits a broker with other numbers, after keys have expired") {
+        SeededBroker site("");
+        site.out(
+            "printf '  - {id: A3, secret_key: made-up-0123456789, namespace: 3}\\n' >> "
+            "real/keys.yaml");
+        good(site.restart());
+        site.out(
+            "cmq queue create ours --namespace 3; cmq key create --name brief --role admin "
+            "--expires 4s");
+        const auto all = site.out("cmq apply --export --all-namespaces | tee all.yaml");
+        good(site.apply("all.yaml --prune --diff"));
+
+        const Broker other;
+        for (const auto* name : {"billing", "search"})
+            good(other.cmq({"namespace", "create", name}));
+        await("the export to need no secret", [&] {
+            return other.cmq({"apply", "-"}, all).status == 0;
+        });
+        CHECK(has(other.cmq({"apply", "-"}, all).out, "skipped key default/brief"));
+        CHECK(other.cmq({"queue", "list", "--namespace", "namespace-3"}).out == "ours\n");
+        const std::string by_number = "namespaces: {3: {queues: {}}}";
+        CHECK(has(good(other.cmq({"apply", "-"}, by_number)).err, "3 is \"search\""));
+        CHECK(other.cmq({"apply", "-", "--prune", "--yes"}, by_number).status == 7);
+    }
+
+    SCENARIO("seeded keys: at random, the broker always starts and no dead secret works again") {
+        for (const unsigned seed : {1U, 2U}) {
+            RandomKeyChanges changes(seed);
+            for (int step = 0; step < 30; ++step) {
+                INFO("seed ", seed, ", step ", step);
+                changes.step();
+            }
+            changes.check_secrets();
+        }
+    }
+}
