@@ -76,8 +76,8 @@ std::string Node::owner_secret() const { return parts_->secrets.owner_secret(); 
 
 void Node::set_seed_conflicts(std::vector<std::string> conflicts) {
     conflicts.resize(std::min<std::size_t>(conflicts.size(), broker::tenant_page_max));
-    parts_->seed_conflicts = std::move(conflicts);
-    parts_->is_seeded = true;
+    parts_->chores.seed_conflicts = std::move(conflicts);
+    parts_->chores.is_seeded = true;
 }
 
 void Node::hold_log() { parts_->neighbours->hold_log(); }
@@ -107,7 +107,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.lacks_files = overview_metrics.lacks_files;
     own.pending_faults = service->faults.pending();
     own.refusals = router->refusals.recent(clock.steady());
-    if (is_seeded) own.seed_conflicts = seed_conflicts;
+    if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
     return own;
 }
 

@@ -62,6 +62,9 @@ struct Chores {
     Sharding::Standing standing() const {
         return sharding ? sharding->standing() : Sharding::Standing{};
     }
+
+    std::vector<std::string> seed_conflicts;  // Other threads read it only once `is_seeded` holds.
+    std::atomic<bool> is_seeded = false;
 };
 
 struct Node::Parts {
@@ -113,8 +116,6 @@ struct Node::Parts {
     cluster::Identity identity;
     Secrets secrets{*files, options, clock};
     std::unique_ptr<Keys> keys;
-    std::vector<std::string> seed_conflicts;  // Other threads read it only once `is_seeded` holds.
-    std::atomic<bool> is_seeded = false;
     metrics::Registry registry;
     std::unique_ptr<net::Loops> loops;
     std::unique_ptr<Neighbours> neighbours;  // none: alone

@@ -273,7 +273,7 @@ void fill_origin(const Core& core, KeyDefinition& key) {
 void note_former_name(Core& core, const KeyDefinition& key) {
     const auto* space = core.tenants.find(key.space);
     if (core.format >= successor_format && space && !key.name.empty())
-        core.tenants.note_former_name(space->name, key.name);
+        core.tenants.remember({id_of_name(space->name, key.name)});
 }
 
 // Answers.
@@ -339,7 +339,8 @@ OrRefusal<KeyView> key_history(const Core& core, const Authority& who, const std
     KeyView view{{.id = text}};
     if (space) {
         if (!who.is_operator()) CMQ_TRY(namespace_for(core, who, *space));
-        view.was_removed = tenants.is_former_name(*space, text) || tenants.is_former_name(*space);
+        view.was_removed = tenants.find_deleted(id_of_name(*space, text)) ||
+                           tenants.find_deleted(id_of_name(*space));
         return view;
     }
     CMQ_TRY(check_key_id(text));
@@ -448,7 +449,7 @@ Outcome on(Core& core, const Context& context, const SetNamespace& command) {
     follow_suspension(core, space, row.quotas);
     if (const auto& former = core.tenants.find(space)->name;
         core.format >= successor_format && !equal_ignoring_case(former, row.name))
-        core.tenants.note_former_name(former);
+        core.tenants.remember({id_of_name(former)});
     core.tenants.put(space, std::move(row));
     const bool concerns_nodes = command.name || command.quotas.suspended.has_value();
     return namespace_list_of(core, space,
@@ -520,7 +521,8 @@ Outcome on(Core& core, const Context& context, const RotateKey& command) {
         return refuse(Reason::out_of_range, "graceSeconds: up to 365 days");
     const auto wall = wall_time(core, context.now);
     if (core.format >= successor_format) {
-        if (core.tenants.was_deleted(command.new_id)) return refuse(Reason::key_exists, "newKeyId");
+        if (core.tenants.find_deleted(command.new_id))
+            return refuse(Reason::key_exists, "newKeyId");
         old.key.origin = old.key.series();
         old.key.successor = command.new_id;
     }

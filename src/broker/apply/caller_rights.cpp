@@ -51,7 +51,7 @@ std::optional<Rights> rights_of(const Core& core, std::string_view key, Stamp no
     if (key.empty() || core.format < tenant_format) return everything;
     if (auto authority = core.tenants.authority_of(key, core.store.time.wall(now)))
         return std::move(authority->rights);
-    if (core.tenants.find_key(key) || core.tenants.was_deleted(std::string(key)) ||
+    if (core.tenants.find_key(key) || core.tenants.find_deleted(std::string(key)) ||
         !awaits_key_file(core))
         return std::nullopt;
     return everything;

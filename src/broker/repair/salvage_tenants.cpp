@@ -22,7 +22,7 @@ void forget_lost_entries(Tenants& tenants, std::vector<std::string>& forgotten) 
         for (const auto& [id, entry] : item.value.entries) {
             const bool was_in_force =
                 entry.ignored == Ignored::no || entry.ignored == Ignored::omitted_elsewhere;
-            if (!was_in_force || tenants.find_key(id) || tenants.was_deleted(id)) continue;
+            if (!was_in_force || tenants.find_key(id) || tenants.find_deleted(id)) continue;
             forgotten.push_back("changes to key " + id + ": it comes back as its file has it");
             file.entries.erase(id);
         }

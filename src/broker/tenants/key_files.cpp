@@ -66,7 +66,7 @@ private:
     }
 
     Ignored record_key(const DeclaredKey& key) const {
-        const bool is_known = tenants_.find_key(key.id) || tenants_.was_deleted(key.id);
+        const bool is_known = tenants_.find_key(key.id) || tenants_.find_deleted(key.id);
         return is_known ? Ignored::no : Ignored::joined;
     }
 
@@ -92,7 +92,7 @@ private:
             const bool was_removed = last && last->ignored != Ignored::bad_namespace;
             if (!was_removed) return add_key(key);
             if (!key.enabled) return Ignored::no;
-            return tenants_.was_deleted(key.id) ? Ignored::by_command : Ignored::by_other_file;
+            return tenants_.find_deleted(key.id) ? Ignored::by_command : Ignored::by_other_file;
         }
         const bool is_as_read = last && declaration_of(*row) == last->declared;
         if (!key.enabled && (!last || last->declared.enabled)) disable(*row);
@@ -103,7 +103,7 @@ private:
     }
 
     Ignored add_key(const DeclaredKey& key) {
-        if (tenants_.was_deleted(key.id)) return Ignored::by_command;
+        if (tenants_.find_deleted(key.id)) return Ignored::by_command;
         return define(key) ? Ignored::no : Ignored::bad_namespace;
     }
 

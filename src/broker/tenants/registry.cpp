@@ -13,12 +13,11 @@ bool is_usable(const KeyDefinition& key, Stamp now) {
     return key.enabled && (!key.expires || now < *key.expires);
 }
 
-/// No key has such an id.
+}  // namespace
+
 std::string id_of_name(std::string_view space, std::string_view key) {
     return lower(space) + '\n' + lower(key);
 }
-
-}  // namespace
 
 Tenants::Tenants(Flush& flush)
     : rotation(flush, Table::rotation, 0),
@@ -155,16 +154,6 @@ void Tenants::index(const DeletedKey& deleted, std::uint64_t number) {
     (deleted.was_declared ? declared_ : forgettable_).insert(number);
 }
 
-void Tenants::forget_deleted(const std::string& id) {
-    const auto found = deleted_by_id_.find(id);
-    if (found == deleted_by_id_.end()) return;
-    const auto number = found->second;
-    deleted_by_id_.erase(found);
-    forgettable_.erase(number);
-    declared_.erase(number);
-    deleted_.erase(number);  // last, as `id` may lie in it
-}
-
 void Tenants::put(KeyRow row) {
     const auto found = keys_by_id_.find(row.key.id);
     const bool is_new = found == keys_by_id_.end();
@@ -207,15 +196,16 @@ const DeletedKey* Tenants::find_deleted(const std::string& id) const {
     return found == deleted_by_id_.end() ? nullptr : deleted_.find(found->second);
 }
 
-void Tenants::note_former_name(std::string_view space, std::string_view key) {
-    remember({id_of_name(space, key)});
-}
-
-bool Tenants::is_former_name(std::string_view space, std::string_view key) const {
-    return was_deleted(id_of_name(space, key));
-}
-
 void Tenants::remember(DeletedKey deleted) {
+    const auto forget_deleted = [this](const std::string& id) {
+        const auto found = deleted_by_id_.find(id);
+        if (found == deleted_by_id_.end()) return;
+        const auto number = found->second;
+        deleted_by_id_.erase(found);
+        forgettable_.erase(number);
+        declared_.erase(number);
+        deleted_.erase(number);  // last, as `id` may lie in it
+    };
     forget_deleted(deleted.id);
     const auto place = deleted_.next_number();
     index(deleted_.edit(place) = std::move(deleted), place);

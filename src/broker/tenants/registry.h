@@ -42,6 +42,10 @@ struct DeletedKey {
     std::string origin{}, successor{};
 };
 
+/// Returns the id under which a DeletedKey records the former name of a key, or without `key`, of a
+/// namespace. No key has such an id.
+std::string id_of_name(std::string_view space, std::string_view key = {});
+
 /// What a file says about a key.
 struct Declaration {
     Namespace space{};
@@ -127,12 +131,8 @@ public:
     /// Removes a key, which must exist, and its temporary keys. Its id is remembered unless the
     /// key is temporary, or is only a file's and `by_file` holds.
     void remove_key(const std::string& id, bool by_file = false);
-    bool was_deleted(const std::string& id) const { return deleted_by_id_.contains(id); }
     const DeletedKey* find_deleted(const std::string& id) const;
-    /// Records that a key's name, or without `key` a namespace's, is no longer in use. Such names
-    /// are kept and forgotten among the deleted ids.
-    void note_former_name(std::string_view space, std::string_view key = {});
-    bool is_former_name(std::string_view space, std::string_view key = {}) const;
+    void remember(DeletedKey deleted);         // replaces what is known about its id
     void keep_deleted(const std::string& id);  // as one that a file declared
     void remove_expired(Stamp now);            // temporary keys; permanent ones stay listed
     void move(std::chrono::milliseconds by);   // all expiries, as if so much had passed
@@ -173,8 +173,6 @@ private:
     void index(const KeyDefinition& key, std::uint64_t number);
     void unindex(const KeyDefinition& key);
     void index(const DeletedKey& deleted, std::uint64_t number);
-    void remember(DeletedKey deleted);  // replaces what is known about its id
-    void forget_deleted(const std::string& id);
 
     RowTable<NamespaceRow> namespaces_;
     RowTable<KeyRow> keys_;
