@@ -170,7 +170,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--file -f --var --defaults --diff --prune --yes --export --all-namespaces --save-secrets --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--file -f --var --defaults --diff --strict --prune --yes --export --all-namespaces --save-secrets --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_files -f
             fi;;
@@ -504,7 +504,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--to-context --rate --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--to-context --rate --allow-oversize --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1466,6 +1466,7 @@ _cmq() {
             fi;;
         'key show')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --output|-o) _cmq_words 'table wide plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1476,12 +1477,13 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
         'key set')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --name) COMPREPLY=(); return;;
                 --description) COMPREPLY=(); return;;
                 --allow) COMPREPLY=(); return;;
@@ -1497,12 +1499,13 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--name --description --allow --role --expires --yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --name --description --allow --role --expires --yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
         'key rotate')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --grace) COMPREPLY=(); return;;
                 --save-secret) _cmq_files -f; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
@@ -1515,12 +1518,13 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--grace --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --grace --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
         'key disable')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1531,12 +1535,13 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
         'key enable')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1547,12 +1552,13 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
         'key delete')
             case "$before" in
+                --namespace) _cmq_names namespace list; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1563,7 +1569,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --yes --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
@@ -2021,7 +2027,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--idle --data --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--idle --strict --data --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             fi;;
         'health')
             case "$before" in
