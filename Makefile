@@ -32,7 +32,8 @@ flags.gcc   += $(if $(WERROR),,-Wno-maybe-uninitialized)
 # Warnings are errors with WERROR=1, as in CI. A char is signed on every architecture, so that replicas agree.
 flags.any := -std=c++20 -fsigned-char -pthread -Wall -Wextra -Wpedantic -Wconversion $(if $(WERROR),-Werror)
 CXXFLAGS += $(flags.any) $(if $(is_clang),$(flags.clang),$(flags.gcc)) $(flags.$(FLAVOUR))
-CPPFLAGS += -Isrc -I. -MMD -MP
+include_roots := src/common src/toolkit src/daemon src
+CPPFLAGS += $(include_roots:%=-I%) -I. -MMD -MP
 # Code that never runs is left out, and mold puts code that rarely runs elsewhere, as GNU ld always does.
 LDFLAGS  += -Wl,--gc-sections -Wl,--as-needed $(if $(filter release optimized debug,$(FLAVOUR)),$(hardened_link))
 # Relocating the tables of ASan and UBSan would take a quarter of a second at each start.
@@ -86,7 +87,7 @@ help:
 	  'make test-dockerfile   the steps of the Dockerfile, in a root from debootstrap' \
 	  'make test-chart   three real nodes from the Helm chart, and from the Compose file; needs helm or micromamba' \
 	  'make fmt lint   format; check format and the house rules' \
-	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/console' \
+	  'make lint-new   clang-tidy, flake8 and ESLint on the files added since $(lint_baseline); tsc on src/daemon/console' \
 	  'make lint-gcc   check that g++ accepts the product' \
 	  'make asan tsan  all tests under ASan and UBSan; those with threads under TSan' \
 	  'make soak       simulated clusters for HOURS (300) virtual hours, then all planted bugs; FROM=seed goes on' \
@@ -105,8 +106,8 @@ $(BUILD)/cmq $(BUILD)/cmq_previous $(BUILD)/cmq_static:
 	$(link_all)
 
 # The web console. The folder is a prerequisite because its time changes when a file is removed.
-console_files := $(sort $(wildcard $(addprefix src/console/*.,html css js svg)))
-$(BUILD)/src/console/files.cpp: third_party/embed.sh $(console_files) $(wildcard src/console)
+console_files := $(sort $(wildcard $(addprefix src/daemon/console/*.,html css js svg)))
+$(BUILD)/src/daemon/console/files.cpp: third_party/embed.sh $(console_files) $(wildcard src/daemon/console)
 	@mkdir -p $(@D)
 	$(quiet)$< $(console_files) >$@.new && mv $@.new $@
 
@@ -260,7 +261,7 @@ $(checked): $(BUILD)/%.checked: %.cpp $(BUILD)/precompiled/standard.h.gch
 gcc_checked := $(product:.o=.gcc-checked)
 .PHONY: lint-gcc $(gcc_checked)
 lint-gcc: $(gcc_checked)
-$(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/console/files.cpp $(libraries).cflags
+$(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/daemon/console/files.cpp $(libraries).cflags
 	$(say) check $* with g++
 	$(quiet)$(huge_pages) g++ $(CPPFLAGS:-M%=) $(library_flags) $(flags.any) $(flags.gcc) -Wno-shadow -fsyntax-only \
 	    $(if $(filter $*.cpp,$(alone)),,$(BUILD)/)$*.cpp
@@ -277,7 +278,7 @@ analyse: $(libraries).cflags
 
 # clang's libFuzzer; a target needs the pure modules and the request parser only.
 RUNS ?= 100000
-fuzzed := $(call sources,src/base src/api src/wire src/broker src/auth src/protocol src/amazon src/raft src/schedule) src/net/serve/http_parser.cpp src/engine/core/entry.cpp src/engine/core/bulk.cpp src/cluster/join/join_json.cpp src/cluster/route/call_codec.cpp src/cluster/shards/surroundings.cpp
+fuzzed := $(call sources,src/common/base src/common/api src/common/wire src/daemon/broker src/daemon/auth src/daemon/protocol src/daemon/amazon src/daemon/raft src/common/schedule) src/common/net/serve/http_parser.cpp src/daemon/engine/core/entry.cpp src/daemon/engine/core/bulk.cpp src/daemon/cluster/join/join_json.cpp src/daemon/cluster/route/call_codec.cpp src/daemon/cluster/shards/surroundings.cpp
 FUZZ   := $(patsubst tests/fuzz/%.cpp,build/fuzz/%,$(wildcard tests/fuzz/*.cpp))
 # RapidJSON adds 0 to a null pointer when it begins.
 build/fuzz/%.o: %.cpp | $(libraries).cflags
@@ -324,7 +325,7 @@ clean:
 	rm -rf build
 
 # Only the unit tests of some modules, linked with what modules.txt allows them: `make unit MODULES="base broker"`.
-unit_parts = $(call under,$(addprefix src/,$(shell tests/tidy/allowed.sh $(1))),$(SRC)) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
+unit_parts = $(call under,$(call folders_of,$(shell tests/tidy/allowed.sh $(1))),$(SRC)) $(call tests_in,$(1:%=unit/%) support) $(BUILD)/tests/main.o
 $(BUILD)/unit: $(if $(MODULES),$(call unit_parts,$(MODULES)))
 	$(if $(MODULES),,$(error name the modules: make unit MODULES="base broker"))
 	$(link_all)

@@ -71,8 +71,9 @@ class WithBroker(InHome):
 
 class Files(WithBroker):
     def test_every_source_is_served_with_its_type_and_a_strict_policy(self):
-        sources = [file for file in (ROOT / "src/console").iterdir() if file.suffix in TYPES]
-        pages = {"/console/": ROOT / "src/console/index.html", **{f"/console/{file.name}": file for file in sources}}
+        folder = ROOT / "src/daemon/console"
+        sources = [file for file in folder.rglob("*") if file.suffix in TYPES]
+        pages = {"/console/": folder / "index.html", **{f"/console/{file.name}": file for file in sources}}
         for path, file in pages.items():
             status, fields, body = fetch(self.api.host, path)
             self.assertEqual((status, fields.get_content_type(), body), (200, TYPES[file.suffix], file.read_bytes()))

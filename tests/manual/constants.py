@@ -1,6 +1,6 @@
 """Fills in limits.txt, the tables of man/limits.md, from the constants of the source.
 
-{api.delay:seconds} is the constant `delay` of src/api, which counts seconds. A Range is shown as "LEAST to MOST", and
+{api.delay:seconds} is the constant `delay` of `api`, which counts seconds. A Range is shown as "LEAST to MOST", and
 {api.delay.most} is one of its members. Each constant of api/limits.h must be in the tables, or in UNLISTED.
 """
 
@@ -37,14 +37,14 @@ def definitions(file):
 
 @cache
 def module_definitions(module):
-    files = [file for file in (SOURCE / module).rglob("*") if file.suffix in (".h", ".cpp")]
+    files = [file for file in SOURCE.glob(f"**/{module}/**/*") if file.suffix in (".h", ".cpp")]
     return {definition for file in files for definition in definitions(file)}
 
 
 def constant(module, name):
     found = [text for known, text in module_definitions(module) if known == name]
     if len(found) != 1:
-        sys.exit(f"{__file__}: src/{module} has {len(found)} definitions of {name}")
+        sys.exit(f"{__file__}: the module {module} has {len(found)} definitions of {name}")
     text = re.sub(r"std::\w+|[{}']|(?<=\d)[uU]\b", "", found[0]).replace("INT32_MAX", str(2**31 - 1))
     others = {other: constant(module, other) for other in re.findall(r"(?<![.\w])[a-z]\w*", text)}
     value = eval(f"({text})", {"__builtins__": {}}, others)  # What is left of the C++ is arithmetic.
@@ -67,6 +67,6 @@ class Constants(string.Formatter):
 def limits():
     template = Path(__file__).with_name("limits.txt").read_text()
     listed = set(re.findall(r"\{api\.(\w+)", template))
-    if missing := {name for name, _ in definitions(SOURCE / "api/limits.h")} - listed - UNLISTED:
+    if missing := {name for name, _ in definitions(SOURCE / "common/api/limits.h")} - listed - UNLISTED:
         sys.exit(f"tests/manual/limits.txt lacks these constants of api/limits.h: {sorted(missing)}")
     return Constants().format(template)

@@ -99,7 +99,7 @@ def alerts():
 
 
 def cmq_errors():
-    names = ("wire/error_codes.cpp", "protocol/http_actions.cpp")
+    names = ("common/wire/error_codes.cpp", "daemon/protocol/http_actions.cpp")
     source = "".join((ROOT / "src" / name).read_text() for name in names)
     source = re.sub(r"\berror\((\d{5}),", r"error(4000, \1,", source)
     errors = {(number, outer, "".join(re.findall(r'"([^"]*)"', text)))
@@ -111,13 +111,13 @@ def cmq_errors():
 
 def v3_errors():
     numbers = {}
-    for number, name in re.findall(r'Name\{(\d+), "(.*)"\}', (ROOT / "src/protocol/v3.cpp").read_text()):
+    for number, name in re.findall(r'Name\{(\d+), "(.*)"\}', (ROOT / "src/daemon/protocol/v3.cpp").read_text()):
         numbers.setdefault(name, []).append(number)
     return ([code(name), ", ".join(sorted(numbers[name]))] for name in sorted(numbers))
 
 
 def amazon_errors():
-    source = (ROOT / "src/amazon/failure.h").read_text()
+    source = (ROOT / "src/daemon/amazon/failure.h").read_text()
     known, rows = {}, []  # A kind may take its names from an earlier one.
     for kind, text in re.findall(r'(\w+)\{((?:"|\w+\.name)(?:[^{}]|\{\})*)\}', source):
         fields = [field.strip(' \n"{}') for field in text.split(",")]

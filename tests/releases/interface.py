@@ -346,8 +346,8 @@ def metric_lines(api):
             yield f"metric {family}: {label}={value if is_name else '*'}"
 
 
-def literals(pattern, *folders):
-    return {found for folder in folders for file in folder.glob("*.*")
+def literals(pattern, source, *modules):
+    return {found for module in modules for file in source.glob(f"src/**/{module}/*.*")
             for found in re.findall(f'"({pattern})"', file.read_text())}
 
 
@@ -357,7 +357,7 @@ def route_lines(api, source, listed):
         status, body = api.request(method, path, "" if method == "POST" else None)
         return status, sorted(key_paths(json.loads(body))) if body.startswith("{") else None
 
-    paths = literals(r"/[a-z0-9/._-]*", *(source / "src" / module for module in ("server", "node", "cluster")))
+    paths = literals(r"/[a-z0-9/._-]*", source, "server", "node", "cluster")
     paths |= {line.split()[2].rstrip(":") for line in listed if re.match("route (GET|POST) ", line)}
     for method in ("GET", "POST"):
         unknown = shape(method, "/no-such-path")
@@ -387,7 +387,7 @@ def action_lines(api, source, listed):
         unknown = call("NoSuchAction")
         if title.endswith("3.0") and "Response" not in unknown:
             continue  # This release takes every request for one of the CMQ API.
-        names = literals(r"(?:[A-Z][a-z]+)+", source / "src" / module)
+        names = literals(r"(?:[A-Z][a-z]+)+", source, module)
         names |= {line.split()[2] for line in listed if line.startswith(f"action {title}: ")}
         yield from (f"action {title}: {name}" for name in sorted(names) if codes(call(name)) != codes(unknown))
 

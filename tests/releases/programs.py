@@ -70,6 +70,14 @@ def cases_for(tree):
                 yield "*" + name.replace(",", "?") + "*"
 
 
+def link_moved_files(tree):
+    """The release's scripts and today's drivers look for some files in different places."""
+    (tree / "src/console").mkdir(parents=True)  # for comparisons with what the binary embeds
+    for file in (ROOT / "src/daemon/console").rglob("*.*"):
+        (tree / "src/console" / file.name).symlink_to(file)
+    (tree / "src/daemon").symlink_to(ROOT / "src/daemon")
+
+
 def main(program, *options):
     release = (FOLDER / "releases.txt").read_text().split()[-1]
     with tempfile.TemporaryDirectory() as place:
@@ -77,7 +85,7 @@ def main(program, *options):
         archive = subprocess.check_output(["git", "archive", release, "README.md", "man", "tests"], cwd=ROOT)
         subprocess.run(["tar", "--extract", "--directory", tree], input=archive, check=True)
         (tree / "build").symlink_to(ROOT / "build")  # for the npm packages
-        (tree / "src").symlink_to(ROOT / "src")  # for comparisons with what the binary embeds
+        link_moved_files(tree)
         apply_differences(tree)
         keep_on_loopback(tree)
         environment = {**os.environ, "CMQ_BINARY": os.path.abspath(os.environ["CMQ_BINARY"]), "AMAZON_CASES": "all",

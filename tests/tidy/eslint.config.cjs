@@ -4,7 +4,7 @@ const globals = require("globals");
 
 module.exports = [
     js.configs.recommended,
-    { ignores: ["src/console/**"], languageOptions: { globals: globals.node } },
+    { ignores: ["src/daemon/console/**"], languageOptions: { globals: globals.node } },
     // The tests of the console pass functions to the browser.
-    { files: ["src/console/**/*.js", "tests/console/**/*.mjs"], languageOptions: { globals: globals.browser } },
+    { files: ["src/daemon/console/**/*.js", "tests/console/**/*.mjs"], languageOptions: { globals: globals.browser } },
 ];

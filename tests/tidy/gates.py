@@ -173,15 +173,16 @@ class Build(InDirectory):
         (self.directory / "clang++").chmod(0o755)
         self.assertIn("units/protocol", self.compiled())
         self.assertEqual(self.compiled(), [])
-        self.edit("src/protocol/v3.cpp")
-        self.assertEqual(sorted(self.compiled()), ["src/amazon/1", "src/api/1", "src/protocol/1", "src/wire/1"])
-        self.edit("src/protocol/v3.cpp")
-        self.assertEqual(self.compiled(), ["src/protocol/1"])
-        self.edit("src/auth/added.cpp")
-        self.assertIn("src/auth/1", self.compiled())
-        self.edit("src/auth/added.cpp")
-        (self.directory / "src/auth/added.cpp").unlink()
-        self.assertEqual(self.compiled(), ["src/auth/1"])
+        self.edit("src/daemon/protocol/v3.cpp")
+        self.assertEqual(sorted(self.compiled()),
+                         ["src/common/api/1", "src/common/wire/1", "src/daemon/amazon/1", "src/daemon/protocol/1"])
+        self.edit("src/daemon/protocol/v3.cpp")
+        self.assertEqual(self.compiled(), ["src/daemon/protocol/1"])
+        self.edit("src/daemon/auth/added.cpp")
+        self.assertIn("src/daemon/auth/1", self.compiled())
+        self.edit("src/daemon/auth/added.cpp")
+        (self.directory / "src/daemon/auth/added.cpp").unlink()
+        self.assertEqual(self.compiled(), ["src/daemon/auth/1"])
 
 
 class Long(InDirectory):

@@ -1,4 +1,4 @@
-"""Runs clang-tidy, flake8 and ESLint on the files that were added after a baseline commit, and tsc on src/console.
+"""Runs clang-tidy, flake8 and ESLint on the files that were added after a baseline commit, and tsc on the console.
 
     tests/tidy/lint.py BASELINE [COMPILER FLAG]...
 
@@ -6,7 +6,7 @@ A file that was only moved is not new. clang-tidy reports only lines of new file
 $XDG_CACHE_HOME/cmq-lint, by the content of all that a file includes. Most of its time goes into headers, so neighbours
 are checked together. Then clang-analyzer-* checks one file after another, those changed last first, and starts on no
 more once the run has taken LINT_SECONDS (default: 600). LINT_ANALYZE limits it to the files that match one of some
-patterns, such as "src/raft/* cmd/*".
+patterns, such as "src/daemon/raft/* cmd/*".
 """
 
 import fnmatch
@@ -188,7 +188,7 @@ def main(baseline, *flags):
         return [file for file in files if file.endswith(suffixes)]
 
     eslint = [NODE_MODULES / ".bin/eslint", "--max-warnings=0", "--config", HERE / "eslint.config.cjs"]
-    has_console = any(file.startswith("src/console/") for file in files)
+    has_console = any(file.startswith("src/daemon/console/") for file in files)
     results = [
         passes(["flake8", "--max-line-length=120"], ending_in(".py")),
         passes(eslint, ending_in(".js", ".mjs", ".cjs")),

@@ -20,7 +20,12 @@ namespace fs = std::filesystem;
 struct Source {
     fs::path path;
     std::vector<std::string> lines;
-    std::string module() const { return std::next(path.begin())->string(); }
+    /// The path as an #include has it.
+    fs::path included_as() const {
+        static const std::regex root("^src/((common|toolkit|daemon)/)?");
+        return std::regex_replace(path.string(), root, "");
+    }
+    std::string module() const { return included_as().begin()->string(); }
 };
 
 std::vector<std::string> read_lines(const fs::path& path) {
@@ -61,7 +66,7 @@ std::map<std::string, std::set<std::string>> read_modules() {
     return modules;
 }
 
-/// Returns the name that modules.txt has for the folder of `file`, a path below src.
+/// Returns the name that modules.txt has for the folder of `file`, as an #include has it.
 std::string folder_of(const fs::path& file) {
     const auto folder = file.parent_path();
     return (folder.has_parent_path() ? folder : folder / ".").string();
@@ -153,7 +158,7 @@ TEST_SUITE("tidy") {
         const auto modules = read_modules();
         const std::regex include(R"re(^#include "(([a-z_]+)/.*)")re");
         for (const auto& source : sources_under({"src"})) {
-            const auto folder = folder_of(source.path.lexically_relative("src"));
+            const auto folder = folder_of(source.included_as());
             const auto allowed = modules.find(folder);
             for (const auto& line : source.lines) {
                 std::smatch match;
@@ -177,15 +182,16 @@ TEST_SUITE("tidy") {
     TEST_CASE("heavy libraries stay behind one header of ours") {
         const auto all = sources_under({"src", "cmd"});
         forbid(all, "#include <(boost)/",
-               [](const auto& path) { return starts_with_any(path, {"src/net/"}); });
+               [](const auto& path) { return starts_with_any(path, {"src/common/net/"}); });
         forbid(all, "#include <httplib",
-               [](const auto& path) { return starts_with_any(path, {"src/client/"}); });
-        forbid(all, "#include <CLI/",
-               [](const auto& path) { return starts_with_any(path, {"src/cli/parser.cpp"}); });
+               [](const auto& path) { return starts_with_any(path, {"src/toolkit/client/"}); });
+        forbid(all, "#include <CLI/", [](const auto& path) {
+            return starts_with_any(path, {"src/toolkit/cli/parser.cpp"});
+        });
         forbid(all, "#include <yaml-cpp",
-               [](const auto& path) { return starts_with_any(path, {"src/config/"}); });
+               [](const auto& path) { return starts_with_any(path, {"src/common/config/"}); });
         forbid(all, "#include <sqlite3", [](const auto& path) {
-            return starts_with_any(path, {"src/store/", "src/log/"});
+            return starts_with_any(path, {"src/common/store/", "src/daemon/log/"});
         });
     }
 
@@ -193,12 +199,12 @@ TEST_SUITE("tidy") {
         forbid(sources_under({"src"}), R"(_clock::now\(|\brand\(|random_device|\btime\(nullptr)",
                [](const auto& path) {
                    return starts_with_any(
-                       path, {"src/base/", "src/net/", "src/client/", "src/load/", "src/cli/",
-                              "src/flow/", "src/launch/"});
+                       path, {"src/common/base/", "src/common/net/", "src/toolkit/client/",
+                              "src/load/", "src/toolkit/cli/", "src/toolkit/flow/", "src/launch/"});
                });
         forbid(
-            sources_under(
-                {"src/raft", "src/broker", "src/check", "src/protocol", "src/amazon", "src/auth"}),
+            sources_under({"src/daemon/raft", "src/daemon/broker", "src/common/check",
+                           "src/daemon/protocol", "src/daemon/amazon", "src/daemon/auth"}),
             R"(\bClock\b|random_bytes|random_number|std::thread|std::mutex|fstream|log::(info|warn|error|debug))",
             [](const auto&) { return false; });
     }
@@ -208,8 +214,9 @@ TEST_SUITE("tidy") {
             sources_under({"src"}),
             R"((^|[^[:alnum:]_>])::open\(|\bfopen\(|fstream|\W::socket\(|\bfsync\(|\bfdatasync\()",
             [](const auto& path) {
-                return starts_with_any(path, {"src/store/", "src/net/", "src/config/", "src/cli/",
-                                              "src/flow/", "src/launch/"});
+                return starts_with_any(
+                    path, {"src/common/store/", "src/common/net/", "src/common/config/",
+                           "src/toolkit/cli/", "src/toolkit/flow/", "src/launch/"});
             });
     }
 

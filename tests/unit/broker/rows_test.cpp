@@ -196,7 +196,7 @@ Names declared_members(const std::string& header, const std::string& name) {
     static const std::regex no_member(R"(^(using|friend|struct|enum|static|\})|operator|^[^=]*\()"),
         noise(R"(<.*>|\{.*\}|=[^,;]*)"), declared(R"((\w+) *[,;])");
     const std::regex begins("^( *)(class|struct) " + name + R"(\b.*\{$)");
-    std::ifstream file("src/broker/" + header);
+    std::ifstream file("src/daemon/broker/" + header);
     std::string line;
     std::smatch match;
     while (std::getline(file, line) && !std::regex_search(line, match, begins)) continue;
@@ -236,7 +236,8 @@ TEST_SUITE("unit/broker") {
         std::apply([&](auto... list) { (check(list.header, list.stored, list.derived), ...); },
                    AllLists{});
         const std::regex record(R"((\w+)(?: final)? : (?:public )?Record \{)");
-        for (const auto& entry : std::filesystem::recursive_directory_iterator("src/broker")) {
+        for (const auto& entry :
+             std::filesystem::recursive_directory_iterator("src/daemon/broker")) {
             if (!entry.is_regular_file()) continue;
             std::ifstream file(entry.path());
             for (std::string line; std::getline(file, line);) {

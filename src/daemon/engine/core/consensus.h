@@ -1,5 +1,5 @@
-// engine/core/consensus.h: runs the rules of Raft (src/raft) for one group, and does what they ask
-// for.
+// engine/core/consensus.h: runs the rules of Raft (src/daemon/raft) for one group, and does what
+// they ask for.
 //
 //     messages, time, proposals ──► raft::step ──► write, send, load
 //                                        └───────► apply what is committed

@@ -1,5 +1,5 @@
-// engine/core/push_watch.h: what a group tells the push module (src/push): whether this node pushes
-// messages, and for which subscriptions.
+// engine/core/push_watch.h: what a group tells the push module (src/daemon/push): whether this node
+// pushes messages, and for which subscriptions.
 #pragma once
 
 #include <optional>

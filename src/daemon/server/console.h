@@ -1,4 +1,5 @@
-// server/console.h: serves the files of the web console, which the build embeds from src/console.
+// server/console.h: serves the files of the web console, which the build embeds from
+// src/daemon/console.
 //
 // They hold no data and need no key. The page signs its calls to the API as any client does.
 #pragma once
