@@ -3,10 +3,10 @@ FLAVOUR  ?= release
 PREFIX   ?= /usr/local
 BUILD    ?= build/$(FLAVOUR)$(if $(CROSS),-$(CROSS))
 # The outermost one says how many jobs; the others share them.
-jobs      := $(if $(filter 0,$(MAKELEVEL)),$(shell third_party/jobs.sh))
+jobs      := $(if $(filter 0,$(MAKELEVEL)),$(shell src/make/jobs.sh))
 MAKEFLAGS += $(jobs:%=--jobs=%) --output-sync=target --no-builtin-rules
 
-include third_party/flags.mk
+include src/make/flags.mk
 
 hardened_link := -pie -Wl,-z,relro,-z,now
 hardened      := -fPIE -fstack-protector-strong -fstack-clash-protection \
@@ -50,7 +50,7 @@ endef
 # `make try` and `make test` have another default flavour.
 unless_chosen_quick := $(if $(filter file,$(origin FLAVOUR)),FLAVOUR=quick)
 
-include third_party/compile.mk
+include src/make/compile.mk
 
 .PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
 .DEFAULT_GOAL := all
@@ -97,7 +97,7 @@ help:
 	  'make only FILES=tests/cli/expect.cpp   only these test files; FLAVOUR=quick compiles fastest' \
 	  'make clean      remove build/'
 
-include third_party/package/optimize.mk
+include src/packaging/optimize.mk
 $(BUILD)/cmq:      $(SRC) $(MAIN)
 # For tests of an upgrade: the same program, but it knows one version of the formats less.
 $(BUILD)/cmq_previous: $(BUILD)/tests/previous/newest_format.o $(filter-out %/newest_format.o,$(SRC)) $(MAIN)
@@ -107,7 +107,7 @@ $(BUILD)/cmq $(BUILD)/cmq_previous $(BUILD)/cmq_static:
 
 # The web console. The folder is a prerequisite because its time changes when a file is removed.
 console_files := $(sort $(wildcard $(addprefix src/daemon/console/*.,html css js svg)))
-$(BUILD)/src/daemon/console/files.cpp: third_party/embed.sh $(console_files) $(wildcard src/daemon/console)
+$(BUILD)/src/daemon/console/files.cpp: src/make/embed.sh $(console_files) $(wildcard src/daemon/console)
 	@mkdir -p $(@D)
 	$(quiet)$< $(console_files) >$@.new && mv $@.new $@
 
@@ -268,7 +268,7 @@ $(gcc_checked): $(BUILD)/%.gcc-checked: $(BUILD)/src/daemon/console/files.cpp $(
 lint-format:
 	@clang-format --dry-run -Werror $(formatted)
 lint-shell:
-	@shellcheck -x -P SCRIPTDIR -S warning .ci/run completions/cmq.bash $(shell find tests third_party -name '*.sh' -o -name cmq-start)
+	@shellcheck -x -P SCRIPTDIR -S warning .ci/run completions/cmq.bash $(shell find src tests third_party -name '*.sh' -o -name cmq-start)
 $(BUILD)/tidy: $(BUILD)/tests/main.o $(call tests_in,tidy)
 	$(say) link $@
 	$(quiet)$(link) $^ -o $@
@@ -305,7 +305,7 @@ install:
 	    $(MAKE) --no-print-directory run-install
 run-install: all
 	install -Dm755 --strip --strip-program=$(STRIP) $(BUILD)/cmq $(destination)/bin/cmq
-	third_party/man_pages.sh $(destination)/share/man
+	src/make/man_pages.sh $(destination)/share/man
 	install -Dm644 -t $(destination)/share/doc/cmq README.md
 	install -Dm644 -t $(destination)/share/doc/cmq/man man/*.md man/*.png $(wildcard man/*.svg)
 	install -Dm644 man/output.schema.json $(destination)/share/cmq/output.schema.json
@@ -319,7 +319,7 @@ uninstall:
 	rm -f $(destination)/share/bash-completion/completions/cmq
 	rm -f $(destination)/share/zsh/site-functions/_cmq $(destination)/share/fish/vendor_completions.d/cmq.fish
 
-include third_party/package/package.mk
+include src/packaging/package.mk
 
 clean:
 	rm -rf build

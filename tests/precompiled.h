@@ -1,4 +1,4 @@
-// Headers that nearly every test needs, beside those of third_party/precompiled.h.
+// Headers that nearly every test needs, beside those of src/make/precompiled.h.
 #include <doctest/doctest.h>
 
 #include <fstream>

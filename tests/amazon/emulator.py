@@ -112,7 +112,7 @@ def the_health_page_lists_the_services(at):
 def the_image_says_when_its_queues_are_ready():
     settings = {"PATH": os.path.dirname(CMQ), "CMQ_DEV": "true", "CMQ_LISTEN": "127.0.0.1", "CMQ_PORT": "0",
                 "CMQ_QUEUE": "jobs", "CMQ_ACCOUNT_ID": "123456789012"}
-    start = ["/bin/sh", "third_party/package/image/usr/bin/cmq-start", "--print-env"]
+    start = ["/bin/sh", "src/packaging/image/usr/bin/cmq-start", "--print-env"]
     with tempfile.TemporaryDirectory() as home, subprocess.Popen(
             start, env={**settings, "HOME": home}, stdout=subprocess.PIPE, text=True) as process:
         try:

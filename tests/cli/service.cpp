@@ -80,7 +80,7 @@ void await_silence(const Broker& broker) {
 
 /// Returns the values of a key in the package's unit, with its paths moved to `root`.
 std::vector<std::string> unit_values(const std::string& key, const std::filesystem::path& root) {
-    std::istringstream lines(read_file("third_party/package/debian/cmq.service"));
+    std::istringstream lines(read_file("src/packaging/debian/cmq.service"));
     const std::regex paths("(/var/lib|/usr/bin)/cmq");
     std::vector<std::string> values;
     for (std::string line; std::getline(lines, line);)

@@ -62,7 +62,7 @@ def link_problems():
 
 def page_problems():
     with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([ROOT / "third_party/man_pages.sh", folder], check=True)
+        subprocess.run([ROOT / "src/make/man_pages.sh", folder], check=True)
         installed = {page.name for page in Path(folder).glob("man?/*")}
         for page in sorted(Path(folder).glob("man[57]/*")):
             shown = subprocess.run(["groff", "-k", "-t", "-man", "-ww", "-Tutf8", "-P-cbou", "-rLL=78n", page],

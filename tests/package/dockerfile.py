@@ -32,7 +32,7 @@ def lines_of(name):
 def stages():
     """Maps what follows each FROM to its steps, which are pairs of an instruction and its argument."""
     found = {}
-    for line in lines_of("third_party/package/Dockerfile"):
+    for line in lines_of("src/packaging/Dockerfile"):
         instruction, argument = line.split(" ", 1)
         if instruction == "FROM":
             steps = found[argument] = []

@@ -21,7 +21,7 @@ import yaml
 
 from containers import STARTUP_SECONDS, run
 
-PACKAGE = Path(__file__).resolve().parents[2] / "third_party/package"
+PACKAGE = Path(__file__).resolve().parents[2] / "src/packaging"
 CHART = PACKAGE / "helm/cmq"
 MANUAL = PACKAGE.parents[1] / "man/containers.md"
 ALERTS = PACKAGE.parents[1] / "tests/examples/alerts.yml"

@@ -314,7 +314,7 @@ class Definitions(unittest.TestCase):
     def test_compose_file(self):
         if run("docker-compose", "version", "--short").startswith("1."):
             self.skipTest("needs docker-compose 2 or later")
-        run("docker-compose", "--file", PROJECT / "third_party/package/compose/compose.yaml", "config", "--quiet")
+        run("docker-compose", "--file", PROJECT / "src/packaging/compose/compose.yaml", "config", "--quiet")
         services = json.loads(run("docker-compose", "--file", COMPOSE, "config", "--format", "json"))["services"]
         self.assertEqual(services["app"]["environment"]["AWS_SECRET_ACCESS_KEY"],
                          services["cmq"]["environment"]["CMQ_SECRET_KEY"])

@@ -144,7 +144,7 @@ class Build(InDirectory):
         for name, text in files.items():
             (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
             self.write(name, f"{text}\n")
-        return int(self.execute(ROOT / "third_party/jobs.sh", ".", OMP_NUM_THREADS="8").stdout)  # nproc says 8
+        return int(self.execute(ROOT / "src/make/jobs.sh", ".", OMP_NUM_THREADS="8").stdout)  # nproc says 8
 
     def test_no_more_jobs_run_than_there_are_cores_and_the_memory_holds(self):
         self.assertEqual(self.jobs(64, "max"), 8)

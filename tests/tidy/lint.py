@@ -80,7 +80,7 @@ def digest_of(file):
 def joined(sources, directory):
     """Returns units to compile, each with the sources that it contains."""
     units = {}
-    for unit in output_of(str(ROOT / "third_party/joined.sh"), directory, *sources).splitlines():
+    for unit in output_of(str(ROOT / "src/make/joined.sh"), directory, *sources).splitlines():
         text = Path(unit).read_text()
         parts = [file for file in sources if re.search(rf'(?m)^#(include|line 1) "{re.escape(file)}"$', text)]
         units[unit if len(parts) > 1 else parts[0]] = parts

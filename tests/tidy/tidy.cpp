@@ -40,6 +40,7 @@ std::vector<Source> sources_under(std::initializer_list<const char*> folders) {
     std::vector<Source> sources;
     for (const auto* folder : folders)
         for (const auto& entry : fs::recursive_directory_iterator(folder)) {
+            if (entry.path().parent_path() == "src/make") continue;  // not a module
             const auto extension = entry.path().extension();
             if (extension == ".cpp" || extension == ".h")
                 sources.push_back({entry.path(), read_lines(entry.path())});

@@ -16,7 +16,7 @@ struct ConsoleFile {
     std::string_view name;
     std::string_view content;
 };
-/// Defined in the source that third_party/embed.sh writes.
+/// Defined in the source that src/make/embed.sh writes.
 std::vector<ConsoleFile> console_files();
 
 /// Sends a browser from / or /console to /console/.

@@ -3,7 +3,7 @@
 
 sources = $(shell find $(1) -name '*.cpp' 2>/dev/null)
 # $(call joined,SOURCES[,UNIT])
-joined  = $(patsubst %.cpp,%.o,$(shell third_party/joined.sh $(2:%=--unit %) $(BUILD) $(sort $(1))))
+joined  = $(patsubst %.cpp,%.o,$(shell src/make/joined.sh $(2:%=--unit %) $(BUILD) $(sort $(1))))
 # $(call under,FOLDERS,OBJECTS)
 under   = $(filter $(1:%=$(BUILD)/%/%),$(2))
 # $(call folders_of,MODULES)
@@ -26,14 +26,14 @@ alone := src/common/api/newest_format.cpp $(http_client) cmd/main.cpp cmd/commit
 # the first edit that concerns it on. The unit tests of single modules need folders, too.
 UNITS ?= $(if $(and $(is_clang),$(filter release quick,$(FLAVOUR)),$(if $(MODULES)$(filter check-unit-links,$(MAKECMDGOALS)),,all)),auto,folders)
 $(if $(filter auto large folders,$(UNITS)),,$(error UNITS is "$(UNITS)"; it must be auto, large or folders))
-is_edited = $(shell third_party/is_edited.sh $(BUILD)/units/$(1) $(sources.$(1)))
+is_edited = $(shell src/make/is_edited.sh $(BUILD)/units/$(1) $(sources.$(1)))
 is_large  = $(or $(filter large,$(UNITS)),$(if $(is_edited),,$(filter auto,$(UNITS))))
 define unit_rules
 sources.$(1) := $$(filter $(folders.$(1):%=%/%),$$(unclaimed))
 unclaimed    := $$(filter-out $$(sources.$(1)),$$(unclaimed))
 objects.$(1) := $$(call joined,$$(sources.$(1)),$$(if $$(call is_large,$(1)),units/$(1)))
 endef
-unclaimed := $(filter-out $(alone),$(call sources,src cmd))
+unclaimed := $(filter-out $(alone) src/make/%,$(call sources,src cmd))
 $(foreach unit,$(units),$(eval $(call unit_rules,$(unit))))
 product := $(foreach unit,$(units),$(objects.$(unit))) $(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o
 large   := $(call under,units,$(product))
@@ -51,7 +51,7 @@ tests_in = $(call under,$(1:%=tests/%),$(TESTS))
 # The objects of these folders that have no cases.
 helpers_in = $(foreach object,$(tests_in),$(if $(filter cases%,$(notdir $(object))),,$(object)))
 single  := $(BUILD)/tests/main.o $(FILES:%.cpp=$(BUILD)/%.o)
-programs := $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,tests/bench tests/previous) third_party/arc4random.cpp)
+programs := $(patsubst %.cpp,$(BUILD)/%.o,$(call sources,tests/bench tests/previous) src/make/arc4random.cpp)
 
 # Most tests take longer to compile than to run, so only those that compute a lot are optimized. That includes the
 # simulator of the quick flavour, which `make test-rest` links with the optimized product.
@@ -61,7 +61,7 @@ cases     := $(filter-out $(computing),$(TESTS))
 case_flags := -O0 -U_FORTIFY_SOURCE
 
 # $(call precompile,NAME,HEADERS,FLAGS,OBJECTS): those of OBJECTS that no earlier call took get these flags, and begin
-# with third_party/precompiled.h and HEADERS. A source still includes what it uses: the linters compile without them.
+# with src/make/precompiled.h and HEADERS. A source still includes what it uses: the linters compile without them.
 precompile = $(eval $(call precompile_rules,$(BUILD)/precompiled/$(1).h,$(2),$(3),$(filter-out $(taken),$(4))))
 define precompile_rules
 taken += $(4)
@@ -72,8 +72,8 @@ $(1).gch: private headers := $(2)
 $(1).gch: $(libraries).cflags $(if $(filter tests/%,$(2)),| $(libraries).test)
 endef
 # A header that only one or two objects would use is not worth precompiling.
-taken := $(large) $(if $(large),$(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o $(call under,tests/previous third_party,$(programs)))
-$(taken): $(libraries).cflags third_party/compile.mk
+taken := $(large) $(if $(large),$(alone:%.cpp=$(BUILD)/%.o) $(BUILD)/src/daemon/console/files.o $(call under,tests/previous src/make,$(programs)))
+$(taken): $(libraries).cflags src/make/compile.mk
 $(filter $(cold) $(MAIN),$(taken)): private CXXFLAGS += $(cold_flags)
 $(call precompile,commands,nlohmann/json.hpp cli/cli.h cli/print.h,$(cold_flags),$(call under,$(folders.commands),$(product)))
 $(call precompile,node,engine/core/context.h,$(cold_flags),$(objects.node))
@@ -88,10 +88,10 @@ $(call precompile,cases,tests/precompiled.h,$(case_flags),$(sort $(cases) $(sing
 # A compiler touches a gigabyte at random, which is faster in huge pages.
 huge_pages := GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 compiler_command = $(huge_pages) $(CCACHE) $(CXX)
-$(BUILD)/precompiled/%.h.gch: third_party/compile.mk
+$(BUILD)/precompiled/%.h.gch: src/make/compile.mk
 	@mkdir -p $(@D)
 	$(say) precompile headers: $*
-	$(quiet)printf '#include "%s"\n' third_party/precompiled.h $(headers) >$(basename $@)
+	$(quiet)printf '#include "%s"\n' src/make/precompiled.h $(headers) >$(basename $@)
 	$(quiet)$(compiler_command) $(CPPFLAGS) $(library_flags) $(CXXFLAGS) $(if $(is_clang),-fpch-instantiate-templates) \
 	    -x c++-header $(basename $@) -o $@
 

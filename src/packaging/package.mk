@@ -3,7 +3,7 @@
 run-package: all $(BUILD)/cmq_static
 	@rm -rf build/package
 	@$(MAKE) --no-print-directory install DESTDIR=build/package PREFIX=/usr
-	@third_party/package/build.sh $(BUILD)/cmq_static build/package build/packages
+	@src/packaging/build.sh $(BUILD)/cmq_static build/package build/packages
 
 # Tests the files that `make package` has left in build/packages.
 test-package:

@@ -1,6 +1,6 @@
 # The image of `make package`, for the architecture of the container engine. In the root of a clone:
 #
-#     docker build -f third_party/package/Dockerfile -t localhost/cmq:0.4.0 .
+#     docker build -f src/packaging/Dockerfile -t localhost/cmq:0.4.0 .
 
 FROM debian:12 AS build
 WORKDIR /cmq

@@ -50,7 +50,10 @@ add_documents() {
     mkdir -p "$documents"
     find README.md man tests/examples tests/examples/flow -maxdepth 1 -type f \( -name '*.md' -o -path 'tests/*' \) \
         -exec cp --parents -t "$documents" {} +
-    cp -R --parents third_party/package/helm third_party/package/compose "$documents"
+    cp -R --parents src/packaging/helm src/packaging/compose "$documents"
+    # The paths of earlier releases get hard links: dpkg and rpm cannot replace a folder with a symbolic link.
+    mkdir "$documents/third_party"
+    cp -Rl "$documents/src/packaging" "$documents/third_party/package"
     install -Dm644 -t "$stage/usr/share/cmq" tests/examples/alerts.yml tests/examples/grafana.json
     "$here/copyright.sh" >"$documents/copyright"
     chmod -R u=rwX,go=rX "$stage/usr"

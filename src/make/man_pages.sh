@@ -3,7 +3,7 @@
 # copied, and the Markdown pages are converted by go-md2man.
 set -eu
 target=$1
-manual=$(dirname "$0")/../man
+manual=$(dirname "$0")/../../man
 version=$(sed -n 's/^\.TH .*"cmq \([^"]*\)".*/\1/p' "$manual/man1/cmq.1")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -57,7 +57,7 @@ CPPFLAGS += -DCPPHTTPLIB_OPENSSL_SUPPORT -DCPPHTTPLIB_EXPECT_100_THRESHOLD=0
 # source that uses it is compiled with the header of its source package. Without poll() that cannot use descriptors
 # above 1023. Warnings are off, since they would be the library's: the usual build checks our source.
 http_client := src/toolkit/client/connection.cpp
-static_parts := $(BUILD)/static/connection.o $(BUILD)/third_party/arc4random.o
+static_parts := $(BUILD)/static/connection.o $(BUILD)/src/make/arc4random.o
 build/sources/httplib.h: third_party/fetch.sh
 	+@$< httplib
 $(BUILD)/static/connection.o: $(http_client) build/sources/httplib.h $(libraries).cflags
