@@ -31,6 +31,7 @@ prepare() {
                     split(name_of(to), part, " ")
                     label = label " (**" part[1] "**(" part[2] "))"
                 } else if (to !~ /^#/) {
+                    sub(/^examples\//, "man/&", to)
                     gsub(/^\.\.\/|\/README\.md$/, "", to)
                     if (!index(label, to)) label = label " (`" to "`)"
                 }

@@ -48,13 +48,14 @@ add_program() {
 add_documents() {
     documents=$stage/usr/share/doc/cmq
     mkdir -p "$documents"
-    find README.md man tests/examples tests/examples/flow -maxdepth 1 -type f \( -name '*.md' -o -path 'tests/*' \) \
+    find README.md man man/examples man/examples/flow -maxdepth 1 -type f \( -name '*.md' -o -path 'man/examples/*' \) \
         -exec cp --parents -t "$documents" {} +
     cp -R --parents src/packaging/helm src/packaging/compose "$documents"
     # The paths of earlier releases get hard links: dpkg and rpm cannot replace a folder with a symbolic link.
-    mkdir "$documents/third_party"
+    mkdir "$documents/tests" "$documents/third_party"
+    cp -Rl "$documents/man/examples" "$documents/tests/examples"
     cp -Rl "$documents/src/packaging" "$documents/third_party/package"
-    install -Dm644 -t "$stage/usr/share/cmq" tests/examples/alerts.yml tests/examples/grafana.json
+    install -Dm644 -t "$stage/usr/share/cmq" man/examples/alerts.yml man/examples/grafana.json
     "$here/copyright.sh" >"$documents/copyright"
     chmod -R u=rwX,go=rX "$stage/usr"
 }

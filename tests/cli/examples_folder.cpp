@@ -1,4 +1,4 @@
-// The examples in tests/examples, as somebody would use them who copied them.
+// The examples in man/examples, as somebody would use them who copied them.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-const fs::path folder = "tests/examples";
+const fs::path folder = "man/examples";
 
 /// A copy of them, and a home. `cmq` is in the path.
 struct Copy {

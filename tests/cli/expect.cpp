@@ -144,7 +144,7 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("the example does not pass an order without a price") {
-        const auto example = std::filesystem::absolute("tests/examples/expected.yaml").string();
+        const auto example = std::filesystem::absolute("man/examples/expected.yaml").string();
         const Broker own;
         for (const auto* queue : {"orders", "failed"})
             REQUIRE(own.cmq({"queue", "create", queue}).status == 0);

@@ -123,7 +123,7 @@ TEST_SUITE("cli") {
     SCENARIO("the README's line for CI passes with exact counts of pushes and attempts") {
         need_tools({"python3"});
         const TemporaryDirectory home;
-        std::filesystem::copy("tests/examples/flow", home.path());
+        std::filesystem::copy("man/examples/flow", home.path());
         // Returns once the hook and the worker have ended, as they hold the pipes.
         const auto run_line = [&] {
             std::filesystem::remove_all(home.path() / "out");
@@ -184,7 +184,7 @@ TEST_SUITE("cli") {
     SCENARIO("the example programs find the broker of the quick start") {
         need_tools({"python3", "node"});
         const TemporaryDirectory home;
-        const auto examples = std::filesystem::absolute("tests/examples").string();
+        const auto examples = std::filesystem::absolute("man/examples").string();
         const auto outcome = after_quick_start(
             home, "python3 '" + examples + "/hello.py'\nnode '" + examples + "/hello.js'\n");
         CHECK_MESSAGE(outcome.out.ends_with("\nhello from Python\nhello from Node.js\n"),

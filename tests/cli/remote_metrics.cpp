@@ -50,7 +50,7 @@ TEST_SUITE("cli") {
               "$0 serve --config broker/cmq.yaml"}) {
             CAPTURE(start);
             const auto page = scrape_after(start);
-            // The two panels of tests/examples/grafana.json that show single queues.
+            // The two panels of man/examples/grafana.json that show single queues.
             CHECK(
                 page.find(R"(cmq_queue_messages{namespace="1",queue="orders",phase="ready"} 1)") !=
                 std::string::npos);

@@ -256,7 +256,7 @@ TEST_SUITE("cli") {
     }
 
     TEST_CASE("the command of the example unit works, and lets a job finish when it is stopped") {
-        const auto unit = read_file("tests/examples/cmq-worker.service");
+        const auto unit = read_file("man/examples/cmq-worker.service");
         CHECK(has(unit, "\nKillMode=mixed\n"));
         CHECK(has(unit, "\nSuccessExitStatus=130\n"));
         std::istringstream command(unit.substr(unit.find("receive convert")));

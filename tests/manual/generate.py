@@ -93,7 +93,7 @@ def metrics(program):
 
 
 def alerts():
-    rules = (ROOT / "tests/examples/alerts.yml").read_text()
+    rules = (ROOT / "man/examples/alerts.yml").read_text()
     for name, summary in re.findall(r'(?s)- alert: (\w+).*?summary: "?([^\n"]*)', rules):
         yield code(name), escaped(re.sub(r"\{\{ \$labels\.(\w+) \}\}", lambda label: label[1].upper(), summary))
 

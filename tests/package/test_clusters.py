@@ -24,7 +24,7 @@ from containers import STARTUP_SECONDS, run
 PACKAGE = Path(__file__).resolve().parents[2] / "src/packaging"
 CHART = PACKAGE / "helm/cmq"
 MANUAL = PACKAGE.parents[1] / "man/containers.md"
-ALERTS = PACKAGE.parents[1] / "tests/examples/alerts.yml"
+ALERTS = PACKAGE.parents[1] / "man/examples/alerts.yml"
 BINARY = Path(os.environ["CMQ_BINARY"]).resolve()
 PATH = f"{BINARY.parent}:{PACKAGE / 'image/usr/bin'}:{os.environ['PATH']}"
 NETWORK = f"127.{os.getpid() // 256 % 200 + 1}.{os.getpid() % 256}"

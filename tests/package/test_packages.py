@@ -18,7 +18,7 @@ from containers import Container, Image, run
 
 PROJECT = Path(__file__).resolve().parents[2]
 PACKAGES = PROJECT / "build/packages"
-COMPOSE = PROJECT / "tests/examples/compose.yaml"
+COMPOSE = PROJECT / "man/examples/compose.yaml"
 DEVELOPMENT = {"CMQ_DEV": "true", "CMQ_LISTEN": "0.0.0.0", "CMQ_NAME": "cmq", "CMQ_DATA": "/data"}
 # The environment and the volume of each way to run the image.
 MODES = {"development": (DEVELOPMENT, "/data"), "configured": ({}, "/var/lib/cmq")}
@@ -118,8 +118,12 @@ class Packages(unittest.TestCase):
     def test_documents_are_included(self):
         sources = {"share/doc/cmq/README.md": "README.md",
                    "share/doc/cmq/man/console.png": "man/console.png",
-                   "share/cmq/alerts.yml": "tests/examples/alerts.yml",
-                   "share/cmq/grafana.json": "tests/examples/grafana.json"}
+                   "share/cmq/alerts.yml": "man/examples/alerts.yml",
+                   "share/cmq/grafana.json": "man/examples/grafana.json"}
+        # Each of these has the path of today, and that of earlier releases.
+        for path in ("man/examples/compose.yaml", "src/packaging/helm/cmq/values.yaml",
+                     "tests/examples/compose.yaml", "third_party/package/helm/cmq/values.yaml"):
+            sources[f"share/doc/cmq/{path}"] = path
         for pattern in ("man/*.md", "man/*.svg"):
             sources |= {f"share/doc/cmq/man/{page.name}": f"man/{page.name}" for page in PROJECT.glob(pattern)}
         for kind, prefix in self.prefixes.items():

@@ -76,6 +76,8 @@ def link_moved_files(tree):
     for file in (ROOT / "src/daemon/console").rglob("*.*"):
         (tree / "src/console" / file.name).symlink_to(file)
     (tree / "src/daemon").symlink_to(ROOT / "src/daemon")
+    if not (tree / "man/examples").exists():
+        (tree / "man/examples").symlink_to("../tests/examples")
 
 
 def main(program, *options):
