@@ -105,9 +105,10 @@ $(BUILD)/cmq_static: $(filter-out $(http_client:%.cpp=$(BUILD)/%.o),$(SRC)) $(MA
 $(BUILD)/cmq $(BUILD)/cmq_previous $(BUILD)/cmq_static:
 	$(link_all)
 
-# The web console. The folder is a prerequisite because its time changes when a file is removed.
-console_files := $(sort $(wildcard $(addprefix src/daemon/console/*.,html css js svg)))
-$(BUILD)/src/daemon/console/files.cpp: src/make/embed.sh $(console_files) $(wildcard src/daemon/console)
+# The web console. The folders are prerequisites because their time changes when a file is removed.
+console_folders := $(sort $(dir $(wildcard src/daemon/console/* src/daemon/console/*/*)))
+console_files   := $(sort $(wildcard $(foreach type,html css js svg,$(console_folders:%=%*.$(type)))))
+$(BUILD)/src/daemon/console/files.cpp: src/make/embed.sh $(console_files) $(console_folders)
 	@mkdir -p $(@D)
 	$(quiet)$< $(console_files) >$@.new && mv $@.new $@
 

@@ -5,6 +5,7 @@
 //                 └──► view.draw() ──► dom.js          only what changed is touched
 //
 // Each `*_view.js` is one screen, and each function in `*_actions.js` opens one dialog.
+// The broker serves the files of all folders side by side, so an import names no folder.
 
 import { accessView } from "./access_view.js";
 import { Api } from "./api.js";
