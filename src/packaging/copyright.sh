@@ -19,7 +19,7 @@ library_notices() {
         case $package in
             *httplib*) ;;  # built from its source package; see below
             libboost*)
-                # Boost's file covers all of its libraries in 2 MB. Asio and Beast are under this one licence.
+                # Boost's file covers all of its libraries in 2 MB. Asio is under this one licence.
                 heading "$package"
                 awk -v RS= '/^License: BSL-1.0\n/ { print; found = 1; exit } END { exit !found }' \
                     "/usr/share/doc/$package/copyright" ;;
