@@ -5,6 +5,7 @@
 // the disk.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <tl/expected.hpp>
@@ -33,10 +34,39 @@ enum class Code {
     internal,         // everything else
 };
 
+/// Programs decide by the values, never by the message (api/errors.h).
 struct Error {
+    enum class Subject : std::uint8_t { none, queue, topic };
+    /// The limit that was met, or what else distinguishes errors of one code and number.
+    enum class Cause : std::uint8_t {
+        none,
+        message_size,
+        delay,
+        rate_quota,
+        delayed_quota,
+        other_quota,
+        suspended,  // the namespace
+        missing,    // the subject, which the user probably has to create
+        no_routing_key,
+        no_time_zone,
+        shard_down,
+        spares_pending,
+        no_listener,  // The last three say why no connection was made.
+        handshake,
+        certificate,
+    };
+
+    Error() = default;
+    Error(Code kind, std::string text, Cause why = Cause::none)
+        : code(kind), cause(why), message(std::move(text)) {}
+
     Code code = Code::internal;
+    std::uint16_t number = 0;  // in the CMQ API, if a broker refused
+    Subject subject = Subject::none;
+    Cause cause = Cause::none;
     std::string message;  // for people: what, where, and what to do
 };
+static_assert(sizeof(Error) == 8 + sizeof(std::string), "every Result has room for an Error");
 
 template <class T>
 class [[nodiscard]] Result : public tl::expected<T, Error> {
@@ -47,6 +77,11 @@ using Status = Result<void>;
 
 inline tl::unexpected<Error> fail(Code code, std::string message) {
     return tl::unexpected<Error>(Error{code, std::move(message)});
+}
+/// Returns `error` with `context` before its message, and with the same values.
+inline tl::unexpected<Error> fail_in(const std::string& context, Error error) {
+    error.message.insert(0, context + ": ");
+    return tl::unexpected<Error>(std::move(error));
 }
 
 std::string_view name_of(Code code);

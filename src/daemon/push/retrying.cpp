@@ -73,7 +73,8 @@ std::optional<std::chrono::milliseconds> pause_after(
 std::string reason_of(const Result<net::HttpClient::Response>& response) {
     if (response)
         return response->status / 100 == 2 ? "" : "HTTP " + std::to_string(response->status);
-    const auto& [code, message] = response.error();
+    const auto code = response.error().code;
+    const auto& message = response.error().message;
     if (code != Code::unreachable && code != Code::unknown_outcome) return {};
     if (is_timeout(message)) return "timeout";
     const auto colon = message.rfind(": ");  // The endpoint's address comes before it.
