@@ -393,30 +393,34 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
     }
 }
 
+namespace {
+
 /// The track needs the client of every command; the audit log and the checks of rights in apply
 /// need that of control commands and transactions. A key with limited rights is named even if this
 /// node has not yet learnt that `tenant_format` is in force.
-bool Router::names_caller(const Call& call) const {
-    if (engine_.keeps_track()) return true;
+bool names_caller(const engine::Engine& engine, const Call& call) {
+    if (engine.keeps_track()) return true;
     const auto& command = std::get<broker::Command>(call.what);
     const auto& action = command.action;
     const bool is_transaction = std::holds_alternative<broker::EndTransactions>(action) ||
                                 (broker::kind_of(command.space) == broker::Kind::transaction &&
                                  std::holds_alternative<broker::Send>(action));
-    if (is_transaction) return call.client && engine_.format() >= broker::ledger_format;
+    if (is_transaction) return call.client && engine.format() >= broker::ledger_format;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
                             std::holds_alternative<broker::DeleteSelected>(action) ||
                             std::holds_alternative<broker::RecordCall>(action);
     if (!is_control || !call.client) return false;
-    return engine_.format() >= broker::tenant_format ||
+    return engine.format() >= broker::tenant_format ||
            broker::version_of(action) >= broker::tenant_format ||
            !call.client->rights.covers(broker::all_verbs());
 }
 
+}  // namespace
+
 /// For a command.
 engine::Request Router::request_of(const Call& call) const {
     const auto& command = std::get<broker::Command>(call.what);
-    if (!names_caller(call)) return engine::request_of(command, call.wait);
+    if (!names_caller(engine_, call)) return engine::request_of(command, call.wait);
     const auto caller = std::string(call.remote) + ' ' + std::string(call.key);
     return engine::request_of({command.space, command.action, caller}, call.wait);
 }

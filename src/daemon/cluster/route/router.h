@@ -124,7 +124,6 @@ private:
     void submit(const Shared& errand, raft::NodeId tried);
     void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
                 engine::Continuation done);
-    bool names_caller(const Call& call) const;
     void submit_sealed(const Shared& errand, Call call, raft::NodeId tried,
                        engine::Continuation done);
     void end_opened(const Shared& errand, broker::Answer answer);
