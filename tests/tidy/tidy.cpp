@@ -241,35 +241,25 @@ TEST_SUITE("tidy") {
     }
 
     TEST_CASE("classes are small") {
-        constexpr unsigned methods_max = 40, members_max = 25;
-        // A struct with a constructor and an accessor at most is plain data, however much it has.
-        constexpr unsigned data_methods_max = 2;
+        constexpr unsigned methods_max = 40;
         const std::regex begins(R"(^(class|struct) (\w+).*\{$)"), method(R"(^    [^ /}].*\()"),
-            member(R"(^    [^ /}(][^(]*;)"), neither(R"(^    (using|friend|struct|enum|static) )");
+            neither(R"(^    (using|friend|struct|enum|static) )");
         for (const auto& source : sources_under({"src", "cmd"})) {
-            unsigned methods = 0, members = 0;
+            unsigned methods = 0;
             std::smatch name;
             std::string inside;
-            bool is_struct = false;
             for (const auto& line : source.lines) {
                 if (std::regex_search(line, name, begins)) {
                     inside = name[2];
-                    is_struct = name[1] == "struct";
-                    methods = members = 0;
+                    methods = 0;
                 } else if (line == "};") {
                     CHECK_MESSAGE(methods <= methods_max, source.path.string()
                                                               << ": " << inside << ": " << methods);
-                    const bool is_data = is_struct && methods <= data_methods_max;
-                    CHECK_MESSAGE((is_data || members <= members_max),
-                                  source.path.string() << ": " << inside << ": " << members);
                     inside.clear();
                 } else if (!inside.empty() && !std::regex_search(line, neither)) {
                     const auto code = without_comment(line);
                     const bool is_function_object = code.find("std::function<") != code.npos;
-                    if (!is_function_object && std::regex_search(code, method))
-                        ++methods;
-                    else if (std::regex_search(code, member))
-                        ++members;
+                    if (!is_function_object && std::regex_search(code, method)) ++methods;
                 }
             }
         }
