@@ -51,14 +51,24 @@ private:
     void scan(Queue& queue) {
         const auto& tally = queue.tally;
         activity_.progress += queue.next_lease;
-        if (is_outbox(queue)) activity_.progress += queue.next + (queue.next - tally.undeleted);
-        if (is_outbox(queue) || queue.is_ticket()) return;
+        switch (queue.role) {
+            case QueueRole::outbox:
+                activity_.progress += queue.next + (queue.next - tally.undeleted);
+                return;
+            case QueueRole::ticket:
+                return;
+            case QueueRole::queue:
+            case QueueRole::topic:
+            case QueueRole::subscription:
+            case QueueRole::transactions:
+                break;
+        }
         if (queue.is_foreign()) {
             add(queue, ActivityKind::splitting, 0);
             return;
         }
         if (queue.due.listed <= now_) add(queue, ActivityKind::firing, 0);
-        if (kind_of(queue.space) == Kind::transaction) return;  // Its leases only time check-backs.
+        if (queue.role == QueueRole::transactions) return;  // Its leases only time check-backs.
         if (tally.leased > 0)
             add(queue, pushes(queue) ? ActivityKind::pushing : ActivityKind::in_flight,
                 tally.leased);

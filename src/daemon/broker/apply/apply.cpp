@@ -273,6 +273,8 @@ Outcome on(Core& core, const Context& context, const DeleteQueue& command) {
 
 Outcome on(Core& core, const Context& context, const ClearQueue& command) {
     const auto reached = core.reach(context, command.queue);
+    const bool had_orphans = purge_orphans(core, context.space, command.queue);
+    if (!reached && had_orphans) return Done{};
     if (!reached) return tl::unexpected(reached.error());
     core.track(**reached, {}, Happening::purged);
     clear(core, **reached, context.now);

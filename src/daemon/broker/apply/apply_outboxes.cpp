@@ -10,6 +10,7 @@
 
 #include "api/limits.h"
 #include "api/quotas.h"
+#include "base/result.h"
 #include "base/text.h"
 #include "broker/apply/quotas.h"
 #include "broker/apply/steering.h"
@@ -32,6 +33,7 @@ constexpr const char* obstacle_label = "obstacle";
 constexpr const char* legacy_end_label = "legacy_end";
 
 std::string_view outbox_label(const Queue& outbox, const char* name) {
+    CMQ_CHECK(is_outbox(outbox));
     const auto& labels = outbox.attributes.labels;
     if (!labels) return {};
     const auto found = labels->find(name);
@@ -81,6 +83,7 @@ OutboxSource link_kind_of(const Core& core, const Queue& source) {
 }
 
 OutboxName ends_of(const Queue& outbox) {
+    CMQ_CHECK(is_outbox(outbox));
     return parse_outbox_name(outbox.space, outbox.name).value_or(OutboxName{});
 }
 
@@ -101,6 +104,44 @@ Queue* find_outbox(Core& core, Namespace space, const OutboxName& name) {
     return found == all.end() ? nullptr : &core.queues.at(found->second.value);
 }
 
+/// Returns the outboxes of a source, which need not exist. Counts, peeks, exports and purges of the
+/// source include these.
+std::vector<Queue*> outboxes_from(Core& core, Namespace source_space, std::string_view source,
+                                  QueueRole role) {
+    const auto& all = core.shards.outboxes.all();
+    std::vector<Queue*> found;
+    if (all.empty() || core.format < ledger_format) return found;
+    const auto space = space_of(source_space, Kind::subscription);
+    const auto add = [&](OutboxSource kind) {
+        const OutboxName name{kind, source, {}};
+        if (name.source_kind() != kind_of(source_space)) return;
+        const auto prefix = name.text();
+        for (auto at = all.lower_bound({space, prefix});
+             at != all.end() && at->first.first == space && at->first.second.starts_with(prefix);
+             ++at)
+            found.push_back(&core.queues.at(at->second.value));
+    };
+    switch (role) {
+        case QueueRole::queue:
+            add(OutboxSource::queue);
+            add(OutboxSource::move);
+            break;
+        case QueueRole::subscription:
+            add(OutboxSource::subscription);
+            add(OutboxSource::move);
+            break;
+        case QueueRole::transactions:
+            add(OutboxSource::transactions);
+            break;
+        case QueueRole::topic:
+        case QueueRole::outbox:
+        case QueueRole::ticket:
+            break;
+    }
+    std::ranges::sort(found, {}, &Queue::id);
+    return found;
+}
+
 /// Before version 16, only the outbox to the queue that a subscription names counts with a source.
 std::vector<Queue*> counted_outboxes(Core& core, const Queue& source) {
     if (core.format >= ledger_format) return outboxes_of(core, source);
@@ -119,6 +160,7 @@ std::vector<Queue*> outboxes_with_transactions(Core& core, const Queue& source) 
 }
 
 void empty_outbox(Core& core, Queue& outbox, Ending ending) {
+    CMQ_CHECK(is_outbox(outbox));
     raise_floor(core.store, outbox, outbox.next, core.clock, ending);
     core.reschedule(outbox);
     core.shards.outboxes.note_change();
@@ -127,6 +169,7 @@ void empty_outbox(Core& core, Queue& outbox, Ending ending) {
 /// Its messages do not expire: a target that is down for long must still get them.
 Queue& make_outbox(Core& core, Namespace space, const OutboxName& name) {
     auto& outbox = core.create(space_of(space, Kind::subscription), name.text());
+    CMQ_CHECK(is_outbox(outbox));
     auto attributes = usual_attributes();
     attributes.retention = forever;
     attributes.max_message_bytes = max_message_bytes.most;
@@ -295,6 +338,7 @@ std::optional<Refusal> check_parcel(const Core& core, const Queue& target, const
 
 /// `stored` has a new id, as ids rise within a queue. Clients see the one that the message had.
 void take_parcel(Core& core, Queue& target, const Parcel& parcel, const Stored& stored) {
+    CMQ_CHECK(!is_outbox(target));  // A delivery takes one hop.
     const auto& message = parcel.message;
     const auto size = stored_size(parcel.body, parcel.properties);
     Arrival arrival{1, stored, stored.id.value - message.id, parcel.grouping()};
@@ -438,6 +482,7 @@ private:
     std::uint64_t first_position() const { return position_in(first_block(), first_); }
     bool is_first_legacy() const { return first_ < legacy_end(core_, outbox_); }
     Held& take_first() {
+        CMQ_CHECK(budget_ > 0);  // has_first() found the message.
         --budget_;
         return *take_ready(core_.store, outbox_, first_);
     }
@@ -613,10 +658,6 @@ Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets) 
     return result;
 }
 
-bool is_outbox(const Queue& queue) {
-    return parse_outbox_name(queue.space, queue.name).has_value();
-}
-
 std::string_view destination_of(const Queue& queue) {
     return is_outbox(queue) ? ends_of(queue).target : std::string_view(queue.name);
 }
@@ -624,21 +665,7 @@ std::string_view destination_of(const Queue& queue) {
 std::string_view obstacle_of(const Queue& outbox) { return outbox_label(outbox, obstacle_label); }
 
 std::vector<Queue*> outboxes_of(Core& core, const Queue& source) {
-    const auto& all = core.shards.outboxes.all();
-    std::vector<Queue*> found;
-    if (all.empty() || core.format < ledger_format) return found;
-    const auto space = space_of(source.space, Kind::subscription);
-    for (const auto kind : {link_kind_of(core, source), OutboxSource::move}) {
-        const OutboxName name{kind, source.name, {}};
-        if (name.source_kind() != kind_of(source.space)) continue;
-        const auto prefix = name.text();
-        for (auto at = all.lower_bound({space, prefix});
-             at != all.end() && at->first.first == space && at->first.second.starts_with(prefix);
-             ++at)
-            found.push_back(&core.queues.at(at->second.value));
-    }
-    std::ranges::sort(found, {}, &Queue::id);
-    return found;
+    return outboxes_from(core, source.space, source.name, source.role);
 }
 
 /// A message that is redriven keeps its origin within the outbox, in case it has to go back.
@@ -662,6 +689,20 @@ void purge_under_way(Core& core, const Queue& source) {
         empty_outbox(core, *outbox, Ending::purged);
 }
 
+bool purge_orphans(Core& core, Namespace space, std::string_view source) {
+    if (core.format < successor_format) return false;
+    const auto role = queue_role_of(space, source);
+    bool has_purged =
+        role == QueueRole::queue && purge_orphans(core, space_of(space, Kind::transaction), source);
+    if (core.find(space, source) != nullptr) return has_purged;
+    for (auto* outbox : outboxes_from(core, space, source, role)) {
+        if (outbox->tally.undeleted == 0) continue;
+        empty_outbox(core, *outbox, Ending::purged);
+        has_purged = true;
+    }
+    return has_purged;
+}
+
 void end_refused(Core& core, const Queue& source, Ending ending) {
     for (auto* outbox : outboxes_with_transactions(core, source)) {
         const auto obstacle = obstacle_of(*outbox);
@@ -680,6 +721,7 @@ void follow_links(Core& core, const Queue& source) {
 }
 
 void mark_legacy_messages(Core& core) {
+    CMQ_CHECK(core.format < ledger_format);
     for (auto& [id, queue] : core.queues)
         if (is_outbox(queue) && queue.tally.undeleted > 0)
             set_outbox_label(core, queue, legacy_end_label, std::to_string(queue.next));

@@ -41,7 +41,7 @@ Queue* way_of_move(Core& core, const Queue& source, Namespace target_space, std:
 /// Carries out MoveMessages::concludes.
 Moved conclude_move(Core& core, Queue& source, const TargetCapacities& targets);
 
-bool is_outbox(const Queue& queue);
+inline bool is_outbox(const Queue& queue) { return queue.role == QueueRole::outbox; }
 /// The name of `queue`, or of its target if it is an outbox.
 std::string_view destination_of(const Queue& queue);
 /// Returns why an outbox is stopped, for people; empty: it is not.
@@ -55,6 +55,8 @@ bool is_dead_letter_in(const Queue& outbox, const Origin* origin);
 void count_dead_letter(Core& core, Subscription& subscription, const Queue& to);
 std::uint64_t count_under_way(Core& core, const Queue& source);
 void purge_under_way(Core& core, const Queue& source);
+/// Removes the messages that have outlived a source of this name. Returns whether there were any.
+bool purge_orphans(Core& core, Namespace space, std::string_view source);
 /// Call it before `source` ends. Removes the messages that wait for a missing target, and in
 /// version 16 those that wait for a full one.
 void end_refused(Core& core, const Queue& source, Ending ending);

@@ -9,12 +9,13 @@
 
 #include "api/limits.h"
 #include "api/results.h"
+#include "base/result.h"
 
 namespace cmq::broker {
 namespace {
 
 std::string ticket_name(const Queue& queue, std::string_view ticket) {
-    return queue.name + '#' + std::string(ticket);
+    return queue.name + ticket_separator + std::string(ticket);
 }
 
 Queue* find_ticket(Core& core, const Queue& queue, std::string_view ticket) {
@@ -24,7 +25,7 @@ Queue* find_ticket(Core& core, const Queue& queue, std::string_view ticket) {
 /// Returns null only if a repair has lost the queue.
 Queue* queue_of_ticket(Core& core, const Queue& ticket) {
     return core.find(space_of(ticket.space, Kind::queue),
-                     std::string_view(ticket.name).substr(0, ticket.name.find('#')));
+                     std::string_view(ticket.name).substr(0, ticket.name.find(ticket_separator)));
 }
 
 Queue& make_ticket(Core& core, const Queue& queue, std::string_view name) {
@@ -40,11 +41,13 @@ Queue& make_ticket(Core& core, const Queue& queue, std::string_view name) {
 
 /// Call it before a ticket changes. It postpones the expiry.
 void renew_ticket(Core& core, Queue& ticket) {
+    CMQ_CHECK(ticket.role == QueueRole::ticket);
     core.store.flush.touch(ticket);
     ticket.modified = core.clock;
 }
 
 void end_ticket(Core& core, Queue& ticket, Ending ending) {
+    CMQ_CHECK(ticket.role == QueueRole::ticket);
     raise_floor(core.store, ticket, ticket.next, core.clock, ending);
     core.end(ticket, core.clock);
 }
@@ -68,7 +71,8 @@ std::optional<TicketEntry> pending_entry(Core& core, const Queue& queue, const H
         core.store.blocks.get(queue.id(), sequence / block_messages).admission(sequence);
     auto* ticket = core.find(job.ticket);
     const auto place = sequence - job.ticket_offset;
-    if (!ticket || !is_there(core.store, *ticket, {Sequence{place}, held.stored.id}))
+    if (!ticket || ticket->role != QueueRole::ticket ||
+        !is_there(core.store, *ticket, {Sequence{place}, held.stored.id}))
         return std::nullopt;
     const auto entry = entry_at(core, *ticket, place);
     if (entry.result().outcome != JobOutcome::pending) return std::nullopt;
@@ -99,6 +103,9 @@ std::optional<Refusal> check_jobs(Core& core, const Queue& queue, const Send& se
 }
 
 Admission add_jobs(Core& core, const Queue& queue, const Send& send, const Arrival& jobs) {
+    CMQ_CHECK(queue.role == QueueRole::queue);
+    CMQ_CHECK(queue.attributes.results);
+    CMQ_CHECK(jobs.count <= send.bodies.size());
     auto* found = find_ticket(core, queue, send.ticket);
     auto& ticket = found ? *found : make_ticket(core, queue, send.ticket);
     auto admission = jobs.admission;
@@ -114,6 +121,7 @@ Admission add_jobs(Core& core, const Queue& queue, const Send& send, const Arriv
         entry.result() = {ticket.jobs.last, std::string(body.substr(0, body_start_bytes)),
                           send.attempts};
     }
+    CMQ_CHECK(place == ticket.next);  // Each job has exactly one entry.
     return admission;
 }
 
@@ -144,6 +152,7 @@ void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_
 
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
                  const Report& report) {
+    CMQ_CHECK(report.bodies.size() == 1);  // See admit_report.
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return;
     replace_body(core.store, entry->ticket, entry->place, {context.index, context.slot},
@@ -152,6 +161,7 @@ void note_report(Core& core, const Context& context, const Queue& queue, const H
 }
 
 void conclude_job(Core& core, const Queue& queue, const Held& held, JobOutcome outcome) {
+    CMQ_CHECK(outcome != JobOutcome::pending);
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return;
     core.store.flush.touch(entry->block);

@@ -101,9 +101,19 @@ tl::expected<void, Refusal> check_shard_is_empty(const Core& core) {
     std::uint64_t waiting = 0;
     for (const auto& [id, queue] : core.queues) {
         if (queue.ended) continue;
-        if (kind_of(queue.space) == Kind::queue) return holds("queue", queue.name);
-        if (kind_of(queue.space) == Kind::topic) return holds("topic", queue.name);
-        if (is_outbox(queue)) waiting += queue.tally.undeleted;
+        switch (queue.role) {
+            case QueueRole::queue:
+                return holds("queue", queue.name);
+            case QueueRole::topic:
+                return holds("topic", queue.name);
+            case QueueRole::outbox:
+                waiting += queue.tally.undeleted;
+                break;
+            case QueueRole::subscription:
+            case QueueRole::transactions:
+            case QueueRole::ticket:
+                break;  // These end with their queue or topic.
+        }
     }
     if (const auto& schedules = core.schedules.all(); !schedules.empty())
         return holds("schedule", schedules.begin()->second.view.name);

@@ -203,8 +203,7 @@ void Core::fire_due(Queue& queue, Stamp now) {
 Queue& Core::create(Namespace space, std::string_view name) {
     const Key key{next_queue++, 0};
     auto& queue = queues.try_emplace(key.major, key, store.totals).first->second;
-    queue.space = space;
-    queue.name = name;
+    queue.set_name(space, name);
     if (format >= ledger_format) queue.ledger.emplace();
     store.flush.add(queue);
     link(queue);
@@ -213,8 +212,24 @@ Queue& Core::create(Namespace space, std::string_view name) {
 
 namespace {
 
+/// Whether `queue` is found by its name, and counts towards the quota or limit of its space.
+bool is_named_in_space(const Queue& queue) {
+    switch (queue.role) {
+        case QueueRole::queue:
+        case QueueRole::topic:
+        case QueueRole::subscription:
+        case QueueRole::transactions:
+        case QueueRole::ticket:
+            return true;
+        case QueueRole::outbox:
+            break;
+    }
+    return false;
+}
+
 void add_to_indexes(Core& core, Queue& queue) {
-    if (is_outbox(queue)) return core.shards.outboxes.add(queue.space, queue.name, queue.id());
+    if (!is_named_in_space(queue))
+        return core.shards.outboxes.add(queue.space, queue.name, queue.id());
     core.names.emplace(QueueName{queue.space, queue.name}, &queue);
     core.dead_letter_sources.add(queue);
     auto& siblings = core.queues_of[queue.space];
@@ -223,7 +238,7 @@ void add_to_indexes(Core& core, Queue& queue) {
 }
 
 void remove_from_indexes(Core& core, const Queue& queue) {
-    if (is_outbox(queue)) return core.shards.outboxes.remove(queue.space, queue.name);
+    if (!is_named_in_space(queue)) return core.shards.outboxes.remove(queue.space, queue.name);
     core.shards.outboxes.note_change();  // It may leave an orphan.
     core.names.erase(QueueName{queue.space, queue.name});
     core.dead_letter_sources.remove(queue);
@@ -326,7 +341,7 @@ std::int64_t keep_house(Core& core, Queue& queue, Stamp now, std::int64_t budget
         budget = queue.groups->catch_up(core.store, queue, budget);
         core.wake(queue);  // what was swept may have held up others
     }
-    if (queue.due.age <= now && queue.is_ticket()) expire_ticket(core, queue, now);
+    if (queue.due.age <= now && queue.role == QueueRole::ticket) expire_ticket(core, queue, now);
     if (!queue.ended && queue.due.age <= now) budget = core.bury_due(queue, now, budget);
     budget = dead_letter_expired(core, queue, now, budget);
     queue.due.sweep = budget > 0 ? std::chrono::ceil<std::chrono::seconds>(now + house_pause) : now;

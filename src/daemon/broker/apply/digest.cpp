@@ -32,7 +32,8 @@ void summarize_counters(const Queue& queue, Encoder& out) {
     out.varint(queue.next).varint(queue.next_lease).varint(queue.dedup.next);
     if (queue.ledger) queue.due.throttle.encode(out);
     if (queue.ledger) queue.ledger->encode(out);
-    if (queue.is_ticket()) out.varint(queue.jobs.finished).varint(queue.jobs.succeeded);
+    if (queue.role == QueueRole::ticket)
+        out.varint(queue.jobs.finished).varint(queue.jobs.succeeded);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -25,9 +26,11 @@ public:
         auto at = core_.queues.lower_bound(from);
         for (; at != core_.queues.end() && steps_ < page_steps; ++at) {
             auto& queue = at->second;
-            if (queue.ended || queue.is_ticket() || !is_wanted(queue.space)) continue;
+            if (queue.ended || !is_wanted(queue.space)) continue;
+            const auto type = type_of(queue.role);
+            if (!type) continue;
             const auto objection = core_.shards.objection_to(queue.space, queue.name);
-            if (!objection) add(queue);
+            if (!objection) add(queue, *type);
             if (objection && objection->reason != Reason::moved) page_.is_partial = true;
         }
         if (at != core_.queues.end()) page_.next = at->first;
@@ -38,6 +41,24 @@ private:
     using Type = QueueFacts::Type;
     // A step is a look at one held message.
     static constexpr std::int64_t page_steps = 100'000, queue_steps = 100;
+
+    static std::optional<Type> type_of(QueueRole role) {
+        switch (role) {
+            case QueueRole::queue:
+                return Type::queue;
+            case QueueRole::topic:
+                return Type::topic;
+            case QueueRole::subscription:
+                return Type::subscription;
+            case QueueRole::outbox:
+                return Type::outbox;
+            case QueueRole::transactions:
+                return Type::transactions;
+            case QueueRole::ticket:
+                break;  // Its drops count with its queue.
+        }
+        return std::nullopt;
+    }
 
     bool is_wanted(Namespace space) const {
         return only_ == Namespace{} || space_of(space, Kind::queue) == only_;
@@ -71,12 +92,13 @@ private:
                 page_.file_operators.push_back(row->key.id);
     }
 
-    void add(Queue& queue) {
+    void add(Queue& queue, Type type) {
         steps_ += queue_steps;
         const auto& attributes = queue.attributes;
         auto& facts = page_.queues.emplace_back();
         facts.id = queue.id().value;
         facts.space = space_of(queue.space, Kind::queue);
+        facts.type = type;
         facts.name = queue.name;
         facts.dead_letters = attributes.dead_letters;
         facts.is_paused = now_ < queue.due.throttle.paused_until;
@@ -85,7 +107,7 @@ private:
         facts.message_bytes_max = static_cast<std::uint64_t>(attributes.max_message_bytes);
         facts.in_flight_max = static_cast<std::uint64_t>(attributes.max_in_flight);
         facts.receives_max = static_cast<std::uint64_t>(attributes.max_receives);
-        add_type(queue, facts);
+        add_details(queue, facts);
         add_messages(queue, facts);
         if (!queue.ledger) return;
         for (const auto& drop : queue.ledger->runs)
@@ -93,18 +115,15 @@ private:
                 facts.drops.push_back({std::string(to_string(drop.reason)), drop.messages, ago});
     }
 
-    void add_type(const Queue& queue, QueueFacts& facts) {
+    void add_details(const Queue& queue, QueueFacts& facts) {
         if (const auto outbox = parse_outbox_name(queue.space, queue.name)) {
-            facts.type = Type::outbox;
             facts.name = outbox->source;
             facts.target = outbox->target;
             facts.failure = obstacle_of(queue);
         } else if (const auto* topic = core_.topics.find(queue.id())) {
-            facts.type = Type::topic;
             facts.subscriptions = topic->subscriptions.size();
         } else if (const auto* subscription = core_.topics.subscription(queue.id())) {
             const auto& attributes = subscription->attributes;
-            facts.type = Type::subscription;
             facts.messages_max = static_cast<std::uint64_t>(attributes.max_messages);
             facts.bytes_max = static_cast<std::uint64_t>(attributes.max_bytes);
             // Without a message, no attempt shows whether a change has helped.
@@ -115,8 +134,6 @@ private:
             if (subscription->is_pushed()) facts.push = QueueFacts::Push::active;
             if (confirmation::is_missing(attributes.confirmation))
                 facts.push = QueueFacts::Push::unconfirmed;
-        } else if (kind_of(queue.space) == Kind::transaction) {
-            facts.type = Type::transactions;
         }
     }
 

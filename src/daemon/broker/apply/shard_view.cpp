@@ -142,11 +142,22 @@ void ShardView::add_to(ShardReport& report) const {
     std::uint64_t names = 0;
     for (const auto& [number, queue] : core.queues) {
         if (queue.ended || queue.is_foreign()) continue;
-        const auto kind = kind_of(queue.space);
-        if (kind == Kind::queue) ++report.queues;
-        if (kind == Kind::queue || kind == Kind::topic) ++names;
+        switch (queue.role) {
+            case QueueRole::queue:
+                ++report.queues;
+                [[fallthrough]];
+            case QueueRole::topic:
+                ++names;
+                break;
+            case QueueRole::outbox:
+                report.outbox_messages += queue.tally.undeleted;
+                break;
+            case QueueRole::subscription:
+            case QueueRole::transactions:
+            case QueueRole::ticket:
+                break;
+        }
         report.messages += queue.tally.undeleted;
-        if (is_outbox(queue)) report.outbox_messages += queue.tally.undeleted;
         report.stored_bytes += estimated_bytes(queue);
     }
     report.can_split = names >= 2;

@@ -43,6 +43,15 @@ struct Store {
     std::map<QueueId, QueueLedger> new_drops;  // by the last entry
 
     std::uint64_t& stored_bytes_of(const Queue& queue) {
+        switch (queue.role) {
+            case QueueRole::queue:
+            case QueueRole::topic:
+            case QueueRole::subscription:
+            case QueueRole::outbox:
+            case QueueRole::transactions:
+            case QueueRole::ticket:
+                break;  // Hidden queues count for their namespace, too.
+        }
         return stored_bytes[space_of(queue.space, Kind::queue).value];
     }
 };

@@ -9,6 +9,12 @@ namespace {
 constexpr FormatVersion with_first_dedup{2};
 }  // namespace
 
+void Queue::set_name(Namespace in, std::string_view text) {
+    space = in;
+    name = text;
+    role = queue_role_of(space, name);
+}
+
 bool Queue::is_blocked() const {
     if (!in_order) return false;
     const auto& all = held.by_sequence();
@@ -87,7 +93,7 @@ bool Queue::decode(std::string_view bytes) {
     Decoder in(bytes);
     const auto version = in.u8();
     space.value = in.varint();
-    name = in.text();
+    set_name(space, in.text());
     attributes = {};
     decode_fixed(attributes, oldest_format, oldest_format, in);
     created = stamp_of(in.zigzag());

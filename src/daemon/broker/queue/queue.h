@@ -14,6 +14,7 @@
 #include "broker/queue/handle.h"
 #include "broker/queue/held.h"
 #include "broker/queue/throttle.h"
+#include "broker/queue_role.h"
 
 namespace cmq::broker {
 
@@ -89,7 +90,7 @@ public:
 
     QueueId id() const { return QueueId{key.major}; }
     bool is_foreign() const { return due.is_foreign; }
-    bool is_ticket() const { return name.find('#') != std::string::npos; }
+    void set_name(Namespace in, std::string_view text);  // also derives `role`
     /// Includes messages below the floor until they are swept.
     std::uint64_t stored_bytes() const {
         std::uint64_t bytes = 0;
@@ -135,6 +136,7 @@ public:
     Due due;
 
     // Not in the row.
+    QueueRole role = QueueRole::queue;
     Tally tally;  // sum over chunks; changed by recount
     std::map<std::uint64_t, Chunk> chunks;
     HeldSet held;

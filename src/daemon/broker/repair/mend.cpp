@@ -170,7 +170,7 @@ private:
             auto& found = queue_of(row);
             if (row.key.minor == 0) {
                 found.nameless = !found.queue.decode(*row.value);
-                if (found.nameless) found.queue.name.clear();
+                if (found.nameless) found.queue.set_name(found.queue.space, {});
                 continue;
             }
             auto& chunk = found.chunks.try_emplace(row.key.minor - 1, row.key).first->second;
@@ -294,16 +294,13 @@ private:
     void find_topics() {
         std::vector<QueueId> waiting;
         for (const auto& [id, found] : queues_) {
-            const auto kind = kind_of(found.queue.space);
-            if (found.nameless || found.queue.ended || kind == Kind::queue ||
-                is_outbox(found.queue))
-                continue;
-            if (kind == Kind::topic && !topics_.has_topic(QueueId{id})) {
+            if (found.nameless || found.queue.ended) continue;
+            if (found.queue.role == QueueRole::topic && !topics_.has_topic(QueueId{id})) {
                 topics_.restore(QueueId{id});
                 mended_.forgotten.push_back("whether topic " + found.queue.name +
                                             " chooses by tags or by routing keys");
             }
-            if (kind == Kind::subscription) waiting.push_back(QueueId{id});
+            if (found.queue.role == QueueRole::subscription) waiting.push_back(QueueId{id});
         }
         for (const auto id : waiting) find_topic_of(queues_.at(id.value));
         for (const auto id : topics_.topics())
@@ -434,8 +431,7 @@ private:
 
     void restore(Found& found, const LoggedSend& send) {
         auto& queue = found.queue;
-        queue.space = send.space;
-        queue.name = send.queue;
+        queue.set_name(send.space, send.queue);
         queue.attributes = usual_attributes();
         queue.attributes.fifo = kind_of(send.space) == Kind::queue && is_fifo_name(send.queue);
         if (kind_of(send.space) == Kind::queue && core_.format >= jobs_format)

@@ -1,45 +1,20 @@
 // broker/shards/outboxes.h: the outboxes of a shard, and how far it has taken those of others.
 //
-// An outbox is a queue in the space of subscriptions. It holds the messages of one source on their
-// way to one target, and its name says which:
-//
-//     >q:QUEUE>TARGET     >t:TOPIC.SUBSCRIPTION>TARGET     >n:SCHEDULE>TARGET
-//
-// A target is a queue, or a subscription to which a dead letter returns. Outboxes are found only
-// through this index, so no client can name one. broker/apply/apply_outboxes.h has their rules.
+// Outboxes are found only through this index, so no client can name one. broker/queue_role.h has
+// their names, and broker/apply/apply_outboxes.h their rules.
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "broker/queue_role.h"
 #include "broker/rows/flush.h"
 #include "broker/shards.h"
 
 namespace cmq::broker {
-
-enum class OutboxSource : char {
-    queue = 'q',
-    subscription = 't',
-    schedule = 'n',
-    // Before version 16, these shared the outboxes of the first two.
-    transactions = 'x',  // the dead letters among a queue's undecided transactions
-    move = 'm',          // a drain or redrive of a queue or subscription
-};
-
-struct OutboxName {
-    OutboxSource kind = OutboxSource::queue;
-    std::string_view source{}, target{};
-
-    std::string text() const;
-    Kind source_kind() const;  // not for a schedule
-};
-
-/// The result points into `name`. Returns nothing unless `name` is that of an outbox.
-std::optional<OutboxName> parse_outbox_name(Namespace space, std::string_view name);
 
 /// What a target has taken from one outbox. The key is the outbox's id.
 class OutboxPosition final : public Record {

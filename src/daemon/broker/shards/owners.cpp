@@ -185,7 +185,7 @@ OwnedName owned_name(Namespace space, std::string_view name) {
     }
     const auto kind = kind_of(space);
     if (kind == Kind::subscription) name = name.substr(0, name.rfind('.'));
-    if (kind == Kind::transaction) name = name.substr(0, name.find('#'));  // It may be a ticket.
+    if (kind == Kind::transaction) name = name.substr(0, name.find(ticket_separator));
     if (name.empty()) return rest_of(space);
     const bool is_topic = kind == Kind::topic || kind == Kind::subscription;
     OwnedName owned{space_of(space, is_topic ? Kind::topic : Kind::queue), std::string(name)};
