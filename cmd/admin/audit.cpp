@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
 
@@ -71,6 +72,10 @@ struct ShowAudit final : Command {
             context.err << "cmq: earlier records are left out; see --count\n";
             records.resize(wanted);
         }
+        if (records.empty() && key && !key->starts_with("AKID"))
+            context.err << "cmq: no record has the key id " << in_quotes(*key)
+                        << "; a name in another namespace needs --namespace, and a deleted or "
+                           "rotated key its id\n";
         std::ranges::reverse(records);
         Table table{"records", audit_columns, {}, audit_columns.size() - 1};
         const bool is_brief = form.format == Format::table && !form.is_wide;

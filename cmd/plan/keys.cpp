@@ -14,6 +14,7 @@
 #include "cli/print.h"
 #include "config/files.h"
 #include "config/lookalikes.h"
+#include "wire/signature.h"
 
 namespace cmq::cmd {
 namespace {
@@ -122,9 +123,9 @@ bool resembles_successor(const broker::KeyView& earlier, const broker::KeyView& 
 
 class KeyPlanning {
 public:
-    KeyPlanning(const PlanContext& context, const NamespaceWish& space,
+    KeyPlanning(const PlanContext& context, const NamespaceWish& space, std::string name,
                 const broker::KeyList& present)
-        : context_(context), space_(space) {
+        : context_(context), space_(space), name_(std::move(name)) {
         for (const auto& view : present.keys) {
             if (view.key.parent.empty()) present_[view.key.id] = view;
             if (!view.key.name.empty()) ids_[lower(view.key.name)] = view.key.id;
@@ -226,9 +227,16 @@ private:
         if (!is_seed || (!lacks_secret && (step || step.error().code != Code::exists))) return step;
         const bool is_successor = !wish.id && known.key.series() != known.key.id;
         if (!is_successor && !CMQ_TRY(history_of(id)).was_removed &&
-            !CMQ_TRY(context_.home.tenants().key_history(wish.name, space_.name)).was_removed)
+            !CMQ_TRY(context_.home.tenants().key_history(wish.name, name_)).was_removed)
             return step;
         return skipped_step("key", wish.name, "it was deleted, renamed or replaced");
+    }
+
+    Result<bool> is_revoked(const std::string& secret) const {
+        if (context_.options.occasion == Occasion::reset) return false;
+        constexpr auto prefix = broker::revoked_secret_prefix;
+        const auto digest = std::string(prefix) + auth::sign(secret, auth::Digest::sha256, prefix);
+        return CMQ_TRY(context_.home.tenants().key_history(digest, name_)).was_removed;
     }
 
     /// Returns why the entry would bring back a secret; empty: it would not.
@@ -268,6 +276,7 @@ private:
         CMQ_TRY(check_key(old, after, context_.home.broker_time()));
         auto step = CMQ_TRY(
             creation(wish, {.key = after, .predecessor = old.id, .grace = *wish.keep_old_secret}));
+        if (!step.conflict.empty()) return step;
         step.action = Step::Action::change;
         step.differences = differences(before, settings_of(after));
         step.differences.push_back({"id", printable(old.id), printable(wish.id.value_or(""))});
@@ -317,6 +326,9 @@ private:
                         CMQ_TRY(if_there(context_.home.tenants().key(key.id)))))
             return fail(Code::exists, "another key has the id " + in_quotes(key.id));
         planned.secret = CMQ_TRY(secret_of(wish, key.id, context_.err));
+        if (!wish.secret_file.empty() && CMQ_TRY(is_revoked(planned.secret)))
+            return skipped_step("key", wish.name,
+                                "a deleted or rotated key had its secret; give it a new one");
         Step step{Step::Action::create, "key", wish.name, differences({}, settings_of(key))};
         if (wish.secret_file.empty()) {
             step.new_secret = std::filesystem::path(space_.name) / wish.name;
@@ -393,6 +405,7 @@ private:
 
     const PlanContext& context_;
     const NamespaceWish& space_;
+    const std::string name_;                          // of the namespace at the broker
     std::map<std::string, broker::KeyView> present_;  // the permanent keys, by id
     std::map<std::string, std::string> ids_;          // by lower-case name
     std::set<std::string> seen_names_, seen_ids_, disabled_ids_, disabled_series_;
@@ -406,7 +419,7 @@ Result<Steps> plan_keys(const PlanContext& context, client::Client& client,
     if (const auto refusal = context.refusal(broker::Role::admin); !refusal.empty())
         return space.resources.wrong(space.place, Error{Code::forbidden, "keys: " + refusal});
     const auto present = CMQ_TRY(or_empty(client.tenants().keys(name)));
-    return KeyPlanning(context, space, present).steps();
+    return KeyPlanning(context, space, name, present).steps();
 }
 
 Status check_can_save(const std::filesystem::path& stem) {

@@ -126,19 +126,24 @@ private:
             found->number != broker::default_namespace) {
             const auto text = "namespace " + wish.name + " is " + in_quotes(found->name) +
                               " on this broker; write its name if you mean that team";
-            if (context_.options.others == Others::go) return fail(Code::exists, text);
             config::warn_at(wanted_.file, wish.place, text, context_.err);
         }
         return if_there(std::move(found));
     }
 
-    /// Whether a seed's missing namespace lives on under another name, with the seed's keys.
-    Result<bool> was_renamed(const NamespaceWish& wish) const {
+    /// Whether a seed's missing namespace cannot be created because of a command: its number was
+    /// deleted, or it has another name and the seed's keys.
+    Result<bool> was_removed(const NamespaceWish& wish) const {
         if (context_.options.occasion != Occasion::seed) return false;
+        const auto is_former = [this](const std::string& name) -> Result<bool> {
+            return CMQ_TRY(context_.home.tenants().key_history("-", name)).was_removed;
+        };
+        if (parse_digits(wish.name)) return is_former(wish.name);
         for (const auto& key : wish.keys)
             if (key.id && CMQ_TRY(if_there(context_.home.tenants().key(key.id))))
-                return CMQ_TRY(context_.home.tenants().key_history(key.name, wish.name))
-                    .was_removed;
+                return CMQ_TRY(is_former(wish.name)) ||
+                       (wish.name.starts_with(unnamed_namespace_prefix) &&
+                        CMQ_TRY(is_former(wish.name.substr(unnamed_namespace_prefix.size()))));
         return false;
     }
 
@@ -158,8 +163,9 @@ private:
         if (!present) return wanted_.wrong(wish.place, present.error());
         auto view = present->value_or(broker::NamespaceView{.name = wish.name});
         CMQ_TRY(check_unique(wish, view.name));
-        if (!present->has_value() && CMQ_TRY(was_renamed(wish))) {
-            plan_.push_back({{}, {skipped_step("namespace", wish.name, "it was renamed")}});
+        if (!present->has_value() && CMQ_TRY(was_removed(wish))) {
+            plan_.push_back(
+                {{}, {skipped_step("namespace", wish.name, "it was renamed or deleted")}});
             return {};
         }
         const auto first =

@@ -543,11 +543,13 @@ private:
         if (wish.keep_old_secret && (options.secret.empty() || !to.starts_with("http")))
             return wanted_.wrong(wish.place, "keep_old_secret is for a webhook with a secret_file");
         if (options.secret.empty() || options.secret == before.secret) return {};
-        if (client::digest_for(before, options.secret) == before.old_secret_digest &&
+        if (std::ranges::count(before.old_secret_digests,
+                               client::digest_for(before, options.secret)) > 0 &&
             context_.options.occasion != Occasion::reset) {
             options.secret.clear();
             then_.push_back(skipped_step("secret", wish.full_name(),
-                                         "it was rotated; put the new one in secret_file"));
+                                         "it was rotated; put the new one in secret_file, or go "
+                                         "back with cmq subscription set"));
         } else if (wish.keep_old_secret && before.to.starts_with("http") &&
                    before.secret != broker::redacted) {
             if (!CMQ_TRY(client_.queue(wish.full_name())).drops)  // It would ignore the setting.
@@ -574,7 +576,7 @@ private:
         CMQ_TRY(at(wish.place, check_subscription(after, *options)));
         CMQ_TRY(at(wish.place, check_webhook(before, *options)));
         if (resets_ && after.to.starts_with("http") && !before.secret.empty() &&
-            options->secret.empty())
+            !wish.given.secret_file)
             err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())
                  << " keeps its secret; to remove that, delete the subscription first\n";
         const auto hidden = hidden_settings(before, *options);
@@ -598,6 +600,7 @@ private:
                 {"secret_file", "another secret", printable(wish.given.secret_file->string())});
         std::erase_if(all, [&](const Difference& one) { return is_hidden(one.key); });
         const auto omitted = subscription_defaults(*options, after).keys;
+        if (before.to == after.to && before.secret == options->secret) options->secret.clear();
         if (before.to == options->to) options->to.clear();  // or waiting messages would begin anew
         if (before.retry == options->retry) options->retry.clear();  // or a DeliveryPolicy ends
         const auto action = action_for(is_new, all);

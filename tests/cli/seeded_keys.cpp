@@ -277,7 +277,53 @@ TEST_SUITE("cli") {
         CHECK(other.cmq({"queue", "list", "--namespace", "namespace-3"}).out == "ours\n");
         const std::string by_number = "namespaces: {3: {queues: {}}}";
         CHECK(has(good(other.cmq({"apply", "-"}, by_number)).err, "3 is \"search\""));
-        CHECK(other.cmq({"apply", "-", "--prune", "--yes"}, by_number).status == 7);
+        CHECK(has(good(other.cmq({"apply", "-", "--prune", "--yes"}, by_number)).err, "3 is"));
+    }
+
+    SCENARIO("seeded keys: a start skips a numbered namespace that was renamed or deleted") {
+        SeededBroker site("");
+        site.out(
+            "echo '  - {id: A3, secret_key: made-up-0123456789, namespace: 3}' >> real/keys.yaml");
+        const auto start_with = [&site](const std::string& name) {
+            site.home.write("seed.yaml",
+                            "namespaces: {" + name + ": {keys: {" + key_entry("app", "A1") + "}}}");
+            return site.restart();
+        };
+        good(start_with("namespace-3"));
+        site.out("cmq namespace set 3 --name crew");
+        CHECK(has(good(start_with("namespace-3")).err, "renamed or deleted"));
+        site.out("cmq namespace delete team --with-contents --yes");
+        CHECK(has(good(start_with("2")).err, "renamed or deleted"));
+        CHECK(start_with("9").status == 2);
+    }
+
+    SCENARIO("seeded keys: another id does not revive a deleted or rotated secret") {
+        SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
+        const auto next = site.make("rotate A1 --grace 0s");
+        site.out("cmq key disable B1; cmq key delete B1 --yes; cp A1.key A2.key; cp B1.key B2.key");
+        site.seed(key_entry("app", "A2", "keep_old_secret: 0s") + key_entry("web", "B2"));
+        good(site.restart());
+        CHECK(has(good(site.apply("seed.yaml --prune --yes")).err, "key had its secret"));
+        CHECK((site.works(next) && !site.works("A2") && !site.works("B2")));
+        CHECK(has(good(site.person.shell("cmq audit --key web")).err, "no record has the key id"));
+        site.out("cmq key import B2 --from B2.key --role admin --namespace team");
+        CHECK(site.works("B2"));
+        site.seed("old: {role: admin, secret_file: A1.key}");
+        CHECK(has(site.apply("seed.yaml").err, "needs the id"));
+    }
+
+    SCENARIO("seeded keys: no start undoes a command that replaced a webhook's secret") {
+        SeededBroker site("");
+        site.home.write(
+            "seed.yaml",
+            "topics: {t: {subscriptions: {s: {to: 'https://cmq.invalid/', secret_file: A1.key}}}}");
+        good(site.apply("seed.yaml"));
+        for (const std::string words : {"A2.key", "A3.key --keep-old-secret 1h", "B1.key"}) {
+            site.out("cmq subscription set t.s --secret-file " + words);
+            CHECK(has(good(site.restart()).err, "it was rotated"));
+        }
+        site.out("cmq subscription set t.s --secret-file A1.key");
+        good(site.apply("seed.yaml --diff --strict"));
     }
 
     SCENARIO("seeded keys: at random, the broker always starts and no dead secret works again") {

@@ -158,6 +158,9 @@ struct KeyDefinition {
     const std::string& series() const { return origin.empty() ? id : origin; }
 };
 
+/// A revoked secret is remembered like a former name: this text, then its HMAC-SHA256 in Base64.
+inline constexpr std::string_view revoked_secret_prefix = "revoked:";
+
 /// A subscription, dead-letter queue or schedule that a key made.
 struct LinkView {
     std::string kind{};  // "subscription", "dead-letter queue", "schedule"

@@ -117,6 +117,9 @@ void open_secrets(const RootKeys& keys, broker::PushTarget& target) {
 
 void open_secrets(const RootKeys& keys, broker::Namespace space, broker::SubscriptionView& view) {
     open_fields(keys, space, secret_fields(view, view.attributes));
+    for (auto& former : view.former_secrets)
+        former = open_field(keys, space, SecretKind::subscription_secret, former).value_or("");
+    std::erase(view.former_secrets, "");
 }
 
 bool may_have_secrets(const broker::Reply& reply) {

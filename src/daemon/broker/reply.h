@@ -149,7 +149,8 @@ struct SubscriptionView {
     std::string policy{};
     bool policy_of_body = false;
     std::uint64_t delivered = 0, dead_lettered = 0;  // messages, since version 12 is in force
-    OldSecret old_secret{};  // no time once it has expired; no API shows its value
+    OldSecret old_secret{};                     // unless it has expired; no API shows its value
+    std::vector<std::string> former_secrets{};  // no API shows these, either
 };
 /// Which messages a subscription gets, and where its dead letters go; a part of SubscriptionView.
 struct SubscriptionRoute {

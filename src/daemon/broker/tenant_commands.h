@@ -50,19 +50,24 @@ struct RotateKey {
     std::string id{};
     std::int64_t grace = 0;  // s
     std::string new_id{}, sealed_secret{};
+    std::string digest{};  // as in DeleteKey
 
     Traits traits() const {
-        return Traits(tenant_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, {}, no_payload, Needs(Role::admin).lasting().granting());
+        return Traits(digest.empty() ? tenant_format : successor_format, Repetition::harmful,
+                      Issuer::client, Cost::control, Effect::other, {}, no_payload,
+                      Needs(Role::admin).lasting().granting());
     }
 };
 struct DeleteKey {
     std::string id{};
-    bool force = false;  // as in SetKey
+    bool force = false;    // as in SetKey
+    std::string digest{};  // of the secret of `id`, added by the node; since version 17
 
     Traits traits() const {
-        return Traits(force ? ledger_format : tenant_format, Repetition::harmful, Issuer::client,
-                      Cost::control, Effect::other, {}, no_payload, Needs(Role::admin).lasting());
+        const auto format = force ? ledger_format : tenant_format;
+        return Traits(digest.empty() ? format : successor_format, Repetition::harmful,
+                      Issuer::client, Cost::control, Effect::other, {}, no_payload,
+                      Needs(Role::admin).lasting());
     }
 };
 

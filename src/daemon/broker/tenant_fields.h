@@ -50,6 +50,8 @@ auto members(MaybeConst<RotateKey> auto& v) {
     return std::tie(v.id, v.grace, v.new_id, v.sealed_secret);
 }
 auto members(MaybeConst<DeleteKey> auto& v) { return std::tie(v.id); }
+auto successor_members(MaybeConst<RotateKey> auto& v) { return std::tie(v.digest); }
+auto successor_members(MaybeConst<DeleteKey> auto& v) { return std::tie(v.digest); }
 auto members(MaybeConst<DeclaredKey> auto& v) {
     return std::tie(v.id, v.space, v.sealed_secret, v.sealed_token, v.fingerprint, v.enabled,
                     v.allow_sha1, v.allow_unsigned_at);

@@ -29,6 +29,19 @@ void set_last_use(broker::KeyView& view, std::uint64_t second) {
     if (second != 0) view.last_used = stamp_of(static_cast<std::int64_t>(second) * 1'000);
 }
 
+/// Apply cannot read the secret that a command revokes.
+void add_revoked_digest(cluster::Call& call, const auth::Credentials& table) {
+    auto* command = std::get_if<broker::Command>(&call.what);
+    if (!command) return;
+    const auto add = [&table](auto* revocation) {
+        constexpr auto prefix = broker::revoked_secret_prefix;
+        if (const auto* key = revocation ? table.find(revocation->id) : nullptr)
+            revocation->digest = std::string(prefix) + key->secret->sha256().sign({prefix});
+    };
+    add(std::get_if<broker::RotateKey>(&command->action));
+    add(std::get_if<broker::DeleteKey>(&command->action));
+}
+
 }  // namespace
 
 /// Collects the answers of the nodes, which come on any thread.
@@ -63,6 +76,8 @@ private:
 /// The state must know the client's key, which may be in a file that is just being declared.
 void KeyCalls::serve(cluster::Call call, engine::Continuation done) const {
     auto secret = add_secret(call);
+    if (router_.format() >= broker::successor_format)
+        add_revoked_digest(call, *keys_.keyring().table());
     const engine::Continuation answered = [*this, secret = std::move(secret), client = call.client,
                                            deleted = namespace_to_delete(call),
                                            done = std::move(done)](broker::Answer heard) {

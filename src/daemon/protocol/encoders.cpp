@@ -437,10 +437,11 @@ void subscription_attributes(JsonWriter& json, const broker::Answer& answer, con
     if (view.protocol != broker::Protocol::stream && !view.secret.empty())
         view.secret == broker::redacted ? json.truth("secretHidden", true)
                                         : json.text("secret", view.secret);
-    if (!view.old_secret.value.empty() && !view.secret.empty() && view.secret != broker::redacted)
-        json.text("oldSecretDigest", auth::sign(id_text("subsc-", waiting.id), auth::Digest::sha256,
-                                                view.old_secret.value));
-    if (view.old_secret.expires != Stamp{})
+    auto digests = view.former_secrets;
+    for (auto& one : digests)
+        one = auth::sign(id_text("subsc-", waiting.id), auth::Digest::sha256, one);
+    if (!digests.empty()) list("oldSecretDigests", digests);
+    if (!view.old_secret.value.empty())
         json.number("oldSecretExpireTime", seconds_of(view.old_secret.expires));
     if (!view.failure.empty())
         json.text("failure", view.failure).number("failingSince", seconds_of(view.failed_at));

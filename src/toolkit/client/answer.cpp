@@ -769,8 +769,8 @@ Result<SubscriptionDetails> decode_subscription_details(std::string_view answer)
     if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
     if (has(fields, "oldSecretExpireTime"))
         subscription.old_secret_expires = CMQ_TRY(time(fields, "oldSecretExpireTime"));
-    if (has(fields, "oldSecretDigest"))
-        subscription.old_secret_digest = CMQ_TRY(text(fields, "oldSecretDigest"));
+    if (has(fields, "oldSecretDigests"))
+        subscription.old_secret_digests = CMQ_TRY(texts(fields, "oldSecretDigests"));
     if (is_true(fields, "secretHidden")) subscription.secret = broker::redacted;
     if (has(fields, "failure")) {
         subscription.failure = CMQ_TRY(free_text(fields, "failure"));

@@ -189,7 +189,7 @@ struct SubscriptionDetails : SubscriptionName {
     std::vector<std::string> header_names{};
     std::string headers_digest{}, basic_auth_digest{};
     std::optional<Stamp> old_secret_expires{};
-    std::string old_secret_digest{};  // also after it has expired
+    std::vector<std::string> old_secret_digests{};  // of the secrets that were replaced
 };
 
 struct SubscriptionTest {

@@ -77,7 +77,8 @@ STORED(OfSubscription, "catalog/topics.h", "policy", &Subscription::protocol,
        &Subscription::content, &Subscription::attributes, &Subscription::lifetime,
        &Subscription::renewed, &Subscription::move_at, &Subscription::backlog,
        &Subscription::dropped, &Subscription::failure, &Subscription::failed_at,
-       &Subscription::delivered, &Subscription::dead_lettered, &Subscription::old_secret);
+       &Subscription::delivered, &Subscription::dead_lettered, &Subscription::old_secret,
+       &Subscription::former_secrets);
 STORED(OfBacklog, "catalog/backlog.h", "bytes_", &Backlog::sections_);
 STORED(OfStream, "catalog/streams.h", "", &StreamPosition::last, &StreamPosition::used);
 STORED(OfOutboxPosition, "shards/outboxes.h", "", &OutboxPosition::space, &OutboxPosition::target,

@@ -1,7 +1,7 @@
 // The rotation of the cluster secrets, and the sealed values that it replaces (broker/rotation.h).
 #include <algorithm>
-#include <array>
 #include <utility>
+#include <vector>
 
 #include "base/hash.h"
 #include "broker/apply/core.h"
@@ -11,11 +11,14 @@ namespace cmq::broker {
 namespace {
 
 auto secrets_in(Subscription& subscription) {
-    return std::array{std::pair{SecretKind::subscription_secret, &subscription.secret},
-                      std::pair{SecretKind::subscription_secret, &subscription.old_secret.value},
-                      std::pair{SecretKind::headers, &subscription.attributes.headers},
-                      std::pair{SecretKind::basic_auth, &subscription.attributes.basic_auth},
-                      std::pair{SecretKind::links, &subscription.attributes.links}};
+    std::vector all{std::pair{SecretKind::subscription_secret, &subscription.secret},
+                    std::pair{SecretKind::subscription_secret, &subscription.old_secret.value},
+                    std::pair{SecretKind::headers, &subscription.attributes.headers},
+                    std::pair{SecretKind::basic_auth, &subscription.attributes.basic_auth},
+                    std::pair{SecretKind::links, &subscription.attributes.links}};
+    for (auto& former : subscription.former_secrets)
+        all.emplace_back(SecretKind::subscription_secret, &former);
+    return all;
 }
 
 /// Returns the first `reseal_max` secrets whose value `is_wanted`.

@@ -270,10 +270,10 @@ void fill_origin(const Core& core, KeyDefinition& key) {
         key.origin = key.series();
 }
 
-void note_former_name(Core& core, const KeyDefinition& key) {
-    const auto* space = core.tenants.find(key.space);
-    if (core.format >= successor_format && space && !key.name.empty())
-        core.tenants.remember({id_of_name(space->name, key.name)});
+void note_former_name(Core& core, Namespace number, const std::string& name) {
+    const auto* space = core.tenants.find(number);
+    if (core.format >= successor_format && space && !name.empty())
+        core.tenants.remember({id_of_name(space->name, name)});
 }
 
 // Answers.
@@ -339,8 +339,11 @@ OrRefusal<KeyView> key_history(const Core& core, const Authority& who, const std
     KeyView view{{.id = text}};
     if (space) {
         if (!who.is_operator()) CMQ_TRY(namespace_for(core, who, *space));
+        const auto number = parse_digits(*space);
+        const bool lost_namespace = tenants.find_deleted(id_of_name(*space)) ||
+                                    (number && tenants.is_deleted(Namespace{*number}));
         view.was_removed = tenants.find_deleted(id_of_name(*space, text)) ||
-                           tenants.find_deleted(id_of_name(*space));
+                           (lost_namespace && !text.starts_with(revoked_secret_prefix));
         return view;
     }
     CMQ_TRY(check_key_id(text));
@@ -507,7 +510,7 @@ Outcome on(Core& core, const Context& context, const SetKey& command) {
     key.enabled = command.enabled.value_or(key.enabled);
     if (!command.force) CMQ_TRY(check_operator_remains(core, key, context.now));
     row.source = {};
-    if (!equal_ignoring_case(before.name, key.name)) note_former_name(core, before);
+    if (!equal_ignoring_case(before.name, key.name)) note_former_name(core, key.space, before.name);
     core.tenants.put(row);
     return key_changed(core, context, row);
 }
@@ -542,6 +545,7 @@ Outcome on(Core& core, const Context& context, const RotateKey& command) {
     old.key.expires = std::min(old.key.expires.value_or(end), end);
     old.key.name.clear();
     old.source = {};
+    note_former_name(core, row.key.space, command.digest);
     core.tenants.put(std::move(old));
     core.tenants.put(row);
     return key_changed(core, context, row);
@@ -551,7 +555,8 @@ Outcome on(Core& core, const Context& context, const DeleteKey& command) {
     const auto row = CMQ_TRY(key_to_revoke(core, context, command.id));
     if (!command.force) CMQ_TRY(check_operator_remains(core, {.id = command.id}, context.now));
     core.tenants.remove_key(command.id);
-    note_former_name(core, row.key);
+    note_former_name(core, row.key.space, row.key.name);
+    if (row.key.parent.empty()) note_former_name(core, row.key.space, command.digest);
     return key_changed(core, context, row);
 }
 

@@ -201,18 +201,27 @@ tl::expected<OldSecret, Refusal> old_secret_after(const Core& core, const SetSub
     const auto wall = core.store.time.wall(core.clock);
     const bool signs = protocol == Protocol::http && subscription.protocol == protocol &&
                        subscription.attributes.confirmation.empty();
-    const bool is_live = subscription.old_secret.expires > wall;
-    const bool remembers = core.format >= successor_format;  // so that no file brings it back
-    auto old = signs && (is_live || remembers) ? subscription.old_secret : OldSecret{};
+    auto old =
+        signs && subscription.old_secret.expires > wall ? subscription.old_secret : OldSecret{};
     if (!command.keep_old_secret) return old;
     const auto grace = *command.keep_old_secret;
     if (!signs || !rotation_grace.holds(grace))
         return refuse(Reason::out_of_range,
                       "keepOldSecretSeconds: up to 365 days, and only for a webhook");
     if (command.secret) old.value = subscription.secret;
-    const bool goes_on = grace != 0 && (command.secret || is_live);
-    old.expires = goes_on ? wall + std::chrono::seconds(grace) : Stamp{};
-    return old.value.empty() || (!goes_on && !remembers) ? OldSecret{} : old;
+    old.expires = wall + std::chrono::seconds(grace);
+    return old.value.empty() || grace == 0 ? OldSecret{} : old;
+}
+
+/// Keeps the secret that `command` replaces, so that no file brings it back.
+void note_former_secret(Subscription& subscription, const SetSubscription& command) {
+    constexpr std::size_t secrets_max = 16;
+    auto& former = subscription.former_secrets;
+    if (former.empty() && !subscription.old_secret.value.empty())  // rotated in version 16
+        former.push_back(subscription.old_secret.value);
+    if (command.secret && !subscription.secret.empty() && subscription.protocol != Protocol::stream)
+        former.push_back(subscription.secret);
+    if (former.size() > secrets_max) former.erase(former.begin());
 }
 
 /// After a change of the endpoint, tries waiting messages again at once: a bounded number of them,
@@ -461,6 +470,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
                          names_any(subscription_table, command.attributes);
     if (changes) {
         core.topics.change(subscription, std::move(filter));
+        if (core.format >= successor_format) note_former_secret(subscription, command);
         // The key of another cluster is never shown, but the secret of a webhook is.
         const bool ends_stream =
             subscription.protocol == Protocol::stream && protocol != Protocol::stream;

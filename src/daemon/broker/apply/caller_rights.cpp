@@ -41,6 +41,7 @@ void hide_in(SubscriptionView& view, const Rights& rights) {
     if (permits(rights, Verb::manage, view.queue.name)) return;
     for (auto* secret : {&view.secret, &view.attributes.headers, &view.attributes.basic_auth})
         if (!secret->empty()) *secret = redacted;
+    view.former_secrets.clear();
     if (is_webhook(view.protocol)) view.address = redact_url(view.address);
 }
 

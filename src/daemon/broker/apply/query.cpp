@@ -283,8 +283,9 @@ SubscriptionView look_at(Core& core, const Subscription& subscription, Stamp now
     view.attributes.pause = view.queue.attributes.pause;
     if (subscription.old_secret.expires > core.store.time.wall(now))
         view.old_secret = subscription.old_secret;
-    else if (core.format >= successor_format)
-        view.old_secret.value = subscription.old_secret.value;
+    view.former_secrets = subscription.former_secrets;
+    if (view.former_secrets.empty() && !subscription.old_secret.value.empty())
+        view.former_secrets = {subscription.old_secret.value};  // rotated in version 16
     if (view.queue.drops)
         view.dropped += total_of(*view.queue.drops);
     else if (core.format >= push_format)  // Messages may have expired since the last tick.

@@ -71,6 +71,7 @@ std::string Subscription::encoded() const {
                                    delivered + dead_lettered > 0 ? jobs_format : topic_format,
                                    has_policy ? sqs_format : topic_format,
                                    old_secret == OldSecret{} ? topic_format : ledger_format,
+                                   former_secrets.empty() ? topic_format : successor_format,
                                    filter.policy_has_paths ? amazon_format : topic_format,
                                    content == Content::scf ? push_format : topic_format});
     std::string bytes;
@@ -91,6 +92,7 @@ std::string Subscription::encoded() const {
     encode_tagged(subscription_table, attributes, version, out);
     if (version >= ledger_format)
         out.text(old_secret.value).zigzag(milliseconds_of(old_secret.expires));
+    if (version >= successor_format) put(out, former_secrets);
     return bytes;
 }
 
@@ -126,7 +128,8 @@ bool Subscription::decode(std::string_view bytes) {
     decode_tagged(subscription_table, attributes, FormatVersion{version}, in);
     if (version >= ledger_format.value)
         old_secret = {std::string(in.text()), stamp_of(in.zigzag())};
-    return can_read_row(version, std::max(amazon_format, subscription_table.newest())) &&
+    if (version >= successor_format.value) former_secrets = get_strings(in);
+    return can_read_row(version, std::max(successor_format, subscription_table.newest())) &&
            in.done() && policy.has_value() != filter.policy.empty();
 }
 

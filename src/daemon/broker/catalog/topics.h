@@ -53,6 +53,7 @@ public:
     Stamp failed_at;            // when it first failed after its last success
     std::uint64_t delivered = 0, dead_lettered = 0;  // messages; since version 12
     OldSecret old_secret{};                          // since version 16
+    std::vector<std::string> former_secrets{};       // oldest first; since version 17
 };
 
 /// What a topic has beyond the queue with the same id.

@@ -214,6 +214,8 @@ auto ledger_members(is<broker::AuditRecord> auto& r) { return std::tie(r.parent_
 auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
 auto ledger_members(is<broker::NamespaceList> auto& r) { return std::tie(r.index); }
 
+auto successor_members(is<broker::SubscriptionView> auto& r) { return std::tie(r.former_secrets); }
+
 class Writer {
 public:
     Writer(std::string& out, AnswerVersion version) : out_(out), version_(version) {
