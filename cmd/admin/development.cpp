@@ -86,8 +86,7 @@ private:
         if (form.format == Format::plain)
             for (const auto& event : steps.events) context.out << event << '\n';
         auto text = "advanced the clock by " + config::format_duration(steps.passed);
-        if (!ended)
-            return fail(ended.error().code, text + ", then stopped: " + ended.error().message);
+        if (!ended) return fail_in(text + ", then stopped", ended.error());
         if (!steps.waiting.empty()) text += "\nstill waiting: " + steps.waiting;
         auto record = clock_record("advanced", by);
         record.fields.emplace_back(Column{"events", "EVENTS"}, steps.events);

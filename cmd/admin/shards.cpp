@@ -228,8 +228,7 @@ Result<client::PlannedShard> plan_growth(Context& context, client::Client& clien
     Progress progress(context.err, context.progress(), {});
     for (client::Waiting waiting;; waiting.pause(growth_poll)) {
         auto plan = client.admin().plan_shard(wish);
-        if (plan || plan.error().message.find(broker::spares_pending) == std::string::npos)
-            return plan;
+        if (plan || plan.error().cause != Error::Cause::spares_pending) return plan;
         progress.say_news("waiting for spares: " + std::string(broker::spares_pending));
     }
 }
@@ -397,7 +396,7 @@ private:
                                                    const std::string& space) {
         const auto view = client.tenants().name_space(space);
         if (view) return std::to_string(view->number.value);
-        return fail(view.error().code, in_quotes(space) + ": " + view.error().message);
+        return fail_in(in_quotes(space), view.error());
     }
 
     /// Replaces the name in front of a slash by the namespace's number.

@@ -23,7 +23,7 @@ namespace {
 template <class T>
 Result<T> attempted(const std::string& attempt, Result<T> result) {
     if (result) return result;
-    return fail(result.error().code, "could not " + attempt + ": " + result.error().message);
+    return fail_in("could not " + attempt, result.error());
 }
 
 std::vector<std::string> node_ids_of(const std::vector<std::uint64_t>& nodes) {

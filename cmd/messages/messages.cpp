@@ -101,9 +101,9 @@ Result<std::vector<FailedHandle>> ByHandle::ask_for_all(client::Client& client,
 Status ByHandle::report(Context& context, const std::vector<FailedHandle>& failed) const {
     if (failed.empty()) return {};
     if (handles.size() == 1)
-        return fail(failed.front().error.code, "could not " + attempt + ' ' + name + ' ' +
-                                                   handles.front() + " of \"" + queue +
-                                                   "\": " + failed.front().error.message);
+        return fail_in(
+            "could not " + attempt + ' ' + name + ' ' + handles.front() + " of \"" + queue + '"',
+            failed.front().error);
     for (const auto& one : failed)
         context.err << "cmq: " << name << ' ' << printable(one.handle + ": " + one.error.message)
                     << '\n';
@@ -353,7 +353,7 @@ struct Cancel final : Command {
         auto client = CMQ_TRY(context.connect());
         if (const auto parsed = amazon::parse_message_id(id)) id = parsed->digits();
         auto done = client.cancel_message(queue, id, delay);
-        if (!done && done.error().message.ends_with("never there (11070)"))
+        if (!done && done.error().cause == Error::Cause::missing)
             if (const auto details = client.queue(queue); details && details->undecided > 0)
                 done.error().message +=
                     ". To take back an undecided transaction: cmq transaction rollback " + queue +

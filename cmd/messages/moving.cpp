@@ -229,10 +229,6 @@ struct Destination {
     }
 };
 
-bool is_about_creating(const Error& error) {
-    return error.message.find("cmq queue create") != std::string::npos;
-}
-
 /// A context may name the same broker with the key of another namespace.
 Result<bool> is_one_namespace(Ends& ends) {
     if (ends.here.endpoints != ends.there.endpoints) return false;
@@ -255,7 +251,7 @@ Result<Ends> open_ends(const Context& context, const std::string& attempt, const
                       Advice::create);
     const auto context_option =
         destination.context.empty() ? "" : " --context " + shell_word(destination.context);
-    if (!to && is_about_creating(to.error())) to.error().message += context_option;
+    if (!to && to.error().cause == Error::Cause::missing) to.error().message += context_option;
     if (!to) return tl::unexpected(std::move(to).error());
     Ends ends{std::move(here), std::move(there), std::move(source), std::move(target),
               std::move(from), *std::move(to),   context_option,    queue};

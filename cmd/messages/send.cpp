@@ -634,9 +634,11 @@ struct Publish final : Putting {
     }
 
     Outbox::Target to() const override {
-        return {target, "publish to", [this](auto bodies, const auto& options) {
-                    return client::publishing(target, bodies, options);
-                }};
+        const auto call = [this](auto bodies, const auto& options) {
+            return client::publishing(target, bodies, options);
+        };
+        return {
+            .name = target, .attempt = "publish to", .call = call, .kind = Error::Subject::topic};
     }
 };
 

@@ -79,8 +79,7 @@ Status run_step(client::Client& client, const Step& step, const Step& first) {
         status = step.run(client);
     }
     if (status || first.kind != "namespace") return status;
-    return fail(status.error().code,
-                "namespace " + in_quotes(first.name) + ": " + status.error().message);
+    return fail_in("namespace " + in_quotes(first.name), status.error());
 }
 
 Status carry_out(Context& context, const Plan& plan) {

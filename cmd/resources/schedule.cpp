@@ -63,8 +63,7 @@ struct ScheduleAdd final : Command {
             if (is_queue_missing(added.error()))
                 return explained(client, "send messages to", schedule.queue, added.error(),
                                  Advice::create);
-            return fail(added.error().code, "could not add the schedule \"" + schedule.name +
-                                                "\": " + added.error().message);
+            return fail_in("could not add the schedule \"" + schedule.name + '"', added.error());
         }
         const auto next = first_run(client);
         print(context.out,

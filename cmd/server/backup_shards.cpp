@@ -189,9 +189,9 @@ Status restore_into_cluster(store::Files& files, Joining joining,
         refusal = answer.error();
         if (code != Code::unreachable) return tl::unexpected(refusal);
     }
-    return fail(refusal.code,
-                refusal.message +
-                    ". If the cluster secrets were rotated, give the present ones with --secrets");
+    refusal.message +=
+        ". If the cluster secrets were rotated, give the present ones with --secrets";
+    return tl::unexpected(refusal);
 }
 
 Status hold_at_one_moment(const Copies& copies, std::uint64_t token, const StopSignal& stop) {

@@ -1,6 +1,7 @@
 // `cmq console` makes a temporary key, and opens the broker's web console with it.
 #include <algorithm>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "cli/print.h"
 #include "client/connection.h"
@@ -44,7 +45,7 @@ Status check_serves_console(const client::Endpoint& endpoint, const client::Opti
     const auto answer =
         CMQ_TRY(connection.get("/console/", {options.answer_time, {}, options.deadline}));
     if (answer.status == 200 && answer.body.find("<html") != std::string::npos) return {};
-    if (answer.body.find("the console is turned off") != std::string::npos)
+    if (api::says_console_off(answer.body))
         return fail(Code::not_found, endpoint.url() +
                                          " has its console turned off, by `console: false` in "
                                          "cmq.yaml, --no-console or CMQ_NO_CONSOLE");
@@ -113,9 +114,7 @@ struct OpenConsole final : Command {
         auto client = CMQ_TRY(client::Client::open(options));
         const auto made = client.tenants().create_key(
             {.description = "web console", .lifetime = lifetime, .for_console = true});
-        if (!made)
-            return fail(made.error().code,
-                        "could not create a key for the console: " + made.error().message);
+        if (!made) return fail_in("could not create a key for the console", made.error());
         if (!endpoint.secure && !is_on_loopback(endpoint))
             context.err
                 << "cmq: warning: browsers sign requests only over HTTPS or at localhost; use an "

@@ -465,8 +465,7 @@ struct Serve final : Command {
                 if (!made && is_format_too_old(made.error()))
                     made = client.create_queue(queue, {.rewind = broker::usual_rewind});
                 if (!made && made.error().code != Code::exists)
-                    return fail(made.error().code, "could not create the queue \"" + queue +
-                                                       "\": " + made.error().message);
+                    return fail_in("could not create the queue \"" + queue + '"', made.error());
             }
         }
         const auto wanted = CMQ_TRY(read_seed(seed, seed_variables, context.err));

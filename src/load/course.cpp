@@ -124,8 +124,7 @@ void LoadCourse::unanswered(const Error& error) {
 
 void LoadCourse::receive_failed(const Error& error) {
     if (now() - check::Moment{served_at_.load()} <= patience_) return;
-    give_up(
-        {error.code, "no receive has worked for " + seconds_of(patience_) + ": " + error.message});
+    give_up(fail_in("no receive has worked for " + seconds_of(patience_), error).value());
 }
 
 void LoadCourse::end() {

@@ -318,11 +318,11 @@ LoadOutcome outcome_of(const LoadAnswer& answer) {
     if (answer.code == 0) return LoadOutcome::done;
     if (answer.code == unauthenticated || answer.code == no_queue) return LoadOutcome::hopeless;
     if (answer.code != server) return LoadOutcome::refused;
-    // Disk space is low; no leader; a copy is missing: refused before anything was written.
-    constexpr std::array<std::string_view, 3> refused{"(10091)", "(10092)", "(10094)"};
-    const auto module = std::string_view(answer.message).substr(0, 7);
-    return std::ranges::find(refused, module) != refused.end() ? LoadOutcome::refused
-                                                               : LoadOutcome::unknown;
+    // These are refused before anything was written.
+    using enum broker::Reason;
+    for (const auto reason : {disk_low, not_leader, copies_missing})
+        if (api::has_number(answer.message, reason)) return LoadOutcome::refused;
+    return LoadOutcome::unknown;
 }
 
 }  // namespace cmq::load

@@ -172,6 +172,31 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(refused.err.find("another body") != std::string::npos, refused.err);
     }
 
+    TEST_CASE("a dedup id that was used with other attributes is refused, and says so") {
+        const Queue queue;
+        REQUIRE(queue.send({"a", "--dedup-id", "once", "--attribute", "n=1"}).status == 0);
+        const auto refused = queue.send({"a", "--dedup-id", "once", "--attribute", "n=2"});
+        CHECK(refused.status == 7);
+        CHECK_MESSAGE(refused.err.find("other attributes") != std::string::npos, refused.err);
+    }
+
+    TEST_CASE("the advice on a body that is too large works for a queue and for a topic") {
+        for (const std::string kind : {"queue", "topic"}) {
+            const auto name = "small-" + kind;
+            REQUIRE(broker().cmq({kind, "create", name, "--max-message-size", "1KiB"}).status == 0);
+            if (kind == "topic") REQUIRE(broker().cmq({"subscribe", name, "all"}).status == 0);
+            const std::string verb = kind == "topic" ? "publish" : "send", body(2'000, 'x');
+            const auto advice = "cmq " + kind + " set " + name + " --max-message-size 1MiB (10230)";
+            for (const auto& refused : {broker().cmq({verb, name, body}),
+                                        broker().cmq({verb, name, "--lines"}, body + '\n')}) {
+                CHECK(refused.status == 2);
+                CHECK_MESSAGE(refused.err.find(advice) != std::string::npos, refused.err);
+            }
+            REQUIRE(broker().cmq({kind, "set", name, "--max-message-size", "1MiB"}).status == 0);
+            CHECK(broker().cmq({verb, name, body}).status == 0);
+        }
+    }
+
     TEST_CASE("a dedup id that is too long is refused with the limit, others are sent") {
         const Queue queue;
         const std::string line = R"({"body":"b","dedup_id":")" + std::string(129, 'x') + "\"}\n";

@@ -338,8 +338,8 @@ export const fullRunOnly = {
       "/schedules": "No schedules",
       "/messages": "cmq trace ID",
       "/cluster": "cmq cluster token",
-      "/queues/absent": "The queue does not exist",
-      "/topics/absent": "The topic does not exist",
+      "/queues/absent": "Queue does not exist",
+      "/topics/absent": "Topic does not exist",
       "/nowhere": "no page at this address",
     };
     for (const [path, text] of Object.entries(advice)) {

@@ -98,15 +98,30 @@ def alerts():
         yield code(name), escaped(re.sub(r"\{\{ \$labels\.(\w+) \}\}", lambda label: label[1].upper(), summary))
 
 
+def error_rows():
+    """Yields number, code, exit status, text, sentence, remedy and the console's sentence of each error."""
+    exits = (ROOT / "src/toolkit/cli/errors.h").read_text()
+    source = (ROOT / "src/common/api/error_table.cpp").read_text()
+    rows = re.findall(r'(\d{4}),\s+(\d{5}),\s+(Code::\w+),((?:\s*"[^"]*",?)+)\}', source)
+    if len(rows) != source.count("Code::"):
+        sys.exit(f"{__file__} cannot read every row of error_table.cpp")
+    for outer, number, status, rest in rows:
+        name = re.search(rf"(?s)case {status}:.*?exit_code::(\w+)", exits)[1]
+        texts = ["".join(re.findall(r'"([^"]*)"', text)) for text in re.findall(STRINGS, rest)]
+        yield number, outer, re.search(rf"int {name} = (\d+)", exits)[1], *texts, *[""] * (4 - len(texts))
+
+
 def cmq_errors():
-    names = ("common/wire/error_codes.cpp", "daemon/protocol/http_actions.cpp")
-    source = "".join((ROOT / "src" / name).read_text() for name in names)
-    source = re.sub(r"\berror\((\d{5}),", r"error(4000, \1,", source)
-    errors = {(number, outer, "".join(re.findall(r'"([^"]*)"', text)))
-              for outer, number, text in re.findall(r"\b(\d{4}),\s+(\d{5}),\s+" + STRINGS, source)}
-    if missed := set(re.findall(r"\b1\d{4}\b", source)) - {number for number, _, _ in errors}:
-        sys.exit(f"{__file__} cannot read the definitions of these errors: {sorted(missed)}")
-    return ([number, outer, escaped(text.replace("%s", "NAME"))] for number, outer, text in sorted(errors))
+    for *numbers, text, sentence, remedy, _ in sorted(error_rows()):
+        yield *numbers, escaped(text.replace("%s", "NAME")), escaped("; ".join(filter(None, [sentence, remedy])))
+
+
+def console_sentences():
+    """The console appends what follows a colon in the broker's text, so it shows a text with a colon as it is."""
+    lines = [f'  {number}: "{own or sentence}",\n' for number, _, _, text, sentence, _, own in sorted(error_rows())
+             if (own or sentence) and ": " not in text]
+    return ("// Generated from src/common/api/error_table.cpp by `make manual`.\n\n"
+            "/** @type {Record<number, string>} */\nexport const sentences = {\n" + "".join(lines) + "};\n")
 
 
 def v3_errors():
@@ -131,7 +146,7 @@ def amazon_errors():
 def tables(program, pages):
     return {
         "exit-codes": exit_codes(program),
-        "cmq-errors": table(["Number", "Code", "Message"], cmq_errors()),
+        "cmq-errors": table(["Number", "Code", "Exit status", "Message", "What commands say instead"], cmq_errors()),
         "v3-errors": table(["Name", "Numbers"], v3_errors()),
         "amazon-errors": table(["Name", "HTTP status", "In the Query protocol", "In SNS"], amazon_errors()),
         "server-keys": table(["Key", "Value", "Default", "Meaning"], server_keys(pages)),
@@ -151,6 +166,7 @@ def generated(binary):
             program.run("docs", command, command)
             files.update({ROOT / folder / file.name: file.read_text() for file in Path(home, command).glob(pattern)})
         texts = tables(program, Path(home, "man"))
+    files[ROOT / "src/daemon/console/data/error_sentences.js"] = console_sentences()
     unused = set(texts)
 
     def fill(match):

@@ -8,7 +8,7 @@
 
 namespace cmq::broker {
 
-/// Why a command changed nothing. Each enumerator is one wire error; wire/error_codes.h has the
+/// Why a command changed nothing. Each enumerator is one wire error; api/error_table.cpp has the
 /// numbers and texts.
 enum class Reason : std::uint8_t {
     queue_name_format,  // field: queueName

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "base/text.h"
 #include "diagnosis/report.h"
@@ -44,24 +45,27 @@ Advice obstacle_at(const Report& report, const QueueFacts& link) {
     if (report.lacks_queue(link.space, link.target))
         return {"the queue does not exist", report.create(link.space, link.target)};
     if (failure.empty() || (link.type != Type::schedule && link.messages == 0)) return {};
-    const auto says = [&failure](const char* part) { return failure.find(part) != failure.npos; };
-    if (says("is suspended")) return {};  // That is a finding of its own.
-    if (says("quota of messages"))
+    const auto [cause, was_full] = api::obstacle_in(failure);
+    if (cause == Error::Cause::suspended) return {};  // That is a finding of its own.
+    if (cause == Error::Cause::rate_quota)
         return {failure, report.set_quota(link.space, "--messages-per-second unlimited")};
-    if (says("quota of delayed"))
+    if (cause == Error::Cause::delayed_quota)
         return {failure, report.set_quota(link.space, "--max-delayed unlimited")};
-    if (says("cannot compute"))
+    if (cause == Error::Cause::no_time_zone)
         return {failure, "sudo apt-get install tzdata   # or its equivalent, on every node"};
-    if (!target || says("shard")) return {failure, "cmq cluster status   # start that shard"};
+    if (!target || cause == Error::Cause::shard_down)
+        return {failure, "cmq cluster status   # start that shard"};
     if (is_full(*target)) return {"the queue is full", report.enlarge(*target)};
     // Between shards, a quota also makes a queue count as full.
-    if (link.type == Type::outbox && (says("quota") || says("full")))
+    if (link.type == Type::outbox && (cause == Error::Cause::other_quota || was_full))
         return {failure,
                 report.set_quota(link.space, "--max-bytes unlimited --max-delayed unlimited")};
-    if (says("quota")) return {failure, report.set_quota(link.space, "--max-bytes unlimited")};
-    if (says("larger")) return {failure, report.set(*target, "--max-message-size 1MiB")};
-    if (says("delay")) return {failure, report.set(*target, "--delay 0s")};
-    if (says("full") || says("missing") || says("not exist")) return {};
+    if (cause == Error::Cause::other_quota)
+        return {failure, report.set_quota(link.space, "--max-bytes unlimited")};
+    if (cause == Error::Cause::message_size)
+        return {failure, report.set(*target, "--max-message-size 1MiB")};
+    if (cause == Error::Cause::delay) return {failure, report.set(*target, "--delay 0s")};
+    if (was_full || cause == Error::Cause::missing) return {};
     return {failure, report.command("receive", *target, "--drain --exec PROGRAM")};
 }
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 #include <tl/expected.hpp>
-#include "api/refusal.h"
+#include "api/errors.h"
 #include "wire/signature.h"
 
 namespace cmq::protocol {
@@ -23,28 +23,9 @@ struct WireError {
     std::string message() const { return '(' + std::to_string(module) + ')' + text; }
 };
 
-/// Errors of the APIs themselves. All others come from an auth::Denial or a broker::Refusal.
-enum class Row {
-    parameter_format,  // 10310
-    not_repeatable,    // 10330
-    out_of_range,      // 10350
-    wrong_type,        // 10360
-    batch_size,        // 10370
-    not_consequent,    // 10380
-    missing,           // 10390
-    method,            // 10410
-    cannot_parse,      // 10420
-    unknown_action,    // 10430
-    empty_action,      // 10280
-    no_tcp,            // 10050
-    endpoint_format,   // 10500
-    unknown_protocol,  // 10510
-    unknown_retry,     // 10520
-    unknown_content,   // 10530
-    endpoint_blanks,   // 10570
-    illegal_endpoint,  // 10630
-    development,       // 11090, ours
-};
+using api::namespace_guard;
+using api::Row;
+
 /// `parameter` as an error text quotes it: cut after 256 bytes, so that error answers stay small.
 std::string echo(std::string_view parameter);
 WireError wire_error(Row row, std::string_view parameter = {});

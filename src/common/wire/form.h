@@ -13,10 +13,6 @@
 
 namespace cmq::protocol {
 
-/// May precede the action of a request that has the parameter `namespace`. An earlier release then
-/// refuses the action, instead of carrying it out in the namespace of the key.
-inline constexpr std::string_view namespace_guard = "namespace:";
-
 template <class T>
 using Decoded = tl::expected<T, WireError>;
 

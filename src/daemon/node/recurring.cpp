@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <future>
 
+#include "api/errors.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "schedule/next_run.h"
@@ -85,7 +86,7 @@ void Recurring::look(Course course) {
         const auto time = now();
         const bool is_due = schedule.next <= time;
         const bool has_failed =
-            logged.contains(schedule.id) || schedule.failure.starts_with(broker::plan_failure);
+            logged.contains(schedule.id) || api::is_plan_failure(schedule.failure);
         if (!is_due && !checks_all && !has_failed && course != Course::set_back) continue;
         const auto next = run_after(schedule, time);
         report(schedule, next);
@@ -103,9 +104,9 @@ void Recurring::look(Course course) {
 
 /// Records in the state whether the next run can be computed, if that has changed.
 void Recurring::report(const broker::ScheduleView& schedule, const Result<Stamp>& next) {
-    const auto failure = next ? "" : std::string(broker::plan_failure) + next.error().message;
+    const auto failure = next ? "" : std::string(api::plan_failure) + next.error().message;
     const bool has_changed =
-        next ? schedule.failure.starts_with(broker::plan_failure) : schedule.failure != failure;
+        next ? api::is_plan_failure(schedule.failure) : schedule.failure != failure;
     if (has_changed && engine_.format() >= broker::content_format)
         tell({schedule.id, schedule.next, schedule.next, {}, failure});
 }

@@ -240,14 +240,11 @@ const ActionRow* find_action(std::string_view name) {
 }
 
 WireError transaction_error(const broker::Deleted& ended, std::size_t asked) {
-    if (ended.failed.size() < asked)
-        return {6040, 10760, "transaction confirmation partially failed"};
-    return {6040, 10750, "transaction confirmation failed"};
+    return wire_error(ended.failed.size() < asked ? Row::some_not_confirmed : Row::none_confirmed);
 }
 
 WireError batch_delete_error(const broker::Deleted& deleted, std::size_t asked) {
-    if (deleted.failed.size() < asked) return {6010, 10150, "delete message partially failed"};
-    return {6020, 10290, "batch delete message failed"};
+    return wire_error(deleted.failed.size() < asked ? Row::some_not_deleted : Row::none_deleted);
 }
 
 namespace {

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "amazon/envelope.h"
+#include "api/errors.h"
 #include "api/limits.h"
 #include "api/trace_context.h"
 #include "base/text.h"
@@ -168,10 +169,7 @@ Verdict verdict_on_stream(const std::string& answer) {
     if (code == 0) return {};
     constexpr int body_too_large = 4400, batch_too_large = 4470, queue_full = 4410;
     const std::string_view text(json["message"].GetString(), json["message"].GetStringLength());
-    // An older release counts the mark of a Base64 body as one of at most ten attributes.
-    const bool is_bad_value =
-        text.starts_with("(10360)") ||
-        (text.starts_with("(10350)") && text.find("msgAttribute") != text.npos);
+    const bool is_bad_value = api::says_bad_value(text);
     if (text.empty()) return {"answered with code " + std::to_string(code)};
     return {failure_text(text), code == body_too_large || code == batch_too_large || is_bad_value,
             code == queue_full};

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <ctime>
 
+#include "api/errors.h"
 #include "base/text.h"
 #include "broker/catalog/retry.h"
 
@@ -18,12 +19,6 @@ std::optional<Stamp> parse_obsolete_date(const std::string& text) {
             return Stamp{std::chrono::seconds{::timegm(&parts)}};
     }
     return std::nullopt;
-}
-
-/// The HTTP client has no error code for a timeout: its codes say whether the request was sent.
-bool is_timeout(std::string_view error) {
-    return error.starts_with("not sent in time") || error.ends_with("in time") ||
-           error.ends_with("timed out");
 }
 
 }  // namespace
@@ -74,11 +69,8 @@ std::string reason_of(const Result<net::HttpClient::Response>& response) {
     if (response)
         return response->status / 100 == 2 ? "" : "HTTP " + std::to_string(response->status);
     const auto code = response.error().code;
-    const auto& message = response.error().message;
     if (code != Code::unreachable && code != Code::unknown_outcome) return {};
-    if (is_timeout(message)) return "timeout";
-    const auto colon = message.rfind(": ");  // The endpoint's address comes before it.
-    return "connection error: " + printable(message.substr(colon == message.npos ? 0 : colon + 2));
+    return api::connection_failure(response.error());
 }
 
 }  // namespace cmq::push

@@ -10,6 +10,7 @@
 #include <set>
 #include <system_error>
 
+#include "api/errors.h"
 #include "base/text.h"
 #include "cli/arguments.h"
 #include "cli/errors.h"
@@ -185,8 +186,8 @@ int report(const Context& context, const Error& error) {
 
 /// Adds advice after a refused key, which may belong to another broker than the address or the id.
 Error with_advice_on_key(const Context& context, Error error) {
-    constexpr std::array of_keys{"(10030)", "(10270)", "(10450)"};
-    if (std::ranges::none_of(of_keys, [&](auto end) { return error.message.ends_with(end); }))
+    if (!api::is(error, api::Row::bad_signature) && !api::is(error, api::Row::malformed_id) &&
+        !api::is(error, broker::Reason::key_refused))
         return error;
     std::set<config::Source> sources;
     if (const auto known = context.settings())
@@ -228,15 +229,10 @@ Error with_advice_on_leader(const Context& context, Error error) {
 Error with_advice(const Context& context, Error error) {
     if (error.code == Code::unauthenticated) return with_advice_on_key(context, std::move(error));
     if (error.code == Code::unavailable) return with_advice_on_leader(context, std::move(error));
-    if (error.code != Code::unreachable || !error.message.starts_with("cannot connect"))
-        return error;
-    const auto mentions = [&](const char* text) {
-        return error.message.find(text) != std::string::npos;
-    };
-    const bool something_listens = mentions("TLS") || mentions("the broker's TCP port");
-    if (mentions("its certificate is") || mentions("certificate verify failed")) {
+    if (error.code != Code::unreachable || error.cause == Error::Cause::none) return error;
+    if (error.cause == Error::Cause::certificate) {
         error.message += "; another broker may be there than was meant: cmq context list";
-    } else if (!something_listens) {
+    } else if (error.cause == Error::Cause::no_listener) {
         error.message += advice_on_start(context);
     }
     error.message += "; where the address comes from: cmq config explain";
@@ -245,14 +241,8 @@ Error with_advice(const Context& context, Error error) {
 
 /// Without the option, a command that the error suggests would act on another namespace's queue.
 Error with_namespace(const Context& context, Error error) {
-    const auto mentions = [&](const char* text) {
-        return error.message.find(text) != std::string::npos;
-    };
-    constexpr std::array suggested{"cmq queue ",    "cmq topic ", "cmq subscri",
-                                   "cmq schedule ", "cmq send ",  "cmq transaction "};
     const auto option = context.namespace_option();
-    if (!option.empty() && std::ranges::any_of(suggested, mentions) && !mentions("--help") &&
-        !mentions("--context"))
+    if (!option.empty() && api::suggests_namespaced_command(error))
         error.message += " (with" + option + ')';
     return error;
 }

@@ -79,7 +79,9 @@ struct Resources {
     bool is_empty() const { return queues.empty() && topics.empty() && schedules.empty(); }
     Status check_plain_name(config::Place place, const std::string& name) const;
     tl::unexpected<Error> wrong(config::Place place, const Error& error) const {
-        return fail(error.code, config::wrong_at(file, place, error.message).message);
+        auto placed = error;
+        placed.message = config::wrong_at(file, place, error.message).message;
+        return tl::unexpected(std::move(placed));
     }
     tl::unexpected<Error> wrong(config::Place place, const std::string& what) const {
         return wrong(place, Error{Code::invalid, what});

@@ -1,40 +1,45 @@
 #include "cli/errors.h"
 
 #include "api/attributes.h"
+#include "api/errors.h"
 #include "cli/text.h"
 
 namespace cmq::cmd {
 namespace {
 
-// The errors with Code::not_found that are about a name, not about a receipt handle.
-constexpr std::string_view queue_missing = "(10100)", topic_missing = "(10600)";
-constexpr std::string_view no_routing_key = "lack of routingKey (10700)";
-constexpr std::string_view no_leader = "(10092)", no_transactions = "(10790)";
-constexpr std::string_view no_queue_name = "(10020)", no_topic_name = "(10590)";
-
-/// `kind`: "queue" or "topic".
-std::string advice_about(client::Client& client, const std::string& kind, const std::string& name,
-                         Advice advice) {
-    if (const auto parts = broker::subscription_in(name); parts && kind == "queue")
-        return " Subscribe: cmq subscribe " + std::string(parts->topic) + ' ' +
+/// Returns what the user may have meant by a missing queue or topic; empty if nothing fits.
+std::string guess_about(client::Client& client, Error::Subject subject, const std::string& name) {
+    const bool is_queue = subject == Error::Subject::queue;
+    if (const auto parts = broker::subscription_in(name); parts && is_queue)
+        return "Subscribe: cmq subscribe " + std::string(parts->topic) + ' ' +
                std::string(parts->name);
-    if (kind == "queue" && client.topics().find(name))
-        return " It is a topic: cmq subscribe " + name + ", cmq publish " + name;
-    if (kind == "topic" && client.queue(name)) return " It is a queue: cmq send " + name;
+    if (is_queue && client.topics().find(name))
+        return "It is a topic: cmq subscribe " + name + ", cmq publish " + name;
+    if (!is_queue && client.queue(name)) return "It is a queue: cmq send " + name;
     // Without the list there is no suggestion; the error itself is reported all the same.
     std::vector<std::string> names;
-    const auto known = kind == "queue" ? client.all_queues("") : client.topics().all("");
+    const auto known = is_queue ? client.all_queues("") : client.topics().all("");
     if (known)
         for (const auto& each : *known) names.push_back(each.name);
-    if (const auto meant = nearest(name, names)) return " Did you mean \"" + *meant + "\"?";
-    if (advice == Advice::create) return " Create it: cmq " + kind + " create " + name;
-    return " Those that exist: cmq " + kind + " list";
+    const auto meant = nearest(name, names);
+    return meant ? "Did you mean \"" + *meant + "\"?" : "";
+}
+
+/// The result has no number, so that no caller handles or explains the refusal a second time.
+Error with_advice_on_name(client::Client& client, const Error& error, const std::string& name,
+                          Advice advice) {
+    const auto text = error.message + ". ", kind = api::kind_of(error.subject);
+    if (const auto guess = guess_about(client, error.subject, name); !guess.empty())
+        return {error.code, text + guess};
+    if (advice == Advice::list)
+        return {error.code, text + "Those that exist: cmq " + kind + " list"};
+    return {error.code, text + "Create it: cmq " + kind + " create " + name, Error::Cause::missing};
 }
 
 }  // namespace
 
 Error with_reason(client::Client& client, Error error) {
-    if (!error.message.ends_with(no_leader)) return error;
+    if (!api::is(error, broker::Reason::not_leader)) return error;
     const auto ready = client.admin().ready();
     if (ready || ready.error().code != Code::unavailable) return error;
     error.message += ". " + ready.error().message;
@@ -46,15 +51,13 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
     // These are about the connection or the key, not about the queue.
     if (error.code == Code::unreachable || error.code == Code::unauthenticated)
         return tl::unexpected(std::move(error));
-    auto text = "could not " + std::string(attempt) + " \"" + queue + "\": " + error.message;
-    if (is_queue_missing(error)) text += '.' + advice_about(client, "queue", queue, advice);
-    if (error.message.ends_with(no_transactions)) text += ". A FIFO queue takes no transactions";
-    if (error.message.ends_with(no_routing_key))
-        text = "could not " + std::string(attempt) + " \"" + queue +
-               "\": its subscriptions choose by the routing key: give --routing-key";
-    if (error.message.ends_with(topic_missing))
-        text += '.' + advice_about(client, "topic", queue, advice);
-    return fail(error.code, std::move(text));
+    if (is_queue_missing(error) || api::is(error, broker::Reason::topic_missing))
+        error = with_advice_on_name(client, error, queue, advice);
+    if (api::is(error, broker::Reason::no_transactions))
+        error.message += ". A FIFO queue takes no transactions";
+    if (error.cause == Error::Cause::no_routing_key)
+        error.message = "its subscriptions choose by the routing key: give --routing-key";
+    return fail_in("could not " + std::string(attempt) + " \"" + queue + '"', std::move(error));
 }
 
 bool may_pass(Code code) {
@@ -66,14 +69,17 @@ bool is_silence(Code code) {
     return code == Code::unreachable || code == Code::timed_out || code == Code::unknown_outcome;
 }
 
-bool is_queue_missing(const Error& error) { return error.message.ends_with(queue_missing); }
+bool is_queue_missing(const Error& error) { return api::is(error, broker::Reason::queue_missing); }
 
-bool is_format_too_old(const Error& error) { return error.message.ends_with("(11032)"); }
+bool is_format_too_old(const Error& error) {
+    return api::is(error, broker::Reason::format_too_old);
+}
 
-bool is_unknown_action(const Error& error) { return error.message.ends_with("(10430)"); }
+bool is_unknown_action(const Error& error) { return api::is(error, api::Row::unknown_action); }
 
 bool is_about_name(const Error& error) {
-    return error.message.ends_with(no_queue_name) || error.message.ends_with(no_topic_name);
+    return api::is(error, broker::Reason::queue_name_format) ||
+           api::is(error, broker::Reason::topic_name_format);
 }
 
 }  // namespace cmq::cmd

@@ -11,6 +11,7 @@
 
 #include "api/activity.h"
 #include "api/diagnosis.h"
+#include "api/errors.h"
 #include "api/tenant_requests.h"
 #include "base/result.h"
 #include "client/messages.h"
@@ -71,9 +72,6 @@ Result<broker::KeyList> decode_keys(std::string_view answer);
 Result<broker::KeyChanged> decode_key_changed(std::string_view answer);
 Result<broker::AuditPage> decode_audit_page(std::string_view answer);
 
-/// `code` is the outer number (4440), `message` the text with its module number in front
-/// ("(10100)queue is not existed, or deleted"). Ours keeps the module number at its end: "queue
-/// does not exist (10100)". Source: CMQ wire contract, section "Error table".
-Error error_of(int code, std::string_view message);
+using api::error_of;
 
 }  // namespace cmq::client

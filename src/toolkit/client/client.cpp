@@ -218,7 +218,7 @@ Status Client::release(std::string_view queue, std::string_view handle,
     if (failure.dead_letter) explained.emplace_back("deadLetter", "true");
     add_report(explained, failure.report);
     auto released = settle_release(*session_, explained);
-    const bool is_too_new = !released && released.error().message.ends_with("(11032)");
+    const bool is_too_new = !released && api::is(released.error(), broker::Reason::format_too_old);
     if (!is_too_new || failure.dead_letter || failure.reason.empty()) return released;
     return settle_release(*session_, parameters);
 }

@@ -409,8 +409,8 @@ Result<Connection::Answer> Connection::Parts::exchange(httplib::Request request,
     if (ended_by != Breaker::By::itself) http->stop();
     if (too_large) return fail(Code::internal, endpoint.url() + " answered more than 32 MiB");
     if (!error)
-        return fail(error.error().code,
-                    "cannot connect to " + endpoint.url() + ": " + error.error().message);
+        return fail_in("cannot connect to " + endpoint.url(),
+                       {error.error().code, error.error().message, Error::Cause::no_listener});
     const bool is_empty = ended_by == Breaker::By::time && !breaker.has_closed() &&
                           limit.moment.count() > 0 && *error == httplib::Error::Read;
     if (is_empty) return fail(Code::empty, "no message");
@@ -432,16 +432,22 @@ tl::unexpected<Error> Connection::Parts::failure(httplib::Error error, Breaker::
                            ? "; if this is the broker's tcp_port or tcps_port, use its HTTP port, "
                              "or write tcp:// or tcps:// where --help lists them"
                            : "";
+    const auto not_connected = [&url](const std::string& why, Error::Cause cause) {
+        return tl::unexpected(Error{Code::unreachable, "cannot connect to " + url + why, cause});
+    };
+    using enum Error::Cause;
     switch (error) {
         case httplib::Error::Connection:
-            return fail(Code::unreachable,
-                        "cannot connect to " + url + (is_late ? ": " + no_answer() : ""));
+            return not_connected(is_late ? ": " + no_answer() : "", no_listener);
         case httplib::Error::ConnectionTimeout:
-            return fail(Code::unreachable, "cannot connect to " + url + ": " + no_answer());
+            return not_connected(": " + no_answer(), no_listener);
         case httplib::Error::SSLConnection:
         case httplib::Error::SSLLoadingCerts:
         case httplib::Error::SSLServerVerification:
-            return fail(Code::unreachable, "cannot connect to " + url + ": " + tls_reason(is_late));
+            return not_connected(": " + tls_reason(is_late), trust->has_refused_certificate()
+                                                                 ? certificate
+                                                             : is_late ? no_listener
+                                                                       : handshake);
         case httplib::Error::Write:
             return fail(Code::unreachable, "the connection to " + url + " ended" + hint);
         default:

@@ -74,8 +74,10 @@ tl::unexpected<Error> PacketConnection::not_connected(const Exchange& exchange) 
     if (exchange.written)
         return fail(Code::unknown_outcome,
                     endpoint_.url() + " did not answer in time; it may have been done");
-    return fail(Code::unreachable, "cannot connect to " + endpoint_.url() + ": no answer within " +
-                                       std::to_string(options_.connect_time.count()) + " ms");
+    return fail_in("cannot connect to " + endpoint_.url(),
+                   {Code::unreachable,
+                    "no answer within " + std::to_string(options_.connect_time.count()) + " ms",
+                    Error::Cause::no_listener});
 }
 
 Result<Connection::Answer> PacketConnection::answer_in(Exchange& exchange) const {

@@ -25,6 +25,10 @@ public:
 
     /// Returns why the last server was refused; empty if it was not.
     const std::string& refusal() const { return refusal_; }
+    /// Returns whether its certificate was the reason, rather than our CA file.
+    bool has_refused_certificate() const {
+        return !refusal_.empty() && (is_loaded_ || !fingerprint_.empty());
+    }
     void forget_refusal() { refusal_.clear(); }
     /// Returns the CA file as messages name it.
     std::string ca_name() const;

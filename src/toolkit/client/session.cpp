@@ -176,8 +176,8 @@ bool NetworkSession::may_go_on(const Question& question, const Error& error) con
 
 /// No election brings a majority back. Only callers that ask for more patience wait for its nodes.
 bool NetworkSession::is_worth_repeating(const Question& question, std::string_view answer) const {
-    return is_for_later(answer) && (answer.find(broker::majority_lost) == answer.npos ||
-                                    question.settles || options_.patience > Options{}.patience);
+    return is_for_later(answer) && (!api::says_majority_lost(answer) || question.settles ||
+                                    options_.patience > Options{}.patience);
 }
 
 /// Whether to try again later: no leader yet, overload, or a restart.

@@ -82,7 +82,7 @@ void append_page(std::vector<Item>& all, std::vector<Item>& page) {
 
 }  // namespace
 
-bool is_last_operator(const Error& error) { return error.message.ends_with("(11123)"); }
+bool is_last_operator(const Error& error) { return api::is(error, broker::Reason::last_operator); }
 
 Result<broker::NamespaceView> Tenants::create_namespace(const broker::CreateNamespace& command) {
     auth::Parameters parameters{{"namespaceName", command.name}};

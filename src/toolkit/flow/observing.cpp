@@ -82,8 +82,7 @@ void LiveSubscription::renew(client::Client& client) {
 Status LiveSubscription::end(client::Client& client) const {
     const auto ended = client.topics().unsubscribe(topic_, name_);
     if (ended) return {};
-    return fail(ended.error().code,
-                "the subscription ends by itself in five minutes: " + ended.error().message);
+    return fail_in("the subscription ends by itself in five minutes", ended.error());
 }
 
 }  // namespace cmq::cmd

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "api/attributes.h"
+#include "api/errors.h"
 #include "api/limits.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -20,8 +21,6 @@
 
 namespace cmq::cmd {
 namespace {
-
-constexpr std::string_view queue_is_full = "(10240)";
 
 Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
     // Programs that keep all numbers as floating point write 5.0.
@@ -360,13 +359,14 @@ Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) 
         stored_(batch.messages, *ids);
         return {};
     }
+    ids.error() = api::about(ids.error(), target_.kind, target_.name);
     const auto& first = batch.messages.front();
     const bool is_only = first.number == 0 && first.options.dedup_id.empty();
     if (is_only && ids.error().code == Code::unknown_outcome)
         ids.error().message +=
             "; to send it again without a second copy: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(ids.error());
-    const bool some_may_fit = ids.error().message.ends_with(queue_is_full);
+    const bool some_may_fit = api::is(ids.error(), broker::Reason::queue_full);
     if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
         return settle_one_by_one(batch.messages);
     for (const auto& message : batch.messages) note_failure(message, ids.error());

@@ -67,6 +67,7 @@ public:
         /// Whether to go on without the answers that are missing.
         std::function<bool()> gives_up{};
         std::string input{};  // the name of the file that the lines are from
+        Error::Subject kind = Error::Subject::queue;
     };
     using Stored = std::function<void(std::span<const OutgoingMessage> messages,
                                       std::span<const std::string> ids)>;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <tuple>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -52,9 +53,7 @@ bool may_be_cut(std::span<const client::Message> messages, std::uint32_t wanted)
 }
 
 /// Whether the broker refused a request only because too many came.
-bool is_rate_limited(const Error& error) {
-    return error.code == Code::throttled && error.message.ends_with("(10250)");
-}
+bool is_rate_limited(const Error& error) { return api::is(error, broker::Reason::throttled); }
 
 std::uint32_t batch_for(const Sink& sink) {
     return std::min(static_cast<std::uint32_t>(broker::batch.most), sink.most());

@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "api/quotas.h"
+
 namespace cmq::protocol {
 namespace {
 
@@ -115,6 +117,26 @@ TEST_SUITE("unit/wire") {
         CHECK(told(auth::Denial::unknown_id) == "4100(10270)secret id is not existed");
         CHECK(told(auth::Denial::malformed_id) == "4000(10450)secret id dosen't begin with AKID");
         CHECK(told(auth::Denial::disabled) == "4100(10080)secret id status error");
+    }
+
+    SCENARIO("a client reads the values of every error from what a broker sends") {
+        for (const auto& row : api::error_table()) {
+            const WireError sent{row.code, row.number, std::string(row.text)};
+            const auto error = fail_in("context", api::error_of(sent.code, sent.message())).value();
+            CHECK(api::is(error, row.id));
+            CHECK(error.code == row.status);
+        }
+        const auto cause = [](broker::Reason reason, std::string_view field = {}) {
+            const auto sent = refuse(reason, field).value();
+            return api::error_of(sent.code, sent.message()).cause;
+        };
+        using enum broker::Reason;
+        CHECK(cause(no_routing_key) == Error::Cause::no_routing_key);
+        CHECK(cause(rewind_beyond_retention) == Error::Cause::none);
+        CHECK(cause(not_delayed) == Error::Cause::missing);
+        CHECK(cause(not_delayed, "delaySeconds") == Error::Cause::none);
+        CHECK(cause(throttled, broker::quota_field) == Error::Cause::rate_quota);
+        CHECK(cause(too_many_held, broker::quota_field) == Error::Cause::delayed_quota);
     }
 
     SCENARIO("errors about a parameter name it") {

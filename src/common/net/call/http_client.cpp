@@ -167,7 +167,8 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
     void reached(const HttpLinkPointer& fresh);
     void opened();
     void ready();
-    void not_connected(const std::string& why, Unreachable policy);
+    void not_connected(const std::string& why, Unreachable policy,
+                       Error::Cause cause = Error::Cause::no_listener);
     void read();
     void consume(Stream stream = Stream::open);
     void consume_status(Stream stream);
@@ -418,13 +419,17 @@ void HttpClient::Parts::reached(const HttpLinkPointer& fresh) {
             if (failed == asio::ssl::error::stream_truncated && self->options.packets)
                 return self->not_connected(
                     "closed during the TLS handshake; write tcp:// if this port has no TLS",
-                    self->options.unreachable);
+                    self->options.unreachable, Error::Cause::handshake);
+            const auto cause = SSL_get_verify_result(fresh->tls->native_handle()) == X509_V_OK
+                                   ? Error::Cause::handshake
+                                   : Error::Cause::certificate;
             // A certificate that was refused would be refused again.
             if (failed)
                 return self->not_connected("TLS: " + failed.message(),
                                            failed.category() == asio::error::get_ssl_category()
                                                ? Unreachable::fail_fast
-                                               : self->options.unreachable);
+                                               : self->options.unreachable,
+                                           cause);
             self->opened();
         });
 }
@@ -443,14 +448,16 @@ void HttpClient::Parts::ready() {
     flush();
 }
 
-void HttpClient::Parts::not_connected(const std::string& why, Unreachable policy) {
+void HttpClient::Parts::not_connected(const std::string& why, Unreachable policy,
+                                      Error::Cause cause) {
     failure = cannot_connect(why);
     link->close();
     link.reset();
     std::deque<HttpPending> failed;
     if (policy == Unreachable::fail_fast) failed.swap(waiting);
     rest();
-    for (auto& pending : failed) pending.answered(fail(Code::unreachable, failure));
+    for (auto& pending : failed)
+        pending.answered(tl::unexpected(Error{Code::unreachable, failure, cause}));
 }
 
 void HttpClient::Parts::read() {
@@ -616,7 +623,7 @@ void HttpClient::Parts::lost(const std::string& why) {
         return not_connected(why +
                                  "; check that this is the broker's TCP port: tcp:// is for "
                                  "tcp_port, tcps:// for tcps_port",
-                             options.unreachable);
+                             options.unreachable, Error::Cause::handshake);
     failure = "lost the connection to " + url() + ": " + why;
     link->close();
     link.reset();
