@@ -97,7 +97,19 @@ Status reset_queues(client::Client& client, const Resources& wanted) {
     return {};
 }
 
+/// Messages may have outlived their source. They would arrive as soon as their target is purged.
+Status reset_outboxes(client::Client& client) {
+    const auto list = CMQ_TRY(client.admin().outboxes());
+    if (list.outboxes.empty()) return {};
+    const auto own = CMQ_TRY(client.tenants().name_space());
+    for (const auto& outbox : list.outboxes)
+        if (outbox.namespace_name == own.name && outbox.kind != "schedule")
+            CMQ_TRY(unless_deleted(client.admin().reset_queue(outbox.source)));
+    return {};
+}
+
 Status reset_namespace(client::Client& client, const Resources& wanted) {
+    CMQ_TRY(reset_outboxes(client));
     for (const auto& schedule : CMQ_TRY(client.schedules()))
         CMQ_TRY(unless_deleted(client.remove_schedule(schedule.name)));
     for (const auto& topic : CMQ_TRY(client.topics().all("")))

@@ -151,6 +151,28 @@ void check_waiting_dead_letters(const FarQueue& far) {
           "returned 2\n");
 }
 
+void check_purge_of_deleted_sources(const FarQueue& far) {
+    far.block("purged\n");
+    far.out({"subscription", "delete", "events.all", "--yes"});
+    far.out({"queue", "create", "deleted", "--max-receives", "1", "--dead-letter", "far"});
+    far.fail("deleted", "purged");
+    far.out({"queue", "delete", "deleted", "--yes"});
+    CHECK(far.out({"cluster", "outboxes", "-o", "template={messages}"}) == "1\n1\n");
+    for (const auto* source : {"events.all", "deleted"}) {
+        far.purge(source);
+        CHECK(far.shards.cmq({"queue", "purge", source, "--yes"}).status == 3);
+    }
+}
+
+void check_reset_of_deleted_source(const FarQueue& far) {
+    far.block("stale\n");
+    far.out({"subscription", "delete", "events.all", "--yes"});
+    far.out({"reset"});
+    CHECK(far.out({"cluster", "outboxes", "-o", "template={source}"}).empty());
+    for (const auto* queue : {"near", "far"}) far.out({"queue", "create", queue});
+    far.out({"topic", "create", "events"});
+}
+
 /// Nothing that the other checks removed arrives once there is room. Messages whose source was
 /// deleted do.
 void check_room_and_outage(FarQueue& far) {
@@ -169,6 +191,8 @@ void check_room_and_outage(FarQueue& far) {
     });
     CHECK(far.bodies("far") == "last\nlast\n");
 
+    far.out({"send", "far", "fills it"});
+    check_reset_of_deleted_source(far);
     far.out({"subscribe", "events", "all", "--to", "queue:far"});
     for (const auto node : far.shards.nodes_of(2)) far.shards.nodes().kill(node);
     far.out({"publish", "events", "1"});
@@ -255,6 +279,7 @@ TEST_SUITE("cluster") {
         check_drain_and_redrive(far);
         check_waiting_subscription(far);
         check_waiting_dead_letters(far);
+        check_purge_of_deleted_sources(far);
         check_room_and_outage(far);
     }
 }
