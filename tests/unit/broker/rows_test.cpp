@@ -46,11 +46,14 @@ struct ListedFields {
     };                                                                                     \
     template struct MemberList<Tag, __VA_ARGS__>
 
-STORED(OfQueue, "queue/queue.h", "tally chunks held groups handles totals", &Queue::space,
-       &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified, &Queue::ended,
-       &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young, &Queue::next,
-       &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors, &Queue::floor_born,
-       &Queue::rewinds, &Queue::swept, &Queue::due, &Queue::jobs);
+STORED(OfQueue, "queue/queue.h",
+       "tally chunks held groups handles totals role woken clearing_bytes is_foreign keeps_expired "
+       "arrivals",
+       &Queue::space, &Queue::name, &Queue::attributes, &Queue::created, &Queue::modified,
+       &Queue::ended, &Queue::in_order, &Queue::limit_needs_repair, &Queue::ledger, &Queue::young,
+       &Queue::next, &Queue::next_lease, &Queue::dedup, &Queue::cursor, &Queue::floors,
+       &Queue::floor_born, &Queue::rewinds, &Queue::swept, &Queue::due, &Queue::throttle,
+       &Queue::jobs);
 STORED(OfRewinds, "queue/rewind.h", "", &Rewinds::epoch_, &Rewinds::pairs_);
 STORED(OfChunk, "queue/chunk.h", "", &Chunk::tally, &Chunk::born, &Chunk::bytes, &Chunk::present_);
 STORED(OfBlock, "queue/block.h", "", &Block::origins_, &Block::epoch, &Block::done, &Block::gone,
@@ -254,10 +257,7 @@ TEST_SUITE("unit/broker") {
         check_row<OfQueue>(
             [](Queue& queue) {
                 queue.due.attend = queue.due.listed = never;
-                queue.due.woken = queue.due.is_foreign = queue.due.keeps_expired = false;
-                queue.due.arrivals = {};
-                queue.due.clearing_bytes = 0;
-                if (!queue.ledger) queue.due.throttle = {};
+                if (!queue.ledger) queue.throttle = {};
                 if (!queue.ledger) queue.jobs = {};
                 if (!queue.ledger && version_of(queue.attributes) >= ledger_format)
                     queue.ledger.emplace();

@@ -63,7 +63,7 @@ private:
             case QueueRole::transactions:
                 break;
         }
-        if (queue.is_foreign()) {
+        if (queue.is_foreign) {
             add(queue, ActivityKind::splitting, 0);
             return;
         }
@@ -75,7 +75,7 @@ private:
         scan_delayed(queue);
         scan_ready(queue);
         const auto aged =
-            std::min(queue.due.age, queue.due.keeps_expired ? queue.due.retention : never);
+            std::min(queue.due.age, queue.keeps_expired ? queue.due.retention : never);
         if (aged != never && tally.undeleted > 0)
             add(queue, ActivityKind::expiry, tally.undeleted,
                 std::max<Stamp>(std::chrono::ceil<std::chrono::seconds>(aged), queue.due.sweep));
@@ -103,7 +103,7 @@ private:
 
     void scan_ready(const Queue& queue) {
         const auto ready = queue.tally.ready();
-        const auto& throttle = queue.due.throttle;
+        const auto& throttle = queue.throttle;
         const bool is_paused = core_.clock < throttle.paused_until;
         if (is_paused || throttle.opens != never) {
             if (const auto held = ready + count_under_way(core_, queue); held > 0)

@@ -38,7 +38,7 @@ void clear(Core& core, Queue& queue, Stamp now, Ending ending = Ending::purged) 
 void forget_use(Core& core, Queue& queue) {
     end_tickets(core, queue);
     core.store.flush.touch(queue);
-    queue.due.throttle = {};
+    queue.throttle = {};
     queue.attributes.pause = 0;
     queue.attributes.labels.reset();
     if (auto* subscription = core.topics.subscription(queue.id()))
@@ -51,10 +51,10 @@ void drop_waiting_for(Core& core, const Queue& queue, Stamp now) {
     for (auto* subscription : core.topics.delivering_to(queue.name)) {
         auto& waiting = core.waiting_for(*subscription);
         const auto count = waiting.tally.undeleted;
-        if (!subscription->attributes.sns_rules || count == 0 || waiting.is_foreign() ||
+        if (!subscription->attributes.sns_rules || count == 0 || waiting.is_foreign ||
             space_of(waiting.space, Kind::queue) != queue.space)
             continue;
-        if (waiting.due.keeps_expired) {
+        if (waiting.keeps_expired) {
             core.topics.move_at(*subscription, now);
             core.attend_later(*subscription);
             continue;
@@ -342,7 +342,7 @@ namespace {
 /// Makes the leases longer that a move of the clock must not end. A push has its own time limit,
 /// which runs on real time.
 void keep_leases(Core& core, Queue& queue, const MoveClock& command) {
-    if (queue.tally.leased == 0 || queue.ended || queue.is_foreign()) return;
+    if (queue.tally.leased == 0 || queue.ended || queue.is_foreign) return;
     if (kind_of(queue.space) == Kind::transaction) return;  // Its leases only time check-backs.
     const auto* subscription = core.topics.subscription(queue.id());
     if (!command.keeps_leases && !(subscription && subscription->is_pushed())) return;

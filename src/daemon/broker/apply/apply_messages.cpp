@@ -86,8 +86,7 @@ bool outlasts_retention(const Core& core, const Queue& queue, const Held& held,
     const auto wait = seconds(change.delay.value_or(0));
     const bool is_dead =
         change.dead_letter || (is_spent(queue, held) && !queue.attributes.sqs_redrive);
-    return core.format >= ledger_format && wait.count() > 0 && !is_dead &&
-           !queue.due.keeps_expired &&
+    return core.format >= ledger_format && wait.count() > 0 && !is_dead && !queue.keeps_expired &&
            expires_by(core, held, queue.attributes.retention, core.clock + wait);
 }
 
@@ -159,7 +158,7 @@ Outcome on(Core& core, const Context& context, const Receive& receive) {
         received.deliveries.back().report = report_wanted(core, queue, *held);
         // Working off a backlog is load, too. Newer messages still count from their sends.
         const auto sent_in = Arrivals::period_of(received.deliveries.back().enqueued);
-        if (sent_in + 1 < Arrivals::period_of(context.now)) queue.due.arrivals.add(1, context.now);
+        if (sent_in + 1 < Arrivals::period_of(context.now)) queue.arrivals.add(1, context.now);
         if (!core.tracing.caller.empty())  // for pushed messages Settle says it all
             core.track(queue, held->stored.id, Happening::received, "receive ", held->receives);
     }

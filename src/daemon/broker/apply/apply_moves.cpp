@@ -285,13 +285,13 @@ bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now) {
 }
 
 void note_expiry_rule(Core& core, Queue& queue) {
-    const bool has_age = kind_of(queue.space) != Kind::queue || queue.attributes.max_age > 0;
-    queue.due.keeps_expired =
+    const bool has_age = queue.role != QueueRole::queue || queue.attributes.max_age > 0;
+    queue.keeps_expired =
         core.format >= ledger_format && has_age && !dead_letter_queue_of(core, queue).empty();
 }
 
 std::int64_t dead_letter_expired(Core& core, Queue& queue, Stamp now, std::int64_t budget) {
-    if (!queue.due.keeps_expired || now < queue.due.retention) return budget;
+    if (!queue.keeps_expired || now < queue.due.retention) return budget;
     const std::string why = queue.attributes.max_age > 0 ? "max age" : "retention";
     // A redrive policy of SQS or SNS outlives its queue.
     const bool has_target =
@@ -402,7 +402,7 @@ void Core::come_back(Queue& queue, Held& held, Stamp at, Happening why,
     if (held.sqs_lease && format >= ledger_format)
         requeue(store, queue, held, at + pause, why == Happening::lapsed);
     broker::come_back(store, queue, held, at, pause);
-    if (format >= sqs_format && kind_of(queue.space) == Kind::queue)
+    if (format >= sqs_format && queue.role == QueueRole::queue)
         queue.held.keep_lease(held, lease);  // for DeleteMessages::may_be_late
 }
 
@@ -490,7 +490,7 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command) {
 }
 
 Queue* Core::undecided(const Queue& queue) {
-    if (kind_of(queue.space) != Kind::queue) return nullptr;
+    if (queue.role != QueueRole::queue) return nullptr;
     return find(space_of(queue.space, Kind::transaction), queue.name);
 }
 
@@ -662,7 +662,7 @@ Outcome on(Core& core, const Context& context, const ReleaseSelected& command) {
         const auto* held = queue.held.find(selected.sequence.value);
         const auto wanted = command.only_delayed ? HeldPhase::delayed : HeldPhase::leased;
         if (!held || (held->phase != wanted && !held->is_retrying())) continue;
-        if (wait.count() > 0 && !queue.due.keeps_expired &&
+        if (wait.count() > 0 && !queue.keeps_expired &&
             expires_by(core, *held, queue.attributes.retention, core.clock + wait))
             return refuse(Reason::delay_out_of_range, "retention");
         sequences.insert(held->sequence());

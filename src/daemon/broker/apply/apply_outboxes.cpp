@@ -741,7 +741,7 @@ std::vector<OutboxView> ShardView::busy_outboxes() const {
     std::vector<OutboxView> busy;
     for (const auto& entry : core_->shards.outboxes.all()) {
         const auto& outbox = core_->queues.at(entry.second.value);
-        if (outbox.is_foreign()) continue;
+        if (outbox.is_foreign) continue;
         const auto feeder = feeder_of(*core_, outbox);
         if (outbox.tally.undeleted == 0 && !feeder.is_gone()) continue;
         const auto name = ends_of(outbox);

@@ -34,7 +34,7 @@ void sum_up_foreign(Core& core) {
     auto& foreign = core.store.foreign;
     foreign = {};
     for (const auto& [id, queue] : core.queues) {
-        if (!queue.is_foreign()) continue;
+        if (!queue.is_foreign) continue;
         foreign.tally += queue.tally;
         foreign.bytes[space_of(queue.space, Kind::queue).value] += queue.stored_bytes();
         foreign.deferred[space_of(queue.space, Kind::queue).value] += queue.tally.deferred();
@@ -54,7 +54,7 @@ void trim_foreign(Core& core, Stamp now, std::optional<ShardId> owner = {}) {
     };
     for (const bool takes_topics : {false, true})  // A topic outlives its subscriptions.
         for (auto& [id, queue] : core.queues) {
-            if (!queue.is_foreign() || (kind_of(queue.space) == Kind::topic) != takes_topics ||
+            if (!queue.is_foreign || (queue.role == QueueRole::topic) != takes_topics ||
                 !is_meant(queue.space, queue.name))
                 continue;
             raise_floor(core.store, queue, queue.next, now, Ending::moved);
@@ -243,10 +243,10 @@ void mark_foreign(Core& core) {
     for (auto& [id, queue] : core.queues) {
         if (queue.ended) continue;
         const bool is_foreign = !core.shards.serves(queue.space, queue.name);
-        if (is_foreign == queue.is_foreign()) continue;
+        if (is_foreign == queue.is_foreign) continue;
         set_foreign(core, queue, is_foreign);
         if (core.topics.subscription(queue.id())) core.topics.announce(queue.id());
-        if (!is_foreign && kind_of(queue.space) == Kind::queue) core.feed(queue);
+        if (!is_foreign && queue.role == QueueRole::queue) core.feed(queue);
         core.wake(queue);
         core.reschedule(queue);
     }

@@ -265,7 +265,7 @@ void move_now(Core& core, Subscription& subscription) {
 /// Whether a redrive policy ends the wait for a missing queue. Since version 17, only Amazon's
 /// rules drop a waiting message that the redrive queue cannot take.
 bool gives_up_on_missing(Core& core, const Queue& waiting, const Subscription& subscription) {
-    if (!waiting.due.keeps_expired) return false;
+    if (!waiting.keeps_expired) return false;
     const auto& its = subscription.attributes;
     if (core.format < successor_format || its.sns_rules) return true;
     const auto* to = way_to(core, waiting, space_of(waiting.space, Kind::queue), its.redrive_queue);
@@ -299,7 +299,7 @@ std::int64_t move_on(Core& core, Queue& waiting, Subscription& subscription, Sta
             give_up_waiting(core, waiting, *message, Ending::missing_target,
                             "there is no queue " + subscription.address);
     }
-    const bool goes_on = budget == 0 && (target || waiting.due.keeps_expired);
+    const bool goes_on = budget == 0 && (target || waiting.keeps_expired);
     core.topics.move_at(subscription, waiting.tally.undeleted == 0 ? never
                                       : goes_on                    ? now
                                                                    : next_forward(waiting, now));

@@ -67,14 +67,14 @@ Stamp due_of(const Queue& queue, FormatVersion format) {
         house = queue.due.sweep;
     auto due = std::max(house, queue.due.sweep);
     if (const auto waking = queue.held.first_waking()) due = std::min(due, waking->first);
-    if (!queue.ended) due = std::min({due, queue.due.attend, queue.due.throttle.opens});
+    if (!queue.ended) due = std::min({due, queue.due.attend, queue.throttle.opens});
     if (queue.swept.regroup_from != Group::none) due = std::min(due, queue.due.sweep);
     return due;
 }
 
 /// Has the leader look at the receives that wait for `queue`. That is no part of the state.
 void wake_receives(Core& core, Queue& queue) {
-    if (!std::exchange(queue.due.woken, true)) core.woken.push_back(queue.id());
+    if (!std::exchange(queue.woken, true)) core.woken.push_back(queue.id());
 }
 
 }  // namespace
@@ -250,7 +250,7 @@ void remove_from_indexes(Core& core, const Queue& queue) {
 }  // namespace
 
 void set_foreign(Core& core, Queue& queue, bool is_foreign) {
-    if (std::exchange(queue.due.is_foreign, is_foreign) == is_foreign) return;
+    if (std::exchange(queue.is_foreign, is_foreign) == is_foreign) return;
     is_foreign ? remove_from_indexes(core, queue) : add_to_indexes(core, queue);
 }
 
@@ -269,7 +269,7 @@ void Core::end(Queue& queue, Stamp now) {
     tenants.drop_link(queue.id().value);
     if (topics.find(queue.id())) topics.remove(queue.id());
     if (topics.subscription(queue.id())) topics.unsubscribe(queue.id());
-    if (!std::exchange(queue.due.is_foreign, false)) remove_from_indexes(*this, queue);
+    if (!std::exchange(queue.is_foreign, false)) remove_from_indexes(*this, queue);
     auto attributes = queue.attributes;
     attributes.dead_letters.clear();
     attributes.max_receives = attributes.max_age = 0;
@@ -301,7 +301,7 @@ void Core::wake(Queue& queue) {
 
 void Core::reschedule(Queue& queue) {
     if (queue.attributes.max_in_flight > 0) wake_receives(*this, queue);  // A lease may have ended.
-    const bool rests = queue.is_foreign() && store.options.planted != Planted::frozen_timers_run;
+    const bool rests = queue.is_foreign && store.options.planted != Planted::frozen_timers_run;
     const auto wanted = rests ? never : due_of(queue, format);
     if (wanted == queue.due.listed) return;
     if (queue.due.listed != never) due.erase({queue.due.listed, queue.key.major});
@@ -327,7 +327,7 @@ void charge_floors(Core& core, Queue& queue, Stamp now, std::int64_t& budget) {
 
 std::int64_t keep_house(Core& core, Queue& queue, Stamp now, std::int64_t budget) {
     core.store.flush.touch(queue);
-    if (!queue.ended && queue.due.throttle.opens <= now) update_throttle(core, queue);
+    if (!queue.ended && queue.throttle.opens <= now) update_throttle(core, queue);
     if (!queue.ended && queue.due.attend <= now) budget = core.attend(queue, now, budget);
     const auto floor = queue.floors.retention;
     if (!queue.ended) charge_floors(core, queue, now, budget);
@@ -383,7 +383,7 @@ bool is_reordering(Queue& queue) {
 
 std::uint64_t Core::ready(QueueId id) {
     auto* queue = find(id);
-    if (queue == nullptr || queue->is_foreign()) return 0;
+    if (queue == nullptr || queue->is_foreign) return 0;
     const auto allowed = static_cast<std::uint64_t>(allowance(*queue, clock));
     if (allowed == 0 || is_reordering(*queue)) return 0;
     if (queue->attributes.fifo)

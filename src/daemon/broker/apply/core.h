@@ -278,8 +278,8 @@ void note_failure(Core& core, const Queue& queue, Held& held, std::string_view r
 /// Moves `held`, in any phase, to the dead-letter queue with the reason that was noted last.
 /// Returns false, and changes nothing, if there is no such queue or it has no room.
 bool dead_letter(Core& core, Queue& queue, Held& held, Stamp now);
-/// Sets Due::keeps_expired: expired messages become dead letters in a subscription that has a queue
-/// for them, and in a queue with a maximum age. Call it whenever that may have changed.
+/// Sets Queue::keeps_expired: expired messages become dead letters in a subscription that has a
+/// queue for them, and in a queue with a maximum age. Call it whenever that may have changed.
 void note_expiry_rule(Core& core, Queue& queue);
 /// Moves those messages, in any phase. They stay while the dead-letter queue is full. Returns what
 /// is left of `budget`.

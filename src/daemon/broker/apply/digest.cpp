@@ -30,7 +30,7 @@ void summarize_counters(const Queue& queue, Encoder& out) {
     const auto& [undeleted, leased, delayed, returned, done, retrying] = queue.tally;
     out.varint(undeleted).varint(leased).varint(delayed).varint(returned).varint(done);
     out.varint(queue.next).varint(queue.next_lease).varint(queue.dedup.next);
-    if (queue.ledger) queue.due.throttle.encode(out);
+    if (queue.ledger) queue.throttle.encode(out);
     if (queue.ledger) queue.ledger->encode(out);
     if (queue.role == QueueRole::ticket)
         out.varint(queue.jobs.finished).varint(queue.jobs.succeeded);

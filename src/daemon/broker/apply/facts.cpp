@@ -101,7 +101,7 @@ private:
         facts.type = type;
         facts.name = queue.name;
         facts.dead_letters = attributes.dead_letters;
-        facts.is_paused = now_ < queue.due.throttle.paused_until;
+        facts.is_paused = now_ < queue.throttle.paused_until;
         facts.has_rate = attributes.rate > 0;
         facts.messages_max = static_cast<std::uint64_t>(attributes.max_messages);
         facts.message_bytes_max = static_cast<std::uint64_t>(attributes.max_message_bytes);

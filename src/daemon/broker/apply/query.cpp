@@ -66,7 +66,7 @@ const std::vector<Queue*>& find_all(Core& core, Namespace space, std::string_vie
     auto& listing = is_new ? cached.emplace() : *cached;
     if (is_new) {
         for (auto& [id, queue] : core.queues)
-            if (queue.space == space && !queue.ended && !queue.is_foreign() && !is_outbox(queue))
+            if (queue.space == space && !queue.ended && !queue.is_foreign && !is_outbox(queue))
                 listing.all.push_back(&queue);
         std::ranges::sort(listing.all, [](const Queue* a, const Queue* b) {
             return std::tie(a->created, a->name) < std::tie(b->created, b->name);
@@ -155,7 +155,7 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
              view.tally.leased, view.tally.delayed, oldest_born(core, queue, view, now), queue.next,
              0, !core.dead_letter_sources.of(queue).empty(), queue.created, queue.modified,
              queue.attributes.dead_letters});
-        answer.queues.back().is_paused = now < queue.due.throttle.paused_until;
+        answer.queues.back().is_paused = now < queue.throttle.paused_until;
         answer.queues.back().bytes = queue.stored_bytes();
         answer.queues.back().drops = drops_of(core, queue, view, now);
         if (const auto* topic = core.topics.find(queue.id())) {
@@ -810,7 +810,7 @@ TrafficCounts traffic_of(Core& core, const Queue& queue) {
 std::vector<State::BusyQueue> busiest(Core& core, std::size_t most, Stamp now) {
     std::vector<Queue*> found;
     for (auto& [id, queue] : core.queues)
-        if (kind_of(queue.space) == Kind::queue && !queue.ended && !queue.is_foreign())
+        if (queue.role == QueueRole::queue && !queue.ended && !queue.is_foreign)
             found.push_back(&queue);
     const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
     std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {

@@ -65,7 +65,7 @@ DirectoryCopy ShardView::directory() const {
 std::vector<QueueLedger> ShardView::ledgers(std::size_t most) const {
     std::vector<const Queue*> found;
     for (const auto& [id, queue] : core_->queues)
-        if (!queue.ended && !queue.is_foreign()) found.push_back(&queue);
+        if (!queue.ended && !queue.is_foreign) found.push_back(&queue);
     const auto end = found.begin() + static_cast<std::ptrdiff_t>(std::min(most, found.size()));
     std::partial_sort(found.begin(), end, found.end(), [](const Queue* a, const Queue* b) {
         return a->ledger.value_or(Ledger{}).dropped() > b->ledger.value_or(Ledger{}).dropped();
@@ -88,11 +88,11 @@ std::vector<NameLoad> ShardView::loads() const {
     auto& core = *core_;
     std::map<OwnedName, NameLoad> by_name;
     for (const auto& [number, queue] : core.queues) {
-        if (queue.ended || queue.is_foreign()) continue;
+        if (queue.ended || queue.is_foreign) continue;
         if (core.shards.serves(queue.space, {})) by_name.try_emplace(rest_of(queue.space));
         auto& load = by_name[owned_name(queue.space, queue.name)];
         load.stored_bytes += estimated_bytes(queue);
-        load.recent_messages += queue.due.arrivals.recent(core.clock);
+        load.recent_messages += queue.arrivals.recent(core.clock);
         note_link(load, queue.space, queue.attributes.dead_letters);
         const auto* subscription = core.topics.subscription(queue.id());
         if (!subscription || subscription->protocol != Protocol::queue) continue;
@@ -141,7 +141,7 @@ void ShardView::add_to(ShardReport& report) const {
     report.queues = report.messages = report.stored_bytes = report.outbox_messages = 0;
     std::uint64_t names = 0;
     for (const auto& [number, queue] : core.queues) {
-        if (queue.ended || queue.is_foreign()) continue;
+        if (queue.ended || queue.is_foreign) continue;
         switch (queue.role) {
             case QueueRole::queue:
                 ++report.queues;

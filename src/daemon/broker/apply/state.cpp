@@ -94,7 +94,7 @@ void add_salts(const Core& core, Reply& reply) {
 }
 
 bool is_served(const Core& core, const Queue& waiting) {
-    return !waiting.is_foreign() && !core.tenants.quotas_of(waiting.space).is_suspended();
+    return !waiting.is_foreign && !core.tenants.quotas_of(waiting.space).is_suspended();
 }
 
 PushTarget push_target(Core& core, QueueId id) {
@@ -264,7 +264,7 @@ std::vector<QueueId> State::take_woken() {
     auto& core = parts_->core;
     for (const auto id : core.woken) {
         const auto at = core.queues.find(id.value);
-        if (at != core.queues.end()) at->second.due.woken = false;
+        if (at != core.queues.end()) at->second.woken = false;
     }
     return std::exchange(core.woken, {});
 }

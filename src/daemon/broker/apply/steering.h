@@ -24,7 +24,7 @@ inline std::int64_t free_slots(const Queue& queue) {
 
 /// Returns how many messages `queue` may give out at `now`.
 inline std::int64_t allowance(const Queue& queue, Stamp now) {
-    return std::min(free_slots(queue), queue.due.throttle.permits(queue.attributes.rate, now));
+    return std::min(free_slots(queue), queue.throttle.permits(queue.attributes.rate, now));
 }
 
 /// Returns whether a subscription may pass one more message on to `way`, which may be null. Those
@@ -37,13 +37,13 @@ inline bool may_forward(const Queue& waiting, const Queue* way, Stamp now) {
 
 /// Returns when a subscription tries again to pass on the messages that wait.
 inline Stamp next_forward(const Queue& waiting, Stamp now) {
-    return allowance(waiting, now) == 0 ? waiting.due.throttle.opens : now + move_pause;
+    return allowance(waiting, now) == 0 ? waiting.throttle.opens : now + move_pause;
 }
 
 /// Brings the throttle up to date after `count` deliveries, and tells whoever waits for it.
 inline void update_throttle(Core& core, Queue& queue, std::int64_t count = 0) {
     core.store.flush.touch(queue);
-    queue.due.throttle.take(count, queue.attributes.rate, core.clock);
+    queue.throttle.take(count, queue.attributes.rate, core.clock);
     if (count_under_way(core, queue) > 0) core.shards.outboxes.note_change();
     core.wake(queue);
     core.reschedule(queue);
@@ -60,7 +60,7 @@ inline void steer(Core& core, Queue& queue, std::optional<std::int64_t> rate,
     update_throttle(core, queue);
     queue.attributes.rate = rate.value_or(queue.attributes.rate);
     if (pause_for)
-        queue.due.throttle.paused_until =
+        queue.throttle.paused_until =
             *pause_for == forever ? never : core.clock + std::chrono::seconds(*pause_for);
     update_throttle(core, queue);
 }
@@ -68,7 +68,7 @@ inline void steer(Core& core, Queue& queue, std::optional<std::int64_t> rate,
 /// Returns the attributes as answers have them.
 inline Attributes attributes_at(const Queue& queue, Stamp now) {
     auto attributes = queue.attributes;
-    attributes.pause = queue.due.throttle.pause_left(now);
+    attributes.pause = queue.throttle.pause_left(now);
     return attributes;
 }
 

@@ -36,8 +36,7 @@ Stamp rewind_cut(const Store& store, const Queue& queue, Stamp now) {
 }
 
 bool may_expire(Store& store, Queue& queue, Stamp now) {
-    return now >= queue.due.retention &&
-           !(queue.due.keeps_expired && first_expired(store, queue, now));
+    return now >= queue.due.retention && !(queue.keeps_expired && first_expired(store, queue, now));
 }
 
 /// Settles the blocks of [swept, floor). Returns how far it came.
@@ -73,8 +72,8 @@ void raise_floor(Store& store, Queue& queue, std::uint64_t target, Stamp born, E
     if (!store.watched.empty()) report_floor(store, queue, target);
     store.flush.touch(queue);
     if (target == queue.next) {
-        queue.due.clearing_bytes = 0;
-        for (const auto& [number, chunk] : queue.chunks) queue.due.clearing_bytes += chunk.bytes;
+        queue.clearing_bytes = 0;
+        for (const auto& [number, chunk] : queue.chunks) queue.clearing_bytes += chunk.bytes;
     }
     for_each_part(store, queue, queue.floors.retention, target,
                   [&](Chunk& chunk, const Tally part) {
@@ -183,7 +182,7 @@ std::int64_t sweep(Store& store, Queue& queue, Stamp now, std::int64_t budget) {
         const auto start = std::max(queue.swept.rewind, queue.swept.retention);
         queue.swept.rewind = sweep_blocks(store, queue, start, queue.floors.rewind, budget);
         queue.rewinds.forget_below(queue.swept.rewind);
-        store.stripes.note_cleared(std::exchange(queue.due.clearing_bytes, 0));
+        store.stripes.note_cleared(std::exchange(queue.clearing_bytes, 0));
     }
     lower_rewind_floor(store, queue, now);
     return std::max<std::int64_t>(budget, 0);

@@ -22,7 +22,7 @@ void lower_rewind_floor(Store& store, Queue& queue, Stamp now);
 
 /// Returns the oldest undeleted message, if its retention is over.
 std::optional<std::uint64_t> first_expired(Store& store, Queue& queue, Stamp now);
-/// Raises both floors to where `now` and the attributes put them. With Due::keeps_expired, the
+/// Raises both floors to where `now` and the attributes put them. With Queue::keeps_expired, the
 /// retention floor waits until no expired message is left.
 void advance_floors(Store& store, Queue& queue, Stamp now);
 /// Raises both floors after attributes changed, even if that was not due yet.

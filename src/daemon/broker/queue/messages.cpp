@@ -128,7 +128,7 @@ void append(Store& store, Queue& queue, const Arrival& arrival) {
     store.flush.touch(queue);
     if (queue.ledger) queue.ledger->entered += count;
     store.stripes.add(first.body.index, count);
-    queue.due.arrivals.add(count, first.born);
+    queue.arrivals.add(count, first.born);
     for (std::uint32_t placed = 0; placed < count;) {
         auto& chunk = chunk_for_append(store, queue, first.born);
         store.flush.touch(chunk);

@@ -76,7 +76,7 @@ std::string Queue::encoded() const {
     if (version >= sqs_format) encode_fixed(attributes, sqs_format, sqs_format, out);
     if (version >= digest_format) out.u8(limit_needs_repair ? 1 : 0);
     encode_tagged(queue_table, attributes, version, out);
-    if (version >= ledger_format) due.throttle.encode(out);
+    if (version >= ledger_format) throttle.encode(out);
     if (version >= ledger_format) ledger.value_or(Ledger{}).encode(out);
     if (version >= ledger_format)
         out.varint(jobs.finished).varint(jobs.succeeded).varint(jobs.last);
@@ -125,7 +125,7 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= sqs_format.value) decode_fixed(attributes, sqs_format, sqs_format, in);
     if (version >= digest_format.value) limit_needs_repair = in.u8() != 0;
     decode_tagged(queue_table, attributes, FormatVersion{version}, in);
-    if (version >= ledger_format.value) due.throttle.decode(in);
+    if (version >= ledger_format.value) throttle.decode(in);
     if (version >= ledger_format.value && !ledger.emplace().decode(in)) return false;
     if (version >= ledger_format.value) jobs = {in.varint(), in.varint(), in.varint()};
     make_groups();

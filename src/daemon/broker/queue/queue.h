@@ -52,16 +52,10 @@ struct Due {
     Stamp retention = never;  // the oldest message expires then, or later
     Stamp rewind = never;     // the rewind floor rises then, or later
     Stamp age = never;        // a message is a dead letter by its age then, or later
-    Throttle throttle{};      // since ledger_format
 
     // Not in the row.
     Stamp attend = never;  // from its subscription: it ends, or moves messages (catalog/topics.h)
     Stamp listed = never;  // its place in Core::due
-    bool woken = false;    // is in Core::woken
-    std::uint64_t clearing_bytes = 0;  // what it held when it was emptied, until that is swept
-    bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
-    bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule
-    Arrivals arrivals{};               // since this state was loaded; replicas may differ
 };
 
 /// Messages from `from` on count as ready since `since` at the earliest: a rewind brought them
@@ -89,7 +83,6 @@ public:
     Queue(Key key_, Totals& totals_) : Record(Table::queue, key_), held(totals_), totals(totals_) {}
 
     QueueId id() const { return QueueId{key.major}; }
-    bool is_foreign() const { return due.is_foreign; }
     void set_name(Namespace in, std::string_view text);  // also derives `role`
     /// Includes messages below the floor until they are swept.
     std::uint64_t stored_bytes() const {
@@ -134,10 +127,16 @@ public:
     Rewinds rewinds;
     Swept swept;
     Due due;
+    Throttle throttle{};  // since ledger_format
 
     // Not in the row.
     QueueRole role = QueueRole::queue;
-    Tally tally;  // sum over chunks; changed by recount
+    bool woken = false;                // is in Core::woken
+    std::uint64_t clearing_bytes = 0;  // what it held when it was emptied, until that is swept
+    bool is_foreign = false;           // then nothing is due; see apply/apply_shards.h
+    bool keeps_expired = false;        // until they are dead letters; see note_expiry_rule
+    Arrivals arrivals;                 // since this state was loaded; replicas may differ
+    Tally tally;                       // sum over chunks; changed by recount
     std::map<std::uint64_t, Chunk> chunks;
     HeldSet held;
     std::unique_ptr<Groups> groups;  // null: the queue is neither FIFO nor ranked
