@@ -449,9 +449,8 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
     if (auto refusal = check(filter, type)) return tl::unexpected(std::move(*refusal));
     auto to = command.to;
     if (to && to->protocol == Protocol{}) to->protocol = subscription.protocol;
-    if (to)
-        if (auto refusal = check(core, context.space, *to))
-            return tl::unexpected(std::move(*refusal));
+    if (auto refusal = to ? check(core, context.space, *to) : std::nullopt)
+        return tl::unexpected(std::move(*refusal));
     const auto protocol = to ? to->protocol : subscription.protocol;
     if (!suits(command.content, protocol))
         return refuse(Reason::out_of_range, "notifyContentFormat");
