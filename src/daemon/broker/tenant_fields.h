@@ -66,18 +66,6 @@ auto members(MaybeConst<Usage> auto& v) {
 auto members(MaybeConst<NamespaceView> auto& v) {
     return std::tie(v.number, v.name, v.created, v.quotas, v.usage, v.shards);
 }
-auto members(MaybeConst<NamespaceList> auto& v) { return std::tie(v.total, v.namespaces); }
-auto members(MaybeConst<LinkView> auto& v) { return std::tie(v.kind, v.from, v.to); }
-auto members(MaybeConst<KeyView> auto& v) {
-    return std::tie(v.key, v.namespace_name, v.created, v.is_from_file, v.last_used);
-}
-auto successor_members(MaybeConst<KeyView> auto& v) {
-    return std::tie(v.has_origin_in_file, v.was_removed);
-}
-auto members(MaybeConst<KeyList> auto& v) { return std::tie(v.total, v.keys, v.warnings); }
-auto members(MaybeConst<KeyChanged> auto& v) {
-    return std::tie(v.view, v.index, v.links, v.secret, v.lacking);
-}
 auto members(MaybeConst<KeysDeclared> auto& v) { return std::tie(v.index, v.ignored); }
 
 auto members(MaybeConst<SetAuditRetention> auto& v) { return std::tie(v.retention, v.records_max); }
@@ -90,7 +78,6 @@ auto members(MaybeConst<AuditRecord> auto& v) {
                     v.detail);
 }
 auto members(MaybeConst<AuditLimits> auto& v) { return std::tie(v.retention, v.records_max); }
-auto members(MaybeConst<AuditPage> auto& v) { return std::tie(v.records, v.next, v.limits); }
 
 auto members(MaybeConst<RotationState> auto& v) { return std::tie(v.step, v.phase, v.from, v.to); }
 auto members(MaybeConst<AdvanceRotation> auto& v) { return std::tie(v.next, v.ready); }
@@ -99,9 +86,6 @@ auto members(MaybeConst<StoredSecret> auto& v) {
 }
 auto members(MaybeConst<ResealedSecret> auto& v) { return std::tie(v.secret, v.replaces); }
 auto members(MaybeConst<Reseal> auto& v) { return std::tie(v.secrets); }
-auto members(MaybeConst<Rotated> auto& v) {
-    return std::tie(v.phase, v.root_key, v.authorities, v.nodes, v.lacking);
-}
 
 // Since `shard_format`.
 auto members(MaybeConst<NodeEntry> auto& v) {
@@ -150,11 +134,6 @@ auto members(MaybeConst<ShardReport> auto& v) {
 auto members(MaybeConst<NodeReport> auto& v) {
     return std::tie(v.self, v.knows, v.version, v.disk_bytes, v.used_bytes, v.shard);
 }
-auto members(MaybeConst<ShardSummary> auto& v) {
-    return std::tie(v.id, v.stage, v.epoch, v.parent, v.leader, v.term, v.commit, v.copies_in_sync,
-                    v.queues, v.messages, v.stored_bytes, v.outbox_messages, v.busy_percent,
-                    v.disk_percent, v.split, v.is_recovering);
-}
 
 auto members(MaybeConst<SetScale> auto& v) {
     return std::tie(v.replicas, v.heal_after, v.rezone_after, v.split_at_disk, v.split_at_load,
@@ -190,9 +169,6 @@ auto members(MaybeConst<NameLoad> auto& v) {
     return std::tie(v.name, v.stored_bytes, v.recent_messages, v.links);
 }
 auto members(MaybeConst<PlanShard> auto& v) { return std::tie(v.parent, v.names, v.is_dry_run); }
-auto members(MaybeConst<ShardPlan> auto& v) {
-    return std::tie(v.shard, v.nodes, v.departing, v.bytes_to_copy);
-}
 auto members(MaybeConst<DescribeShard> auto& v) { return std::tie(v.with_names); }
 auto members(MaybeConst<ShardState> auto& v) { return std::tie(v.report, v.owners, v.loads); }
 
@@ -201,8 +177,6 @@ auto members(MaybeConst<NoteUsage> auto& v) { return std::tie(v.shard, v.usage);
 auto members(MaybeConst<RetireShard> auto& v) { return std::tie(v.shard); }
 auto members(MaybeConst<DropShard> auto& v) { return std::tie(v.shard, v.is_lost); }
 auto members(MaybeConst<RemoveShard> auto& v) { return std::tie(v.shard, v.is_lost, v.is_dry_run); }
-auto members(MaybeConst<ShardItem> auto& v) { return std::tie(v.kind, v.namespace_name, v.name); }
-auto members(MaybeConst<ShardContents> auto& v) { return std::tie(v.nodes, v.total, v.items); }
 auto members(MaybeConst<JobRun> auto& v) { return std::tie(v.status, v.duration, v.is_cut); }
 auto members(MaybeConst<JobResult> auto& v) {
     return std::tie(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason,

@@ -28,13 +28,13 @@ std::string_view name_of(broker::Content content);  // `notifyContentFormat`
 std::string_view name_of(broker::Protocol protocol);
 std::string_view name_of(broker::NodeRole role);
 std::string_view name_of(broker::NodeState state);
-std::string_view name_of(broker::Happening what);  // `event` of QueryMessageTrace
+std::string_view name_of(broker::DigestMatch match);
+std::string_view name_of(broker::RotationPhase phase);
+std::string_view name_of(broker::ActivityKind kind);  // empty for one of a newer release
+std::string_view name_of(broker::Happening what);     // `event` of QueryMessageTrace
 
 /// Returns an id as clients see it, "queue-s2h2vh03"; `kind` is its prefix, "queue-".
 std::string id_text(const char* kind, broker::QueueId id);
-
-/// Names the shards whose part of an answer is missing; writes nothing if there are none.
-void write_unlisted_shards(JsonWriter& json, const std::vector<ShardId>& shards);
 
 /// The parameters in `text`, with long values cut if `parse` may do so.
 Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_view text);
@@ -69,15 +69,15 @@ Decoder list_consumers, get_results, delete_results;
 
 namespace encoders {
 using Encoder = void(JsonWriter&, const broker::Answer&, const EncodeOptions&);
-Encoder node_facts, traffic;
-Encoder nothing, queue_id, attributes, settings, queue_list, message_id, message_ids, message,
-    topic_id, topic_attributes, topic_list, subscription_id, subscription_attributes,
-    subscription_list, tested, messages, next_visible_time, peeked, rewind_peeked, route, cluster,
-    join_token, rotated, moved, deleted_count, released_count, track, schedules, watched;
-Encoder consumer_list;
-Encoder findings;
-Encoder namespace_list, key_list, key_changed, audit_page, shard_plan, outbox_list, activity,
-    results, shard_contents;
+/// Writes any reply that has a list of fields (api/answer_fields.h).
+Encoder listed;
+/// The same, for the actions that read the parameter `namespace` themselves.
+Encoder tenants;
+inline constexpr auto *namespace_list = tenants, *key_list = tenants;
+inline constexpr auto *key_changed = tenants, *audit_page = tenants;
+Encoder nothing, queue_id, message_id, message_ids, message, topic_id, topic_list, subscription_id,
+    messages, next_visible_time, peeked, route, deleted_count, released_count, watched, node_facts,
+    activity, results;
 }  // namespace encoders
 
 namespace actions {
@@ -86,9 +86,9 @@ namespace out = encoders;
 
 inline constexpr auto table = std::to_array<ActionRow>({
     {"CreateQueue", in::create_queue, out::queue_id},
-    {"SetQueueAttributes", in::set_queue_attributes, out::settings},
-    {"GetQueueAttributes", in::get_queue_attributes, out::attributes},
-    {"ListQueue", in::list_queue, out::queue_list},
+    {"SetQueueAttributes", in::set_queue_attributes, out::listed},
+    {"GetQueueAttributes", in::get_queue_attributes, out::listed},
+    {"ListQueue", in::list_queue, out::listed},
     {"DeleteQueue", in::delete_queue, out::nothing},
     {"ClearQueue", in::clear_queue, out::nothing},
     {"RewindQueue", in::rewind_queue, out::nothing},
@@ -103,7 +103,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"UnbindDeadLetter", in::unbind_dead_letter, out::nothing},
     {"CreateTopic", in::create_topic, out::topic_id},
     {"SetTopicAttributes", in::set_topic_attributes, out::nothing},
-    {"GetTopicAttributes", in::get_topic_attributes, out::topic_attributes},
+    {"GetTopicAttributes", in::get_topic_attributes, out::listed},
     {"ListTopic", in::list_topic, out::topic_list},
     {"DeleteTopic", in::delete_topic, out::nothing},
     {"PublishMessage", in::publish_message, out::message_id},
@@ -111,62 +111,62 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"Subscribe", in::subscribe, out::subscription_id},
     {"SetSubscriptionAttributes", in::set_subscription_attributes, out::nothing},
     {"ClearSubscriptionFilterTags", in::clear_subscription_filter_tags, out::nothing},
-    {"GetSubscriptionAttributes", in::get_subscription_attributes, out::subscription_attributes},
-    {"ListSubscriptionByTopic", in::list_subscription_by_topic, out::subscription_list},
+    {"GetSubscriptionAttributes", in::get_subscription_attributes, out::listed},
+    {"ListSubscriptionByTopic", in::list_subscription_by_topic, out::listed},
     {"Unsubscribe", in::unsubscribe, out::nothing},
     // Not part of CMQ: for the command line.
-    {"TestSubscription", in::test_subscription, out::tested},
-    {"MatchSubscriptions", in::match_subscriptions, out::subscription_list},
+    {"TestSubscription", in::test_subscription, out::listed},
+    {"MatchSubscriptions", in::match_subscriptions, out::listed},
     {"ChangeMessageVisibility", in::change_message_visibility, out::next_visible_time},
     {"CancelMessage", in::cancel_message, out::next_visible_time},
-    {"MoveMessages", in::move_messages, out::moved},
+    {"MoveMessages", in::move_messages, out::listed},
     {"FindMessages", in::find_messages, out::peeked},
     {"DeleteMessagesById", in::delete_by_id, out::deleted_count},
     {"ReleaseMessagesById", in::release_by_id, out::released_count},
-    {"RedriveMessagesById", in::redrive_by_id, out::moved},
+    {"RedriveMessagesById", in::redrive_by_id, out::listed},
     {"ConfirmTransaction", in::confirm_transaction, out::nothing},
     {"ListTransactions", in::list_transactions, out::peeked},
     {"GetResults", in::get_results, out::results},
     {"DeleteResults", in::delete_results, out::nothing},
     {"CreateSchedule", in::create_schedule, out::nothing},
     {"DeleteSchedule", in::delete_schedule, out::nothing},
-    {"ListSchedule", in::list_schedule, out::schedules},
-    {"QueryMessageTrace", in::query_message_trace, out::track},
-    {"ListConsumers", in::list_consumers, out::consumer_list},
+    {"ListSchedule", in::list_schedule, out::listed},
+    {"QueryMessageTrace", in::query_message_trace, out::listed},
+    {"ListConsumers", in::list_consumers, out::listed},
     {"PeekMessage", in::peek_message, out::peeked},
     {"WatchMessages", in::watch_messages, out::watched},
     {"UnwatchMessages", in::unwatch_messages, out::nothing},
-    {"PeekRewind", in::peek_rewind, out::rewind_peeked},
-    {"DescribeCluster", in::describe_cluster, out::cluster},
+    {"PeekRewind", in::peek_rewind, out::listed},
+    {"DescribeCluster", in::describe_cluster, out::listed},
     {"DescribeNode", in::describe_node, out::node_facts},
-    {"GetTraffic", in::get_traffic, out::traffic},
-    {"StartSecretsRotation", in::start_rotation, out::rotated},
-    {"FinishSecretsRotation", in::finish_rotation, out::rotated},
-    {"CreateJoinToken", in::create_join_token, out::join_token},
+    {"GetTraffic", in::get_traffic, out::listed},
+    {"StartSecretsRotation", in::start_rotation, out::listed},
+    {"FinishSecretsRotation", in::finish_rotation, out::listed},
+    {"CreateJoinToken", in::create_join_token, out::listed},
     {"RemoveNode", in::remove_node, out::nothing},
     {"TransferLead", in::transfer_lead, out::nothing},
     {"DrainNode", in::drain_node, out::nothing},
     {"SetScale", in::set_scale, out::nothing},
-    {"CancelSplit", in::cancel_split, out::shard_plan},
-    {"PlanShard", in::plan_shard, out::shard_plan},
-    {"RemoveShard", in::remove_shard, out::shard_contents},
-    {"Diagnose", in::diagnose, out::findings},
+    {"CancelSplit", in::cancel_split, out::listed},
+    {"PlanShard", in::plan_shard, out::listed},
+    {"RemoveShard", in::remove_shard, out::listed},
+    {"Diagnose", in::diagnose, out::listed},
     {"DescribeActivity", in::describe_activity, out::activity},
-    {"ListOutboxes", in::list_outboxes, out::outbox_list},
-    {"CreateNamespace", in::create_namespace, out::namespace_list},
-    {"SetNamespace", in::set_namespace, out::namespace_list},
+    {"ListOutboxes", in::list_outboxes, out::listed},
+    {"CreateNamespace", in::create_namespace, out::tenants},
+    {"SetNamespace", in::set_namespace, out::tenants},
     {"DeleteNamespace", in::delete_namespace, out::nothing},
-    {"GetNamespace", in::get_namespace, out::namespace_list},
-    {"ListNamespaces", in::list_namespaces, out::namespace_list},
-    {"CreateKey", in::create_key, out::key_changed},
-    {"ImportKey", in::import_key, out::key_changed},
-    {"SetKey", in::set_key, out::key_changed},
-    {"RotateKey", in::rotate_key, out::key_changed},
-    {"DeleteKey", in::delete_key, out::key_changed},
-    {"GetKey", in::get_key, out::key_list},
-    {"ListKeys", in::list_keys, out::key_list},
-    {"ListAudit", in::list_audit, out::audit_page},
-    {"SetAuditRetention", in::set_audit_retention, out::audit_page},
+    {"GetNamespace", in::get_namespace, out::tenants},
+    {"ListNamespaces", in::list_namespaces, out::tenants},
+    {"CreateKey", in::create_key, out::tenants},
+    {"ImportKey", in::import_key, out::tenants},
+    {"SetKey", in::set_key, out::tenants},
+    {"RotateKey", in::rotate_key, out::tenants},
+    {"DeleteKey", in::delete_key, out::tenants},
+    {"GetKey", in::get_key, out::tenants},
+    {"ListKeys", in::list_keys, out::tenants},
+    {"ListAudit", in::list_audit, out::tenants},
+    {"SetAuditRetention", in::set_audit_retention, out::tenants},
     {"MoveClock", in::move_clock, out::nothing},
     {"InjectFault", in::inject_fault, out::nothing},
 });

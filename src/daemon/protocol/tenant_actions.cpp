@@ -112,52 +112,6 @@ Decoded<Call> page_of_tenants(const Fields& fields, broker::Namespace space, Lis
     return call_of(space, broker::Question{std::move(list)});
 }
 
-void write_namespace(JsonWriter& json, const broker::NamespaceView& view) {
-    json.text("namespaceName", view.name).text("namespaceId", std::to_string(view.number.value));
-    json.number("createTimeMs", milliseconds_of(view.created));
-    json.count("queueNum", view.usage.queues).count("topicNum", view.usage.topics);
-    json.count("keyNum", view.usage.keys).count("storedBytes", view.usage.stored_bytes);
-    json.count("subscriptionNum", view.usage.subscriptions);
-    json.count("scheduleNum", view.usage.schedules).count("delayedNum", view.usage.delayed);
-    if (view.quotas.scope) json.text("quotaScope", broker::name_of(*view.quotas.scope));
-    if (view.quotas.is_suspended()) json.truth("suspended", true);
-    for (const auto& row : broker::quota_rows)
-        if (const auto& limit = view.quotas.*row.limit) json.number(row.name, *limit);
-    if (view.shards.empty()) return;
-    json.begin_list("shardList");
-    for (const auto shard : view.shards) json.element(std::to_string(shard.value));
-    json.end_list();
-}
-
-void write_key(JsonWriter& json, const broker::KeyView& view) {
-    const auto& key = view.key;
-    json.text("keyId", to_utf8_lossy(key.id)).text("namespaceName", view.namespace_name);
-    json.text("namespaceId", std::to_string(key.space.value));
-    json.text("description", to_utf8_lossy(key.description)).truth("enabled", key.enabled);
-    json.text("role", broker::name_of(key.rights.role)).begin_list("allow");
-    for (const auto& grant : key.rights.grants) json.element(broker::to_text(grant));
-    json.end_list().number("createTimeMs", milliseconds_of(view.created));
-    if (key.expires) json.number("expireTimeMs", milliseconds_of(*key.expires));
-    if (view.last_used) json.number("lastUseTimeMs", milliseconds_of(*view.last_used));
-    json.text("parentKeyId", to_utf8_lossy(key.parent)).truth("console", key.for_console);
-    json.truth("fromFile", view.is_from_file).text("keyName", to_utf8_lossy(key.name));
-    if (!key.origin.empty()) json.text("originKeyId", to_utf8_lossy(key.origin));
-    if (!key.successor.empty()) json.text("successorKeyId", to_utf8_lossy(key.successor));
-    if (view.has_origin_in_file) json.truth("originFromFile", true);
-    if (view.was_removed) json.truth("removed", true);
-}
-
-void write_audit_record(JsonWriter& json, const broker::AuditRecord& record) {
-    json.begin_object().count("number", record.number).number("timeMs", milliseconds_of(record.at));
-    json.text("namespaceName", record.namespace_name);
-    json.text("namespaceId", std::to_string(record.space.value));
-    json.text("keyId", to_utf8_lossy(record.key)).text("client", to_utf8_lossy(record.client));
-    json.text("parentKeyId", to_utf8_lossy(record.parent_key));
-    json.text("actionName", to_utf8_lossy(record.action));
-    json.text("target", to_utf8_lossy(record.target));
-    json.text("detail", to_utf8_lossy(record.detail)).end_object();
-}
-
 }  // namespace
 
 namespace decoders {
@@ -288,55 +242,4 @@ Decoded<Call> set_audit_retention(const Fields& fields, broker::Namespace space)
 
 }  // namespace decoders
 
-namespace encoders {
-
-void namespace_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    const auto& list = std::get<broker::NamespaceList>(*answer.outcome);
-    json.count("totalCount", list.total).begin_list("namespaceList");
-    for (const auto& view : list.namespaces) {
-        write_namespace(json.begin_object(), view);
-        json.end_object();
-    }
-    json.end_list();
-}
-
-void key_list(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    const auto& list = std::get<broker::KeyList>(*answer.outcome);
-    json.count("totalCount", list.total).begin_list("keyList");
-    for (const auto& view : list.keys) {
-        write_key(json.begin_object(), view);
-        json.end_object();
-    }
-    json.end_list().begin_list("warningList");
-    for (const auto& warning : list.warnings) json.element(to_utf8_lossy(warning));
-    json.end_list();
-}
-
-void key_changed(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    const auto& changed = std::get<broker::KeyChanged>(*answer.outcome);
-    write_key(json.begin_object("key"), changed.view);
-    json.end_object();
-    if (!changed.secret.empty()) json.text("secretKey", changed.secret);
-    json.begin_list("linkList");
-    for (const auto& link : changed.links) {
-        json.begin_object().text("kind", link.kind).text("from", to_utf8_lossy(link.from));
-        json.text("to", to_utf8_lossy(link.to)).end_object();
-    }
-    json.end_list().begin_list("lackingNodeList");
-    for (const auto node : changed.lacking) json.element(std::to_string(node));
-    json.end_list();
-    write_unlisted_shards(json, changed.unlisted_shards);
-}
-
-void audit_page(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    const auto& page = std::get<broker::AuditPage>(*answer.outcome);
-    json.begin_list("recordList");
-    for (const auto& record : page.records) write_audit_record(json, record);
-    json.end_list();
-    if (page.next) json.count("next", *page.next);
-    json.number("retentionSeconds", page.limits.retention);
-    json.number("maxRecords", page.limits.records_max);
-}
-
-}  // namespace encoders
 }  // namespace cmq::protocol

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "api/answer_fields.h"
 #include "api/attributes.h"
-#include "api/scale_rows.h"
 #include "api/webhook.h"
 #include "base/ids.h"
 #include "base/result.h"
@@ -54,12 +54,15 @@ Result<std::string> text(const Json& object, std::string_view name) {
 }
 
 /// A JSON number, or decimal digits in a string where it may exceed 2^53.
+std::optional<std::int64_t> number_in(const Json& value) {
+    if (value.IsInt64()) return value.GetInt64();
+    if (!value.IsString()) return std::nullopt;
+    return parse_digits({value.GetString(), value.GetStringLength()});
+}
+
 Result<std::int64_t> number(const Json& object, std::string_view name) {
-    const auto* value = member(object, name);
-    if (value && value->IsInt64()) return value->GetInt64();
-    if (value && value->IsString())
-        if (const auto digits = parse_digits({value->GetString(), value->GetStringLength()}))
-            return static_cast<std::int64_t>(*digits);
+    if (const auto* value = member(object, name))
+        if (const auto whole = number_in(*value)) return *whole;
     return odd(std::string(name) + " is not a whole number");
 }
 
@@ -225,18 +228,204 @@ Result<Message> message_of(const Json& fields) {
     return message;
 }
 
-/// The holder of a message comes without counts.
-Result<broker::ConsumerView> consumer_of(const Json& fields) {
-    broker::ConsumerView view;
-    view.label.name = CMQ_TRY(free_text(fields, "consumerName"));
-    view.label.program = CMQ_TRY(free_text(fields, "program"));
-    view.address = CMQ_TRY(free_text(fields, "address"));
-    view.key = CMQ_TRY(free_text(fields, "keyId"));
-    if (!has(fields, "heldMsgNum")) return view;
-    view.held = CMQ_TRY(count(fields, "heldMsgNum"));
-    view.waiting = CMQ_TRY(count(fields, "waitingNum"));
-    view.last_seen = stamp_of(CMQ_TRY(number(fields, "lastSeenTimeMs")));
-    return view;
+/// Returns the target as in SubscribeOptions::to.
+std::string target_of(std::string_view protocol, const std::string& endpoint) {
+    if (protocol == "queue" || protocol == "function")
+        return std::string(protocol) + ':' + endpoint;
+    return protocol == "cmq" ? "cmq+" + endpoint : endpoint;
+}
+
+/// Puts the roles and grants of a newer release into `unknown`.
+Result<broker::Rights> rights_of_key(const Json& fields, std::vector<std::string>& unknown) {
+    broker::Rights rights;
+    const auto role = CMQ_TRY(text(fields, "role"));
+    rights.role = broker::parse_role(role).value_or(broker::Role::none);
+    if (role != broker::name_of(rights.role)) unknown.push_back(role);
+    const auto grants = CMQ_TRY(texts(fields, "allow"));
+    for (const auto& each : grants)
+        if (auto grant = broker::parse_grant(each))
+            rights.grants.push_back(*std::move(grant));
+        else
+            unknown.push_back(each);
+    return rights;
+}
+
+using broker::Shown;
+
+/// Reads the listed fields of an answer (api/fields.h), and keeps the first error.
+class JsonReader : public broker::JsonFieldVisitor<JsonReader> {
+public:
+    JsonReader(const Json& object, Status& status, unsigned shown = 0)
+        : JsonFieldVisitor{shown}, object_(object), status_(status) {}
+
+    bool has(const char* name, bool) const { return member(object_, name) != nullptr; }
+    void flatten(const char* name, auto& part) {
+        if (has(name, true)) fields(*this, part.emplace());
+    }
+    template <class T>
+    void field(const char*, const T&, unsigned) {}
+    template <class T>
+    void field(const char* name, T& value, unsigned shown = 0) {
+        if constexpr (requires { value.has_value(); }) shown |= Shown::added;
+        if (const auto* found = find(name, shown)) read(*found, value);
+    }
+
+    void computed(broker::Attributes& attributes) {
+        keep(attributes_in(object_, broker::queue_table), attributes);
+        // A timeout of 0 holds only for clients of SQS.
+        if (attributes.visibility_timeout == 0) attributes.visibility_timeout = 1;
+        if (const auto* policy = member(object_, "deadLetterPolicy"))
+            keep(text(*policy, "deadLetterQueueName"), attributes.dead_letters);
+    }
+    void computed(TopicDetails& topic) {
+        const auto retention = topic.attributes.retention;
+        keep(attributes_in(object_, broker::topic_table), topic.attributes);
+        topic.attributes.retention = retention;
+        topic.by_routing_key = number(object_, "filterType") == 2;
+        if (topic.by_routing_key) topic.filter = broker::FilterType::routing_key;
+    }
+    void computed(broker::SubscriptionAttributes& attributes, broker::QueueView&) {
+        keep(attributes_in(object_, broker::subscription_table), attributes);
+    }
+    void computed(SubscriptionDetails& view, broker::SubscriptionAttributes&) {
+        field("headersDigest", view.headers_digest, Shown::if_set);
+        field("headerNames", view.header_names, Shown::if_set);
+        field("basicAuthDigest", view.basic_auth_digest, Shown::if_set);
+    }
+    void computed(SubscriptionDetails& view) {
+        field("secret", view.secret, Shown::if_set);
+        field("oldSecretDigests", view.old_secret_digests, Shown::if_set);
+        if (is_true(object_, "secretHidden")) view.secret = broker::redacted;
+    }
+    void computed(ClusterNode& node, std::string&) {
+        field("number", node.number);
+        field("incarnation", node.incarnation);
+    }
+    void computed(ClusterNode& node) { field("role", node.role); }
+    void computed(ClusterNode& node, broker::Catching) { field("progress", node.progress); }
+    void computed(ClusterDetails& cluster) { field("groups", cluster.groups); }
+    void computed(Rotation& rotation) { field("rootKeyId", rotation.root_key); }
+    void computed(broker::KeyView& view) {
+        keep(rights_of_key(object_, view.unknown_rights), view.key.rights);
+    }
+
+private:
+    [[gnu::noinline]] bool expect(bool is_good, const char* problem) {
+        if (!is_good && status_) status_ = odd(std::string(name_) + problem);
+        return is_good;
+    }
+    template <class T>
+    void keep(Result<T> result, T& value) {
+        if (result)
+            value = *std::move(result);
+        else if (status_)
+            status_ = tl::unexpected(result.error());
+    }
+    [[gnu::noinline]] const Json* find(const char* name, unsigned shown) {
+        name_ = name;
+        shown_ = shown;
+        const auto* found = member(object_, name);
+        if (found && !found->IsNull()) return found;
+        expect((shown & (Shown::added | Shown::if_set)) != 0, " is missing");
+        return nullptr;
+    }
+
+    [[gnu::noinline]] void read(const Json& from, std::string& value) {
+        if (expect(from.IsString(), " is not a text")) value = text_in(from);
+        if (!(shown_ & (Shown::free_text | Shown::any_bytes)))
+            expect(!has_control_characters(value), " has control characters");
+    }
+    [[gnu::noinline]] std::int64_t integer(const Json& from, bool is_signed = true) {
+        const auto value = number_in(from);
+        if (expect(value.has_value(), " is not a whole number"))
+            expect(is_signed || *value >= 0, " is negative");
+        return value.value_or(0);
+    }
+    void read(const Json& from, bool& value) {
+        expect(from.IsBool() || (shown_ & Shown::if_set), " is not a boolean");
+        value = from.IsTrue();
+    }
+    void read(const Json& from, Stamp& value) {
+        value = shown_ & Shown::seconds ? Stamp{std::chrono::seconds{integer(from)}}
+                                        : stamp_of(integer(from));
+    }
+    void read(const Json&, broker::QueueId&) {}  // A client that needs it keeps its text.
+    void read(const Json& from, std::optional<broker::QuotaScope>& scope) {
+        if (expect(from.IsString(), " is not a text"))
+            scope = broker::parse_quota_scope(text_in(from));
+    }
+    void read(const Json& from, broker::ActivityKind& kind) {
+        const auto& kinds = broker::activity_kinds;
+        if (!expect(from.IsString(), " is not a text")) return;
+        kind = static_cast<broker::ActivityKind>(std::ranges::find(kinds, text_in(from)) -
+                                                 kinds.begin());
+    }
+    template <class T>
+    void read(const Json& from, std::vector<T>& list) {
+        if (!expect(from.IsArray(), " is not a list")) return;
+        shown_ |= Shown::free_text;
+        for (const auto& item : from.GetArray()) {
+            if constexpr (std::is_same_v<T, broker::ActivityItem>) {
+                // An item of a newer kind may have other fields.
+                const auto kind = text(item, "kind");
+                if (kind && std::ranges::count(broker::activity_kinds, *kind) == 0) continue;
+            }
+            if (status_) read(item, list.emplace_back());
+        }
+    }
+    template <class T>
+    void read(const Json& from, T& value) {
+        if constexpr (std::is_integral_v<T>) {
+            value = static_cast<T>(integer(from, std::is_signed_v<T>));
+        } else if constexpr (requires { value.has_value(); }) {
+            read(from, value.emplace());
+        } else if constexpr (requires { value.value; }) {
+            read(from, value.value);
+        } else if constexpr (requires { value.count(); }) {
+            value = T{integer(from)};
+        } else if (expect(from.IsObject(), " is not an object")) {
+            JsonReader nested(from, status_, context & Shown::topics);
+            fields(nested, value);
+        }
+    }
+
+    const Json& object_;
+    Status& status_;
+    const char* name_ = "";  // of the field that is being read
+    unsigned shown_ = 0;
+};
+
+void fields(JsonReader& visit, QueueName& queue) {
+    name_fields(visit, queue.id, queue.name);
+    visit.flatten("sentMsgNum", queue.counts);
+}
+void fields(JsonReader& visit, SubscriptionName& item) {
+    subscription_item_fields(visit, item);
+    item.to = target_of(item.protocol, item.address);
+}
+void fields(JsonReader& visit, SubscriptionDetails& view) {
+    fields(visit, static_cast<SubscriptionName&>(view));
+    subscription_fields(visit, view, view);
+    visit("msgCount", view.waiting);
+}
+void fields(JsonReader& visit, TopicDetails& topic) {
+    topic_fields(visit, topic, topic.waiting, topic);
+}
+void fields(JsonReader& visit, QueueList& list) { queue_list_fields(visit, list); }
+void fields(JsonReader& visit, SubscriptionList& list) { subscription_list_fields(visit, list); }
+void fields(JsonReader& visit, PeekedMessage& message) { peeked_fields(visit, message); }
+void fields(JsonReader& visit, PlannedShard& plan) { shard_plan_fields(visit, plan); }
+void fields(JsonReader& visit, Rotation& rotation) { rotation_fields(visit, rotation); }
+void fields(JsonReader& visit, std::vector<Schedule>& list) { visit("scheduleList", list); }
+void fields(JsonReader& visit, std::vector<TrackEvent>& list) { visit("traceList", list); }
+
+template <class Value>
+Result<Value> listed_in(const Json& object, Value value = {}, unsigned shown = 0) {
+    Status status;
+    JsonReader reader(object, status, shown);
+    fields(reader, value);
+    if (!status) return tl::unexpected(status.error());
+    return value;
 }
 
 Result<PeekedMessage> peeked_of(const Json& fields) {
@@ -244,10 +433,7 @@ Result<PeekedMessage> peeked_of(const Json& fields) {
     message.sequence = CMQ_TRY(count(fields, "sequence"));
     message.phase = CMQ_TRY(text(fields, "phase"));
     if (has(fields, "visibleTime")) message.visible = CMQ_TRY(time(fields, "visibleTime"));
-    if (has(fields, "blocked")) message.is_blocked = CMQ_TRY(truth(fields, "blocked"));
-    if (const auto* holder = member(fields, "holder"))
-        message.holder = CMQ_TRY(consumer_of(*holder));
-    return message;
+    return listed_in(fields, std::move(message));
 }
 
 Result<JobResult> job_result_of(const Json& fields) {
@@ -270,77 +456,7 @@ Result<JobResult> job_result_of(const Json& fields) {
     return result;
 }
 
-Result<Moved> moved_in(const Json& fields) {
-    Moved moved;
-    moved.count = CMQ_TRY(count(fields, "movedMsgNum"));
-    moved.left_alone = CMQ_TRY(count(fields, "skippedMsgNum"));
-    if (has(fields, "pendingMsgNum")) moved.pending = CMQ_TRY(count(fields, "pendingMsgNum"));
-    moved.count -= std::min(moved.count, moved.pending);
-    if (has(fields, "nextSequence")) moved.next = CMQ_TRY(count(fields, "nextSequence"));
-    if (has(fields, "fullQueueName")) moved.full = CMQ_TRY(text(fields, "fullQueueName"));
-    return moved;
-}
-
 Result<std::string> message_id_of(const Json& fields) { return text(fields, "msgId"); }
-
-Result<broker::DropCounts::value_type> drop_of(const Json& fields) {
-    auto reason = CMQ_TRY(text(fields, "reason"));
-    const auto messages = CMQ_TRY(count(fields, "msgNum"));
-    return std::pair(std::move(reason), messages);
-}
-
-Result<QueueName> queue_name_of(const Json& fields) {
-    auto id = CMQ_TRY(text(fields, "queueId"));
-    auto name = CMQ_TRY(text(fields, "queueName"));
-    QueueName queue{std::move(id), std::move(name)};
-    if (!has(fields, "sentMsgNum")) return queue;
-    auto& counts = queue.counts.emplace();
-    counts.ready = CMQ_TRY(count(fields, "activeMsgNum"));
-    counts.in_flight = CMQ_TRY(count(fields, "inactiveMsgNum"));
-    counts.delayed = CMQ_TRY(count(fields, "delayMsgNum"));
-    counts.oldest = CMQ_TRY(time(fields, "minMsgTime"));
-    counts.sent = CMQ_TRY(count(fields, "sentMsgNum"));
-    counts.parked = CMQ_TRY(count(fields, "waitingReceives"));
-    counts.is_paused = is_true(fields, "paused");
-    if (has(fields, "storedBytes")) counts.bytes = CMQ_TRY(count(fields, "storedBytes"));
-    counts.takes_dead_letters = CMQ_TRY(truth(fields, "takesDeadLetters"));
-    counts.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
-    counts.modified = stamp_of(CMQ_TRY(number(fields, "lastModifyTimeMs")));
-    if (has(fields, "dropList")) counts.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
-    return queue;
-}
-
-Result<QueueName> topic_name_of(const Json& fields) {
-    auto id = CMQ_TRY(text(fields, "topicId"));
-    auto name = CMQ_TRY(text(fields, "topicName"));
-    return QueueName{std::move(id), std::move(name)};
-}
-
-/// Returns the target as in SubscribeOptions::to.
-std::string target_of(std::string_view protocol, const std::string& endpoint) {
-    if (protocol == "queue" || protocol == "function")
-        return std::string(protocol) + ':' + endpoint;
-    return protocol == "cmq" ? "cmq+" + endpoint : endpoint;
-}
-
-Result<SubscriptionName> subscription_name_of(const Json& fields) {
-    SubscriptionName subscription;
-    subscription.id = CMQ_TRY(text(fields, "subscriptionId"));
-    subscription.name = CMQ_TRY(text(fields, "subscriptionName"));
-    const auto protocol = CMQ_TRY(text(fields, "protocol"));
-    const auto endpoint = CMQ_TRY(text(fields, "endpoint"));
-    subscription.to = target_of(protocol, endpoint);
-    if (!has(fields, "deliveredMsgNum")) return subscription;
-    auto& counts = subscription.counts.emplace();
-    counts.waiting = CMQ_TRY(count(fields, "msgCount"));
-    counts.is_paused = is_true(fields, "paused");
-    counts.delivered = CMQ_TRY(count(fields, "deliveredMsgNum"));
-    counts.dead_lettered = CMQ_TRY(count(fields, "deadLetterMsgNum"));
-    counts.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
-    if (has(fields, "dropList")) counts.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
-    if (has(fields, "failure")) counts.failure = CMQ_TRY(free_text(fields, "failure"));
-    return subscription;
-}
 
 Result<NotDeleted> not_deleted_of(const Json& fields) {
     const auto code = static_cast<int>(CMQ_TRY(number(fields, "code")));
@@ -349,291 +465,13 @@ Result<NotDeleted> not_deleted_of(const Json& fields) {
     return NotDeleted{CMQ_TRY(text(fields, name)), error_of(code, message)};
 }
 
-Result<TrackEvent> track_event_of(const Json& fields) {
-    TrackEvent event;
-    event.at = stamp_of(CMQ_TRY(number(fields, "time")));
-    event.event = CMQ_TRY(text(fields, "event"));
-    event.queue = CMQ_TRY(text(fields, "queueName"));
-    event.id = CMQ_TRY(text(fields, "msgId"));
-    event.client = CMQ_TRY(text(fields, "clientIp"));
-    event.key = CMQ_TRY(text(fields, "secretId"));
-    event.detail = CMQ_TRY(free_text(fields, "detail"));
-    return event;
-}
-
-Result<Schedule> schedule_of(const Json& fields) {
-    Schedule schedule;
-    schedule.name = CMQ_TRY(text(fields, "scheduleName"));
-    schedule.queue = CMQ_TRY(text(fields, "queueName"));
-    schedule.body = CMQ_TRY(free_text(fields, "msgBody"));
-    schedule.every = std::chrono::seconds{CMQ_TRY(number(fields, "intervalSeconds"))};
-    schedule.cron = CMQ_TRY(free_text(fields, "cronExpression"));
-    schedule.time_zone = CMQ_TRY(text(fields, "timeZone"));
-    const auto next = CMQ_TRY(time(fields, "nextTime"));
-    const auto last = CMQ_TRY(time(fields, "lastTime"));
-    if (next != Stamp{}) schedule.next = next;
-    if (last != Stamp{}) schedule.last = last;
-    schedule.sent = CMQ_TRY(count(fields, "sentMsgNum"));
-    schedule.missed = CMQ_TRY(count(fields, "missedMsgNum"));
-    schedule.failure = CMQ_TRY(text(fields, "failure"));
-    return schedule;
-}
-
 constexpr std::string_view one_zone = "(11042)";
-
-Result<ClusterNode> node_of(const Json& fields) {
-    ClusterNode node;
-    node.id = CMQ_TRY(text(fields, "id"));
-    node.number = CMQ_TRY(count(fields, "number"));
-    node.incarnation = CMQ_TRY(count(fields, "incarnation"));
-    node.address = CMQ_TRY(text(fields, "address"));
-    node.endpoint = CMQ_TRY(text(fields, "endpoint"));
-    node.zone = CMQ_TRY(text(fields, "zone"));
-    node.role = CMQ_TRY(text(fields, "role"));
-    node.state = CMQ_TRY(text(fields, "state"));
-    node.lag = CMQ_TRY(count(fields, "lag"));
-    node.in_sync = CMQ_TRY(truth(fields, "in_sync"));
-    node.progress = CMQ_TRY(text(fields, "progress"));
-    node.newest_format = CMQ_TRY(count(fields, "newest_format"));
-    if (has(fields, "digest")) node.digest = CMQ_TRY(text(fields, "digest"));
-    if (has(fields, "shard")) node.shard = CMQ_TRY(count(fields, "shard"));
-    if (has(fields, "duty")) node.duty = CMQ_TRY(text(fields, "duty"));
-    return node;
-}
-
-Result<ClusterShard> cluster_shard_of(const Json& fields) {
-    ClusterShard shard;
-    shard.id = CMQ_TRY(count(fields, "id"));
-    shard.stage = CMQ_TRY(text(fields, "stage"));
-    shard.epoch = CMQ_TRY(count(fields, "epoch"));
-    shard.parent = CMQ_TRY(count(fields, "parent"));
-    shard.leader = CMQ_TRY(text(fields, "leader"));
-    shard.copies_in_sync = CMQ_TRY(count(fields, "copies_in_sync"));
-    shard.queues = CMQ_TRY(count(fields, "queues"));
-    shard.messages = CMQ_TRY(count(fields, "messages"));
-    shard.stored_bytes = CMQ_TRY(count(fields, "stored_bytes"));
-    shard.outbox_messages = CMQ_TRY(count(fields, "outbox_messages"));
-    shard.busy_percent = CMQ_TRY(count(fields, "busy_percent"));
-    shard.disk_percent = CMQ_TRY(count(fields, "disk_percent"));
-    shard.split = CMQ_TRY(text(fields, "split"));
-    shard.is_recovering = CMQ_TRY(truth(fields, "recovering"));
-    return shard;
-}
-
-Result<ShardName> shard_name_of(const Json& fields) {
-    ShardName departing;
-    departing.kind = CMQ_TRY(text(fields, "kind"));
-    departing.namespace_id = CMQ_TRY(count(fields, "namespaceId"));
-    departing.name = CMQ_TRY(text(fields, "name"));
-    departing.stored_bytes = CMQ_TRY(count(fields, "storedBytes"));
-    departing.recent_messages = CMQ_TRY(count(fields, "recentMsgNum"));
-    return departing;
-}
-
-Result<broker::ShardItem> shard_item_of(const Json& fields) {
-    broker::ShardItem item;
-    item.kind = CMQ_TRY(text(fields, "kind"));
-    item.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
-    item.name = CMQ_TRY(text(fields, "name"));
-    return item;
-}
-
-Result<ClusterReplica> replica_of(const Json& fields) {
-    ClusterReplica replica;
-    replica.id = CMQ_TRY(text(fields, "id"));
-    replica.role = CMQ_TRY(text(fields, "role"));
-    replica.lag = CMQ_TRY(count(fields, "lag"));
-    replica.in_sync = CMQ_TRY(truth(fields, "in_sync"));
-    return replica;
-}
-
-Result<ClusterGroup> group_of(const Json& fields) {
-    ClusterGroup group;
-    group.id = CMQ_TRY(count(fields, "id"));
-    group.leader = CMQ_TRY(text(fields, "leader"));
-    group.term = CMQ_TRY(count(fields, "term"));
-    group.commit = CMQ_TRY(count(fields, "commit"));
-    group.replicas = CMQ_TRY(all_of(fields, "replicas", replica_of));
-    return group;
-}
 
 /// `module` is a number in parentheses: "(10092)".
 bool is_error(std::string_view answer, std::string_view module) {
     if (answer.size() > error_bytes_max || answer.find(module) == answer.npos) return false;
     const auto envelope = open_envelope(answer);
     return envelope && envelope->code != 0 && envelope->message.starts_with(module);
-}
-
-Result<std::optional<Stamp>> optional_stamp(const Json& object, std::string_view name) {
-    if (!has(object, name)) return std::nullopt;
-    return stamp_of(CMQ_TRY(number(object, name)));
-}
-
-Result<broker::NamespaceView> namespace_view_of(const Json& fields) {
-    broker::NamespaceView view;
-    view.name = CMQ_TRY(text(fields, "namespaceName"));
-    view.number.value = CMQ_TRY(count(fields, "namespaceId"));
-    view.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
-    view.usage.queues = CMQ_TRY(count(fields, "queueNum"));
-    view.usage.topics = CMQ_TRY(count(fields, "topicNum"));
-    view.usage.keys = CMQ_TRY(count(fields, "keyNum"));
-    view.usage.stored_bytes = CMQ_TRY(count(fields, "storedBytes"));
-    if (has(fields, "subscriptionNum")) {
-        view.usage.subscriptions = CMQ_TRY(count(fields, "subscriptionNum"));
-        view.usage.schedules = CMQ_TRY(count(fields, "scheduleNum"));
-        view.usage.delayed = CMQ_TRY(count(fields, "delayedNum"));
-    }
-    if (has(fields, "quotaScope"))
-        view.quotas.scope = broker::parse_quota_scope(CMQ_TRY(text(fields, "quotaScope")));
-    if (has(fields, "suspended")) view.quotas.suspended = true;
-    for (const auto& row : broker::quota_rows)
-        if (has(fields, row.name)) view.quotas.*row.limit = CMQ_TRY(number(fields, row.name));
-    if (!has(fields, "shardList")) return view;
-    const auto shards = CMQ_TRY(texts(fields, "shardList"));
-    for (const auto& shard : shards) {
-        const auto digits = parse_digits(shard);
-        if (!digits) return odd("shardList holds what is not a number");
-        view.shards.push_back(ShardId{*digits});
-    }
-    return view;
-}
-
-Result<broker::NamespaceView> changed_namespace_in(const Json& fields) {
-    auto views = CMQ_TRY(all_of(fields, "namespaceList", namespace_view_of));
-    if (views.size() != 1) return odd("namespaceList does not hold one namespace");
-    return std::move(views.front());
-}
-
-/// Puts the roles and grants of a newer release into `unknown`.
-Result<broker::Rights> rights_of_key(const Json& fields, std::vector<std::string>& unknown) {
-    broker::Rights rights;
-    const auto role = CMQ_TRY(text(fields, "role"));
-    rights.role = broker::parse_role(role).value_or(broker::Role::none);
-    if (role != broker::name_of(rights.role)) unknown.push_back(role);
-    const auto grants = CMQ_TRY(texts(fields, "allow"));
-    for (const auto& each : grants)
-        if (auto grant = broker::parse_grant(each))
-            rights.grants.push_back(*std::move(grant));
-        else
-            unknown.push_back(each);
-    return rights;
-}
-
-Result<broker::KeyView> key_view_of(const Json& fields) {
-    broker::KeyView view;
-    auto& key = view.key;
-    key.id = CMQ_TRY(free_text(fields, "keyId"));
-    key.space.value = CMQ_TRY(count(fields, "namespaceId"));
-    key.description = CMQ_TRY(free_text(fields, "description"));
-    key.rights = CMQ_TRY(rights_of_key(fields, view.unknown_rights));
-    key.enabled = CMQ_TRY(truth(fields, "enabled"));
-    key.expires = CMQ_TRY(optional_stamp(fields, "expireTimeMs"));
-    key.parent = CMQ_TRY(free_text(fields, "parentKeyId"));
-    if (has(fields, "keyName")) key.name = CMQ_TRY(free_text(fields, "keyName"));
-    if (has(fields, "originKeyId")) key.origin = CMQ_TRY(free_text(fields, "originKeyId"));
-    if (has(fields, "successorKeyId")) key.successor = CMQ_TRY(free_text(fields, "successorKeyId"));
-    view.has_origin_in_file = is_true(fields, "originFromFile");
-    view.was_removed = is_true(fields, "removed");
-    key.for_console = CMQ_TRY(truth(fields, "console"));
-    view.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
-    view.created = stamp_of(CMQ_TRY(number(fields, "createTimeMs")));
-    view.is_from_file = CMQ_TRY(truth(fields, "fromFile"));
-    view.last_used = CMQ_TRY(optional_stamp(fields, "lastUseTimeMs"));
-    return view;
-}
-
-Result<std::vector<ShardId>> unlisted_shards_in(const Json& fields) {
-    std::vector<ShardId> shards;
-    if (!has(fields, "unlistedShardList")) return shards;
-    const auto listed = CMQ_TRY(texts(fields, "unlistedShardList"));
-    for (const auto& digits : listed) {
-        const auto shard = parse_digits(digits);
-        if (!shard) return odd("unlistedShardList holds what is not a number");
-        shards.push_back({*shard});
-    }
-    return shards;
-}
-
-Result<broker::Finding> finding_in(const Json& object) {
-    broker::Finding finding;
-    finding.kind = CMQ_TRY(text(object, "finding"));
-    finding.what = CMQ_TRY(free_text(object, "what"));
-    finding.why = CMQ_TRY(free_text(object, "why"));
-    finding.remedy = CMQ_TRY(free_text(object, "remedy"));
-    finding.severity = CMQ_TRY(text(object, "severity"));
-    finding.subject_type = CMQ_TRY(text(object, "subjectType"));
-    finding.subject = CMQ_TRY(free_text(object, "subject"));
-    finding.namespace_name = CMQ_TRY(text(object, "namespace"));
-    finding.more = CMQ_TRY(count(object, "more"));
-    return finding;
-}
-
-/// Returns nothing for a kind of a newer release.
-Result<std::optional<broker::ActivityItem>> activity_item_of(const Json& object) {
-    const auto& kinds = broker::activity_kinds;
-    const auto kind = CMQ_TRY(text(object, "kind"));
-    const auto* const known = std::ranges::find(kinds, kind);
-    if (known == kinds.end()) return std::nullopt;
-    broker::ActivityItem item;
-    item.name = CMQ_TRY(text(object, "name"));
-    item.kind = static_cast<broker::ActivityKind>(known - kinds.begin());
-    item.messages = CMQ_TRY(count(object, "msgCount"));
-    item.target = CMQ_TRY(text(object, "target"));
-    if (has(object, "dueInMs")) item.due_in.emplace(CMQ_TRY(number(object, "dueInMs")));
-    return std::optional(std::move(item));
-}
-
-Result<broker::OutboxSummary> outbox_of(const Json& fields) {
-    broker::OutboxSummary outbox;
-    outbox.shard.value = CMQ_TRY(count(fields, "shard"));
-    outbox.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
-    outbox.kind = CMQ_TRY(text(fields, "kind"));
-    outbox.source = CMQ_TRY(text(fields, "source"));
-    outbox.target = CMQ_TRY(text(fields, "target"));
-    outbox.messages = CMQ_TRY(count(fields, "msgCount"));
-    outbox.oldest = stamp_of(CMQ_TRY(number(fields, "minMsgTimeMs")));
-    outbox.failure = CMQ_TRY(text(fields, "failure"));
-    return outbox;
-}
-
-Result<broker::LinkView> link_view_of(const Json& fields) {
-    broker::LinkView link;
-    link.kind = CMQ_TRY(text(fields, "kind"));
-    link.from = CMQ_TRY(free_text(fields, "from"));
-    link.to = CMQ_TRY(free_text(fields, "to"));
-    return link;
-}
-
-Result<broker::KeyChanged> changed_key_in(const Json& fields) {
-    const auto* key = member(fields, "key");
-    if (!key) return odd("key is missing");
-    broker::KeyChanged changed;
-    changed.view = CMQ_TRY(key_view_of(*key));
-    if (has(fields, "secretKey")) changed.secret = CMQ_TRY(text(fields, "secretKey"));
-    changed.links = CMQ_TRY(all_of(fields, "linkList", link_view_of));
-    changed.unlisted_shards = CMQ_TRY(unlisted_shards_in(fields));
-    const auto nodes = CMQ_TRY(texts(fields, "lackingNodeList"));
-    for (const auto& node : nodes) {
-        const auto id = parse_digits(node);
-        if (!id) return odd("lackingNodeList holds what is not an id");
-        changed.lacking.push_back(*id);
-    }
-    return changed;
-}
-
-Result<broker::AuditRecord> audit_record_of(const Json& fields) {
-    broker::AuditRecord record;
-    record.number = CMQ_TRY(count(fields, "number"));
-    record.at = stamp_of(CMQ_TRY(number(fields, "timeMs")));
-    record.space.value = CMQ_TRY(count(fields, "namespaceId"));
-    record.namespace_name = CMQ_TRY(text(fields, "namespaceName"));
-    record.key = CMQ_TRY(free_text(fields, "keyId"));
-    if (has(fields, "parentKeyId")) record.parent_key = CMQ_TRY(free_text(fields, "parentKeyId"));
-    record.client = CMQ_TRY(free_text(fields, "client"));
-    record.action = CMQ_TRY(free_text(fields, "actionName"));
-    record.target = CMQ_TRY(free_text(fields, "target"));
-    record.detail = CMQ_TRY(free_text(fields, "detail"));
-    return record;
 }
 
 }  // namespace
@@ -672,129 +510,42 @@ Result<std::string> decode_route(std::string_view answer) {
 }
 
 Result<QueueList> decode_queue_list(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    QueueList queues;
-    queues.total = CMQ_TRY(count(fields, "totalCount"));
-    queues.queues = CMQ_TRY(all_of(fields, "queueList", queue_name_of));
-    return queues;
+    return listed_in<QueueList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<QueueDetails> decode_queue_details(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
-    QueueDetails queue;
-    queue.id = CMQ_TRY(text(fields, "queueId"));
-    queue.name = CMQ_TRY(text(fields, "queueName"));
-    queue.attributes = CMQ_TRY(attributes_in(fields, broker::queue_table));
-    // A timeout of 0 holds only for clients of SQS.
-    if (queue.attributes.visibility_timeout == 0) queue.attributes.visibility_timeout = 1;
-    if (const auto* policy = member(fields, "deadLetterPolicy"))
-        queue.attributes.dead_letters = CMQ_TRY(text(*policy, "deadLetterQueueName"));
-    if (has(fields, "deadLetterSource"))
-        for (const auto& source : CMQ_TRY(all_of(fields, "deadLetterSource", queue_name_of)))
-            queue.dead_letter_sources.push_back(source.name);
-    queue.unlisted_shards = CMQ_TRY(unlisted_shards_in(fields));
-    queue.created = CMQ_TRY(time(fields, "createTime"));
-    queue.modified = CMQ_TRY(time(fields, "lastModifyTime"));
-    queue.ready = CMQ_TRY(count(fields, "activeMsgNum"));
-    queue.in_flight = CMQ_TRY(count(fields, "inactiveMsgNum"));
-    queue.delayed = CMQ_TRY(count(fields, "delayMsgNum"));
-    queue.rewindable = CMQ_TRY(count(fields, "rewindMsgNum"));
-    if (has(fields, "retryMsgNum")) queue.retrying = CMQ_TRY(count(fields, "retryMsgNum"));
-    if (has(fields, "dropList")) queue.drops = CMQ_TRY(all_of(fields, "dropList", drop_of));
-    if (has(fields, "undecidedMsgNum")) queue.undecided = CMQ_TRY(count(fields, "undecidedMsgNum"));
-    if (const auto* policy = member(fields, "transactionPolicy")) {
-        auto& its = queue.transactions.emplace();
-        its.query_interval = CMQ_TRY(number(*policy, "firstQueryInterval"));
-        its.max_queries = CMQ_TRY(number(*policy, "maxQueryCount"));
-    }
-    queue.oldest = CMQ_TRY(time(fields, "minMsgTime"));
+    auto queue = CMQ_TRY(listed_in<QueueDetails>(fields));
+    for (const auto& source : queue.sources) queue.dead_letter_sources.push_back(source.second);
     return queue;
 }
 
 Result<QueueList> decode_topic_list(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    QueueList topics;
-    topics.total = CMQ_TRY(count(fields, "totalCount"));
-    topics.queues = CMQ_TRY(all_of(fields, "topicList", topic_name_of));
-    return topics;
+    return listed_in(CMQ_TRY(fields_of(answer)), QueueList{}, Shown::topics);
 }
 
 Result<TopicDetails> decode_topic_details(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    TopicDetails topic;
-    topic.id = CMQ_TRY(text(fields, "topicId"));
-    topic.name = CMQ_TRY(text(fields, "topicName"));
-    topic.by_routing_key = CMQ_TRY(number(fields, "filterType")) == 2;
-    topic.subscriptions = CMQ_TRY(count(fields, "subscriptionCount"));
-    topic.waiting = CMQ_TRY(count(fields, "msgCount"));
-    topic.attributes = CMQ_TRY(attributes_in(fields, broker::topic_table));
-    topic.attributes.retention = CMQ_TRY(number(fields, "msgRetentionSeconds"));
-    topic.created = CMQ_TRY(time(fields, "createTime"));
-    topic.modified = CMQ_TRY(time(fields, "lastModifyTime"));
-    return topic;
+    return listed_in<TopicDetails>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<SubscriptionList> decode_subscriptions(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    SubscriptionList list;
-    list.total = CMQ_TRY(count(fields, "totalCount"));
-    list.subscriptions = CMQ_TRY(all_of(fields, "subscriptionList", subscription_name_of));
-    return list;
+    return listed_in<SubscriptionList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<SubscriptionDetails> decode_subscription_details(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
-    SubscriptionDetails subscription;
-    static_cast<SubscriptionName&>(subscription) = CMQ_TRY(subscription_name_of(fields));
-    subscription.tags = CMQ_TRY(texts(fields, "filterTags"));
-    subscription.bindings = CMQ_TRY(texts(fields, "bindingKey"));
-    subscription.waiting = CMQ_TRY(count(fields, "msgCount"));
-    subscription.dropped = CMQ_TRY(count(fields, "droppedMsgNum"));
-    subscription.attributes = CMQ_TRY(attributes_in(fields, broker::subscription_table));
-    const auto strategy = CMQ_TRY(text(fields, "notifyStrategy"));
-    subscription.retry = strategy == "BACKOFF_RETRY"             ? "backoff"
-                         : strategy == "EXPONENTIAL_DECAY_RETRY" ? "decay"
-                                                                 : lower(strategy);
-    const auto format = CMQ_TRY(text(fields, "notifyContentFormat"));
-    subscription.content = format == "SIMPLIFIED" ? "body" : lower(format);
-    if (has(fields, "filterPolicy"))
-        subscription.policy = CMQ_TRY(free_text(fields, "filterPolicy"));
-    subscription.scope = is_true(fields, "filterBody") ? "body" : "attributes";
-    if (has(fields, "headersDigest")) {
-        subscription.headers_digest = CMQ_TRY(text(fields, "headersDigest"));
-        subscription.header_names = CMQ_TRY(texts(fields, "headerNames"));
-    }
-    if (has(fields, "basicAuthDigest"))
-        subscription.basic_auth_digest = CMQ_TRY(text(fields, "basicAuthDigest"));
-    if (has(fields, "secret")) subscription.secret = CMQ_TRY(text(fields, "secret"));
-    if (has(fields, "oldSecretExpireTime"))
-        subscription.old_secret_expires = CMQ_TRY(time(fields, "oldSecretExpireTime"));
-    if (has(fields, "oldSecretDigests"))
-        subscription.old_secret_digests = CMQ_TRY(texts(fields, "oldSecretDigests"));
-    if (is_true(fields, "secretHidden")) subscription.secret = broker::redacted;
-    if (has(fields, "failure")) {
-        subscription.failure = CMQ_TRY(free_text(fields, "failure"));
-        subscription.failing_since = CMQ_TRY(time(fields, "failingSince"));
-    }
-    if (has(fields, "nextAttemptTime")) {
-        subscription.failed_attempts = CMQ_TRY(count(fields, "failedAttempts"));
-        subscription.next_attempt = CMQ_TRY(time(fields, "nextAttemptTime"));
-    }
-    subscription.created = CMQ_TRY(time(fields, "createTime"));
-    subscription.modified = CMQ_TRY(time(fields, "lastModifyTime"));
-    return subscription;
+    auto view = CMQ_TRY(listed_in<SubscriptionDetails>(fields));
+    view.retry = view.retry == "BACKOFF_RETRY"             ? "backoff"
+                 : view.retry == "EXPONENTIAL_DECAY_RETRY" ? "decay"
+                                                           : lower(view.retry);
+    view.content = view.content == "SIMPLIFIED" ? "body" : lower(view.content);
+    view.scope = view.policy_of_body ? "body" : "attributes";
+    if (view.old_secret.expires != Stamp{}) view.old_secret_expires = view.old_secret.expires;
+    return view;
 }
 
 Result<SubscriptionTest> decode_subscription_test(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    SubscriptionTest test;
-    test.request = CMQ_TRY(free_text(fields, "request"));
-    test.body = CMQ_TRY(free_text(fields, "body"));
-    test.status = CMQ_TRY(number(fields, "status"));
-    test.answer = CMQ_TRY(free_text(fields, "answer"));
-    test.failure = CMQ_TRY(free_text(fields, "failure"));
-    test.took = std::chrono::milliseconds(CMQ_TRY(number(fields, "milliseconds")));
-    return test;
+    return listed_in<SubscriptionTest>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<std::vector<std::string>> decode_message_ids(std::string_view answer) {
@@ -828,22 +579,17 @@ Result<Stamp> decode_next_visible(std::string_view answer) {
 }
 
 Result<broker::ConsumerList> decode_consumers(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::ConsumerList list;
-    list.consumers = CMQ_TRY(all_of(fields, "consumerList", consumer_of));
-    list.unattributed = CMQ_TRY(count(fields, "unattributedMsgNum"));
-    return list;
+    return listed_in<broker::ConsumerList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<RewindPeeked> decode_rewind_peeked(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    const auto to = stamp_of(CMQ_TRY(number(fields, "startConsumeTime")));
-    const auto messages = CMQ_TRY(count(fields, "rewindMsgNum"));
-    return RewindPeeked{to, messages};
+    return listed_in<RewindPeeked>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<Moved> decode_moved(std::string_view answer) {
-    return of_change(moved_in(CMQ_TRY(fields_of_change(answer))));
+    auto moved = of_change(listed_in<Moved>(CMQ_TRY(fields_of_change(answer))));
+    if (moved) moved->count -= std::min(moved->count, moved->pending);
+    return moved;
 }
 
 Result<std::uint64_t> decode_count(std::string_view answer, const char* name) {
@@ -851,11 +597,17 @@ Result<std::uint64_t> decode_count(std::string_view answer, const char* name) {
 }
 
 Result<std::vector<Schedule>> decode_schedules(std::string_view answer) {
-    return all_of(CMQ_TRY(fields_of(answer)), "scheduleList", schedule_of);
+    const auto fields = CMQ_TRY(fields_of(answer));
+    auto schedules = CMQ_TRY(listed_in<std::vector<Schedule>>(fields));
+    for (auto& schedule : schedules)
+        for (auto* run : {&schedule.next, &schedule.last})
+            if (*run == Stamp{}) run->reset();
+    for (auto& schedule : schedules) schedule.sent = schedule.runs;
+    return schedules;
 }
 
 Result<std::vector<TrackEvent>> decode_track(std::string_view answer) {
-    return all_of(CMQ_TRY(fields_of(answer)), "traceList", track_event_of);
+    return listed_in<std::vector<TrackEvent>>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<Peeked> decode_peeked(std::string_view answer) {
@@ -870,10 +622,7 @@ Result<Peeked> decode_peeked(std::string_view answer) {
 Result<ResultPage> decode_results(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
     ResultPage page;
-    page.counts.jobs = CMQ_TRY(count(fields, "jobNum"));
-    page.counts.finished = CMQ_TRY(count(fields, "finishedJobNum"));
-    page.counts.succeeded = CMQ_TRY(count(fields, "succeededJobNum"));
-    page.counts.collected = CMQ_TRY(count(fields, "collectedJobNum"));
+    page.counts = CMQ_TRY(listed_in<broker::TicketCounts>(fields));
     page.through = CMQ_TRY(count(fields, "throughJob"));
     page.results = CMQ_TRY(all_of(fields, "resultList", job_result_of));
     return page;
@@ -891,68 +640,36 @@ Result<Watched> decode_watched(std::string_view answer) {
 
 Result<ClusterDetails> decode_cluster(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
-    ClusterDetails cluster;
-    cluster.nodes = CMQ_TRY(all_of(fields, "nodes", node_of));
-    cluster.copies_in_sync = CMQ_TRY(count(fields, "copies_in_sync"));
-    cluster.groups = CMQ_TRY(all_of(fields, "groups", group_of));
-    cluster.format_version = CMQ_TRY(count(fields, "format_version"));
-    const auto* settings = member(fields, "settings");
-    if (!settings) return cluster;
-    for (const auto& row : broker::scale_rows)
-        cluster.settings.*row.value = CMQ_TRY(number(*settings, row.name));
-    cluster.shards = CMQ_TRY(all_of(fields, "shards", cluster_shard_of));
+    auto cluster = CMQ_TRY(listed_in<ClusterDetails>(fields));
+    cluster.format_version = cluster.format.value;
+    for (auto& node : cluster.nodes) node.newest_format = node.knows.value;
     return cluster;
 }
 
 Result<PlannedShard> decode_shard_plan(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of_change(answer));
-    PlannedShard plan;
-    plan.shard = CMQ_TRY(count(fields, "shard"));
-    plan.nodes = CMQ_TRY(texts(fields, "nodeList"));
-    plan.departing = CMQ_TRY(all_of(fields, "departingList", shard_name_of));
-    plan.bytes_to_copy = CMQ_TRY(count(fields, "bytesToCopy"));
-    return plan;
+    return listed_in<PlannedShard>(CMQ_TRY(fields_of_change(answer)));
 }
 
 Result<broker::ShardContents> decode_shard_contents(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of_change(answer));
-    const auto nodes = CMQ_TRY(texts(fields, "nodeList"));
-    broker::ShardContents contents;
-    for (const auto& node : nodes) contents.nodes.push_back(NodeId{parse_digits(node).value_or(0)});
-    contents.total = CMQ_TRY(count(fields, "totalCount"));
-    contents.items = CMQ_TRY(all_of(fields, "nameList", shard_item_of));
-    return contents;
+    return listed_in<broker::ShardContents>(CMQ_TRY(fields_of_change(answer)));
 }
 
 Result<broker::Diagnosis> decode_diagnosis(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::Diagnosis all;
-    all.findings = CMQ_TRY(all_of(fields, "findingList", finding_in));
-    all.unchecked = CMQ_TRY(texts(fields, "unchecked"));
-    return all;
+    return listed_in<broker::Diagnosis>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<broker::Activity> decode_activity(std::string_view answer) {
     const auto fields = CMQ_TRY(fields_of(answer));
-    broker::Activity activity;
-    auto items = CMQ_TRY(all_of(fields, "activityList", activity_item_of));
-    for (auto& item : items)
-        if (item) activity.items.push_back(*std::move(item));
+    auto activity = CMQ_TRY(listed_in<broker::Activity>(fields));
     // Work of a kind that was skipped still keeps the broker busy.
     if (activity.is_idle() && !truth(fields, "idle").value_or(true))
         activity.items.insert(activity.items.begin(),
                               broker::ActivityItem{"the broker", broker::ActivityKind::firing});
-    activity.is_frozen = CMQ_TRY(truth(fields, "frozen"));
     return activity;
 }
 
 Result<broker::OutboxList> decode_outboxes(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::OutboxList list;
-    list.total = CMQ_TRY(count(fields, "totalCount"));
-    list.outboxes = CMQ_TRY(all_of(fields, "outboxList", outbox_of));
-    list.unlisted_shards = CMQ_TRY(unlisted_shards_in(fields));
-    return list;
+    return listed_in<broker::OutboxList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<std::string> decode_join_token(std::string_view answer) {
@@ -960,14 +677,7 @@ Result<std::string> decode_join_token(std::string_view answer) {
 }
 
 Result<Rotation> decode_rotation(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of_change(answer));
-    Rotation rotation;
-    rotation.phase = CMQ_TRY(text(fields, "phase"));
-    rotation.root_key = CMQ_TRY(text(fields, "rootKeyId"));
-    rotation.authorities = CMQ_TRY(free_text(fields, "caCertificates"));
-    rotation.nodes = CMQ_TRY(texts(fields, "nodeList"));
-    rotation.lacking = CMQ_TRY(texts(fields, "lackingNodeList"));
-    return rotation;
+    return listed_in<Rotation>(CMQ_TRY(fields_of_change(answer)));
 }
 
 Result<Removal> decode_removal(std::string_view answer) {
@@ -978,38 +688,26 @@ Result<Removal> decode_removal(std::string_view answer) {
 }
 
 Result<broker::NamespaceList> decode_namespaces(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::NamespaceList list;
-    list.total = CMQ_TRY(count(fields, "totalCount"));
-    list.namespaces = CMQ_TRY(all_of(fields, "namespaceList", namespace_view_of));
-    return list;
+    return listed_in<broker::NamespaceList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<broker::NamespaceView> decode_namespace_changed(std::string_view answer) {
-    return of_change(changed_namespace_in(CMQ_TRY(fields_of_change(answer))));
+    const auto fields = CMQ_TRY(fields_of_change(answer));
+    auto list = CMQ_TRY(of_change(listed_in<broker::NamespaceList>(fields)));
+    if (list.namespaces.size() == 1) return std::move(list.namespaces.front());
+    return of_change<broker::NamespaceView>(odd("namespaceList does not hold one namespace"));
 }
 
 Result<broker::KeyList> decode_keys(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::KeyList list;
-    list.total = CMQ_TRY(count(fields, "totalCount"));
-    list.keys = CMQ_TRY(all_of(fields, "keyList", key_view_of));
-    list.warnings = CMQ_TRY(texts(fields, "warningList"));
-    return list;
+    return listed_in<broker::KeyList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<broker::KeyChanged> decode_key_changed(std::string_view answer) {
-    return of_change(changed_key_in(CMQ_TRY(fields_of_change(answer))));
+    return of_change(listed_in<broker::KeyChanged>(CMQ_TRY(fields_of_change(answer))));
 }
 
 Result<broker::AuditPage> decode_audit_page(std::string_view answer) {
-    const auto fields = CMQ_TRY(fields_of(answer));
-    broker::AuditPage page;
-    page.records = CMQ_TRY(all_of(fields, "recordList", audit_record_of));
-    if (has(fields, "next")) page.next = CMQ_TRY(count(fields, "next"));
-    page.limits.retention = CMQ_TRY(number(fields, "retentionSeconds"));
-    page.limits.records_max = CMQ_TRY(number(fields, "maxRecords"));
-    return page;
+    return listed_in<broker::AuditPage>(CMQ_TRY(fields_of(answer)));
 }
 
 }  // namespace cmq::client

@@ -1,5 +1,8 @@
 // client/messages.h: the values in answers of the broker. Ids and handles are text of decimal
 // digits; times have whole seconds.
+//
+// A struct that extends one of the broker redeclares its ids and enumerations as text, because a
+// newer broker may send names that this release does not know.
 #pragma once
 
 #include <chrono>
@@ -12,10 +15,17 @@
 #include "api/cluster.h"
 #include "api/consumers.h"
 #include "api/results.h"
+#include "api/views.h"
 #include "base/ids.h"
 #include "base/result.h"
 
 namespace cmq::client {
+
+using broker::ClusterGroup, broker::ClusterReplica, broker::QueueCounts, broker::RewindPeeked;
+using broker::Moved;  // Here `count` does not include `pending`.
+using broker::ShardName;
+using SubscriptionTest = broker::Tested;
+using TrackEvent = broker::TraceEntry;
 
 /// Names and values.
 using MessageAttributes = std::vector<std::pair<std::string, std::string>>;
@@ -78,19 +88,6 @@ struct ResultPage {
     std::uint64_t through = 0;  // the last job that this page or an earlier one covers
 };
 
-struct QueueCounts {
-    std::uint64_t ready = 0;
-    std::uint64_t in_flight = 0;
-    std::uint64_t delayed = 0;
-    Stamp oldest;              // as in QueueDetails
-    std::uint64_t sent = 0;    // messages that ever came into it
-    std::uint64_t parked = 0;  // receives that wait for a message
-    bool takes_dead_letters = false;
-    Stamp created, modified;
-    broker::DropCounts drops{};
-    bool is_paused = false;
-    std::optional<std::uint64_t> bytes{};  // stored; nothing: the broker is too old
-};
 struct QueueName {
     std::string id;
     std::string name;
@@ -101,61 +98,22 @@ struct QueueList {
     std::vector<QueueName> queues;
 };
 
-struct QueueDetails {
+struct QueueDetails : broker::QueueView {
     std::string id;
-    std::string name;
-    broker::Attributes attributes;
-    Stamp created;
-    Stamp modified;
-    std::uint64_t ready = 0;
-    std::uint64_t in_flight = 0;
-    std::uint64_t delayed = 0;
-    std::uint64_t rewindable = 0;
-    Stamp oldest;  // enqueue time of the oldest undeleted message; the broker's time when none
-    std::vector<std::string> dead_letter_sources;             // whose dead letters come here
-    std::uint64_t undecided = 0;                              // transactions; not among the others
-    std::optional<broker::TransactionPolicy> transactions{};  // nothing: neither set nor used
-    /// Those of `delayed` that wait for a retry. Nothing: the broker does not count them.
-    std::optional<std::uint64_t> retrying{};
-    std::optional<broker::DropCounts> drops{};  // nothing: likewise
-    std::vector<ShardId> unlisted_shards{};     // that did not answer, and may have more sources
-    std::uint64_t undeleted() const { return ready + in_flight + delayed; }
-};
-
-/// What one request to move messages did; each moves a limited number.
-struct Moved {
-    std::uint64_t count = 0;
-    std::uint64_t left_alone = 0;       // without a queue to go back to
-    std::optional<std::uint64_t> next;  // continue from there; nothing: finished
-    std::string full;                   // the queue that was full; empty: none
-    std::uint64_t pending = 0;          // still on their way to another shard; not in `count`
+    std::vector<std::string> dead_letter_sources;  // the names of `sources`
 };
 
 /// A message that recurs.
-struct Schedule {
-    std::string name, queue, body;
+struct Schedule : broker::ScheduleView {
     std::chrono::seconds every{0};  // 0: as `cron` says
-    std::string cron, time_zone;
     std::optional<Stamp> next{}, last{};
-    std::uint64_t sent = 0, missed = 0;
-    std::string failure{};  // of the last run
+    std::uint64_t sent = 0;
 };
 
-/// What happened to a message, or to all of a queue.
-struct TrackEvent {
-    Stamp at;
-    std::string event;        // "send", "receive", "dead-letter", ...
-    std::string queue;        // or a topic, or "topic.subscription"
-    std::string id;           // empty: of all messages of the queue
-    std::string client, key;  // address and secret id; empty: no request caused it
-    std::string detail;
-};
-
-struct TopicDetails {
+struct TopicDetails : broker::TopicView {
     std::string id;
     std::string name;
-    bool by_routing_key = false;  // else by tags
-    std::uint64_t subscriptions = 0;
+    bool by_routing_key = false;    // else by tags
     std::uint64_t waiting = 0;      // messages, over all subscriptions
     broker::Attributes attributes;  // those of broker::topic_table, and the retention
     Stamp created;
@@ -167,22 +125,17 @@ struct SubscriptionName {
     std::string name;
     std::string to;                                      // as in SubscribeOptions
     std::optional<broker::SubscriptionCounts> counts{};  // not by a broker of an older release
+    std::string protocol{}, address{};
 };
 struct SubscriptionList {
     std::uint64_t total = 0;  // before paging
     std::vector<SubscriptionName> subscriptions;
 };
-struct SubscriptionDetails : SubscriptionName {
-    std::vector<std::string> tags, bindings;
+struct SubscriptionDetails : SubscriptionName, broker::SubscriptionView {
+    using SubscriptionName::address, SubscriptionName::name, SubscriptionName::protocol;
     std::uint64_t waiting = 0;
-    std::uint64_t dropped = 0;
-    broker::SubscriptionAttributes attributes;
-    std::string retry, content, policy, scope;  // as in SubscribeOptions
-    std::string secret;                         // may be empty
-    std::string failure;                        // of the last push; empty: it was taken
-    std::optional<Stamp> failing_since;         // then
-    std::uint64_t failed_attempts = 0;          // of the first message that waits
-    std::optional<Stamp> next_attempt;          // then
+    std::string retry, content, scope;  // as in SubscribeOptions
+    std::optional<Stamp> failed_at, next_attempt;
     Stamp created;
     Stamp modified;
     // The broker does not reveal headers and credentials. See digest_for in client/topics.h.
@@ -190,14 +143,6 @@ struct SubscriptionDetails : SubscriptionName {
     std::string headers_digest{}, basic_auth_digest{};
     std::optional<Stamp> old_secret_expires{};
     std::vector<std::string> old_secret_digests{};  // of the secrets that were replaced
-};
-
-struct SubscriptionTest {
-    std::string request, body;  // as they were sent
-    std::int64_t status = 0;    // of the answer; 0: there was none
-    std::string answer;
-    std::string failure;  // empty: the message was taken
-    std::chrono::milliseconds took{0};
 };
 
 struct PeekedMessage : KnownMessage {
@@ -219,12 +164,6 @@ struct Watched {
     std::uint64_t end = 0;   // the sequence that the queue's next message gets
 };
 
-/// What a rewind would bring back.
-struct RewindPeeked {
-    Stamp to;                 // the time to rewind to
-    std::uint64_t count = 0;  // deleted messages that come back
-};
-
 /// How far a rotation of the cluster secrets has come.
 struct Rotation {
     std::string phase{};                          // "started", "switched" or "done"
@@ -243,65 +182,31 @@ struct Fault {
 };
 
 /// A node of the cluster; ids are decimal digits.
-struct ClusterNode {
+struct ClusterNode : broker::NodeView {
     std::string id;
     std::uint64_t number = 0;
     std::uint64_t incarnation = 0;
-    std::string address;   // for other nodes
-    std::string endpoint;  // for clients
-    std::string zone;      // may be empty
-    std::string role;      // leader, voter, learner, spare
-    std::string state;     // up, down, catching up
-    std::uint64_t lag = 0;
-    bool in_sync = false;
+    std::string role;                 // leader, voter, learner, spare
+    std::string state;                // up, down, catching up
     std::string progress;             // while it is not in sync: "state 40%", "bodies", "log"
     std::uint64_t newest_format = 0;  // that its release knows; 0: not known yet
     std::string digest{};             // matches, differs; empty: not compared yet
     std::uint64_t shard = 1;          // 0: a spare
     std::string duty = "replica";     // spare, incoming, replica, leaving, released
 };
-struct ClusterReplica {
-    std::string id;
-    std::string role;
-    std::uint64_t lag = 0;
-    bool in_sync = false;
+struct ClusterShard : broker::ShardSummary {
+    std::uint64_t id = 0, epoch = 0, parent = 0, busy_percent = 0, disk_percent = 0;
+    std::string stage{};   // planned, live, abandoned
+    std::string leader{};  // "0": none has reported lately
+    std::string split{};   // its latest: frozen, cancelled, finished, trimmed; empty: none
 };
-struct ClusterGroup {
-    std::uint64_t id = 0;
-    std::string leader;  // "0": none is known
-    std::uint64_t term = 0;
-    std::uint64_t commit = 0;
-    std::vector<ClusterReplica> replicas;
-};
-/// The fields from `leader` on are from its leader's latest report.
-struct ClusterShard {
-    std::uint64_t id = 0;
-    std::string stage{};  // planned, live, abandoned
-    std::uint64_t epoch = 0;
-    std::uint64_t parent = 0;  // 0: it began empty
-    std::string leader{};      // "0": none has reported lately
-    std::uint64_t copies_in_sync = 0;
-    std::uint64_t queues = 0, messages = 0, stored_bytes = 0, outbox_messages = 0;
-    std::uint64_t busy_percent = 0, disk_percent = 0;
-    std::string split{};  // its latest: frozen, cancelled, finished, trimmed; empty: none
-    bool is_recovering = false;
-};
-struct ClusterDetails {
+struct ClusterDetails : broker::ClusterView {
     std::vector<ClusterNode> nodes;
-    std::uint64_t copies_in_sync = 0;
     std::vector<ClusterGroup> groups;
     std::uint64_t format_version = 0;    // in force
     std::vector<ClusterShard> shards{};  // none while `settings.replicas` is 0
-    broker::ScaleSettings settings{};
 };
 
-/// A queue, a topic, or all of a namespace that is not listed by itself.
-struct ShardName {
-    std::string kind{};  // namespace, queue, topic
-    std::uint64_t namespace_id = 0;
-    std::string name{};  // empty for a namespace
-    std::uint64_t stored_bytes = 0, recent_messages = 0;
-};
 struct PlannedShard {
     std::uint64_t shard = 0;
     std::vector<std::string> nodes{};

@@ -1,6 +1,7 @@
 #include "cluster/route/call_codec.h"
 
 #include <algorithm>
+#include <array>
 #include <concepts>
 #include <tuple>
 #include <type_traits>
@@ -9,13 +10,13 @@
 #include "api/format_version.h"
 #include "base/bytes.h"
 #include "broker/codec.h"
+#include "broker/reply_fields.h"
 #include "broker/tenant_fields.h"
 
 namespace cmq::cluster {
 namespace {
 
-constexpr AnswerVersion policy_answers{6}, sqs_answers{7}, undecided_answers{8};
-constexpr AnswerVersion digest_answers{9};
+constexpr AnswerVersion sqs_answers{7};
 static_assert(first_answers.value == broker::call_format.value);
 
 AnswerVersion version_in(std::string_view bytes) { return {Decoder(bytes).u8()}; }
@@ -89,88 +90,19 @@ auto members(is<broker::Sent> auto& r) { return std::tie(r.first, r.count, r.dup
 auto members(is<broker::Received> auto& r) { return std::tie(r.deliveries); }
 auto members(is<broker::Deleted> auto& r) { return std::tie(r.failed); }
 auto members(is<broker::VisibilityChanged> auto& r) { return std::tie(r.next_visible); }
-auto members(is<broker::Moved> auto& r) { return std::tie(r.count, r.left_alone, r.next, r.full); }
-auto members(is<broker::AttributesSet> auto& r) { return std::tie(r.id, r.attributes); }
-auto members(is<broker::TransactionPolicy> auto& r) {
-    return std::tie(r.query_interval, r.max_queries);
-}
-auto members(is<broker::QueueView> auto& r) {  // of the first version
-    return std::tie(r.id, r.name, r.attributes, r.created, r.modified, r.ready, r.in_flight,
-                    r.delayed, r.rewindable, r.oldest, r.sources);
-}
-auto members(is<broker::QueueList> auto& r) { return std::tie(r.total, r.queues); }
-auto members(is<broker::QueueCounts> auto& r) {
-    return std::tie(r.id, r.name, r.ready, r.in_flight, r.delayed, r.oldest, r.sent, r.parked,
-                    r.takes_dead_letters, r.created, r.modified);
-}
-auto members(is<broker::QueuesCounted> auto& r) { return std::tie(r.total, r.queues); }
-auto members(is<broker::ScheduleView> auto& r) {
-    return std::tie(r.id, r.space, r.name, r.queue, r.body, r.every, r.cron, r.time_zone, r.next,
-                    r.last, r.runs, r.missed, r.failure);
-}
-auto members(is<broker::ScheduleList> auto& r) { return std::tie(r.schedules); }
-auto members(is<broker::TopicView> auto& r) { return std::tie(r.queue, r.filter, r.subscriptions); }
-auto members(is<broker::SubscriptionView> auto& r) {
-    return std::tie(r.queue, r.name, r.protocol, r.address, r.secret, r.tags, r.bindings,
-                    r.lifetime, r.attributes, r.retry, r.content, r.dropped, r.failure, r.failed_at,
-                    r.next_attempt, r.failed);
-}
-auto members(is<broker::SubscriptionCounts> auto& r) {
-    return std::tie(r.waiting, r.delivered, r.dead_lettered, r.dropped, r.failure);
-}
-auto members(is<broker::SubscriptionRoute> auto& r) {
-    return std::tie(r.tags, r.bindings, r.has_policy, r.dead_letters);
-}
-auto members(is<broker::SubscriptionList::Item> auto& r) {
-    return std::tie(r.id, r.name, r.protocol, r.address);
-}
-auto members(is<broker::SubscriptionList> auto& r) { return std::tie(r.total, r.subscriptions); }
 auto members(is<broker::Described> auto& r) {
     return std::tie(r.total, r.queues, r.topics, r.subscriptions);
 }
-auto members(is<broker::Peeked::Item> auto& r) {
-    return std::tie(r.sequence, r.id, r.body, r.phase, r.enqueued, r.until, r.receives, r.origin);
-}
-auto members(is<broker::ConsumerView> auto& r) {
-    return std::tie(r.id, r.label, r.address, r.key, r.held, r.waiting, r.last_seen);
-}
-auto members(is<broker::ConsumerList> auto& r) { return std::tie(r.consumers, r.unattributed); }
-auto members(is<broker::Peeked> auto& r) { return std::tie(r.items, r.next); }
 auto members(is<broker::ReportWanted> auto& r) {
     return std::tie(r.output_bytes_max, r.attempts_max);
 }
-auto members(is<broker::TicketCounts> auto& r) {
-    return std::tie(r.jobs, r.finished, r.succeeded, r.collected);
-}
 auto members(is<broker::Watched> auto& r) { return std::tie(r.page, r.cursor, r.end); }
-auto members(is<broker::RewindPeeked> auto& r) { return std::tie(r.to, r.count); }
 /// Those of the first version, where broker/tenant_fields.h lists all.
 auto first_members(is<broker::NodeEntry> auto& r) {
     return std::tie(r.node, r.peer_address, r.endpoint, r.zone, r.key);
 }
-auto first_members(is<broker::NamespaceView> auto& r) {
-    return std::tie(r.number, r.name, r.created, r.quotas, r.usage);
-}
 auto members(is<broker::NodeAdded> auto& r) { return std::tie(r.node); }
 auto members(is<broker::NodeList> auto& r) { return std::tie(r.nodes); }
-auto first_members(is<broker::NodeView> auto& r) {
-    return std::tie(r.id, r.address, r.endpoint, r.zone, r.role, r.state, r.lag, r.in_sync,
-                    r.catching, r.percent, r.knows);
-}
-auto members(is<broker::ClusterView> auto& r) {
-    return std::tie(r.nodes, r.copies_in_sync, r.leader, r.term, r.commit, r.format);
-}
-auto members(is<broker::OutboxSummary> auto& r) {
-    return std::tie(r.shard, r.namespace_name, r.kind, r.source, r.target, r.messages, r.oldest,
-                    r.failure);
-}
-auto members(is<broker::OutboxList> auto& r) {
-    return std::tie(r.total, r.outboxes, r.unlisted_shards);
-}
-auto members(is<broker::ActivityItem> auto& r) {
-    return std::tie(r.name, r.kind, r.messages, r.due_in, r.target, r.queue, r.target_space);
-}
-auto members(is<broker::Activity> auto& r) { return std::tie(r.items, r.is_frozen, r.progress); }
 auto members(is<broker::TargetsProbed> auto& r) {
     return std::tie(r.missing, r.taking_dead_letters);
 }
@@ -186,35 +118,67 @@ auto members(is<broker::QueueFacts> auto& r) {
 auto members(is<broker::ShardFacts> auto& r) {
     return std::tie(r.queues, r.next, r.is_partial, r.namespaces, r.key_warnings, r.file_operators);
 }
-auto members(is<broker::Finding> auto& r) {
-    return std::tie(r.kind, r.what, r.why, r.remedy, r.severity, r.subject_type, r.subject,
-                    r.namespace_name, r.more);
-}
-auto members(is<broker::Diagnosis> auto& r) { return std::tie(r.findings, r.unchecked); }
-auto members(is<broker::JoinToken> auto& r) { return std::tie(r.text); }
-auto members(is<broker::Tested> auto& r) {
-    return std::tie(r.request, r.body, r.status, r.answer, r.failure, r.took);
-}
-auto members(is<broker::TrafficSample> auto& r) {
-    return std::tie(r.age, r.counts.in, r.counts.out, r.counts.held);
-}
-auto members(is<broker::TrafficSeries> auto& r) { return std::tie(r.queue, r.name, r.samples); }
-auto members(is<broker::TrafficHistory> auto& r) { return std::tie(r.total, r.series); }
 auto members(is<broker::TrackEvent> auto& r) {
     return std::tie(r.what, r.space, r.queue, r.id, r.at, r.caller, r.detail);
 }
 auto members(is<broker::TrackLine> auto& r) { return std::tie(r.index, r.number, r.event); }
-auto members(is<broker::TrackFound> auto& r) { return std::tie(r.lines); }
 
 // The members that follow those since `ledger_answers`.
-auto ledger_members(is<broker::SubscriptionView> auto& r) {
-    return std::tie(r.old_secret.value, r.old_secret.expires);
-}
-auto ledger_members(is<broker::AuditRecord> auto& r) { return std::tie(r.parent_key); }
 auto ledger_members(is<broker::ShardState> auto& r) { return std::tie(r.usage); }
-auto ledger_members(is<broker::NamespaceList> auto& r) { return std::tie(r.index); }
 
-auto successor_members(is<broker::SubscriptionView> auto& r) { return std::tie(r.former_secrets); }
+/// Writes or reads the listed fields of one struct (api/fields.h), in the order of their positions.
+template <class Codec, class Pointer>
+class ListedFields {
+public:
+    static void transfer(Codec& codec, AnswerVersion version, auto& all) {
+        ListedFields listed;
+        fields(listed, all);
+        for (const auto& slot : listed.slots_)
+            if (slot.member && version.value >= static_cast<std::uint64_t>(slot.since))
+                slot.transfer(codec, slot.member);
+    }
+
+    template <class T>
+    void operator()(broker::FieldPosition at, T& member) {
+        add(at, &member, transfer_one<T>);
+    }
+    template <class T>
+    void operator()(broker::FieldPosition at, const char*, T& member, unsigned = 0) {
+        add(at, &member, transfer_one<T>);
+    }
+    void operator()(const char*, const auto&, unsigned = 0) {}
+    static bool within(unsigned) { return false; }
+    static bool has(const char*, bool) { return true; }
+    static void flatten(const char*, const auto&) {}
+    static void computed(const auto&...) {}
+
+private:
+    struct Slot {
+        Pointer member;
+        void (*transfer)(Codec&, Pointer);
+        broker::Since since;
+    };
+    template <class T>
+    static void transfer_one(Codec& codec, Pointer member) {
+        if constexpr (std::is_const_v<T>)
+            codec.put(*static_cast<T*>(member));
+        else
+            codec.get(*static_cast<T*>(member));
+    }
+    [[gnu::noinline]] void add(broker::FieldPosition at, Pointer member,
+                               void (*function)(Codec&, Pointer)) {
+        CMQ_CHECK(at.number < std::ssize(slots_));
+        CMQ_CHECK(slots_[at.number].member == nullptr);
+        slots_[at.number] = {member, function, at.since};
+    }
+
+    std::array<Slot, 40> slots_{};
+};
+
+template <class T>
+concept HasFieldList = requires(int visit, T& all) {
+    broker::fields(visit, all);
+};
 
 class Writer {
 public:
@@ -274,22 +238,6 @@ public:
         broker::encode(command, bytes);
         out_.text(bytes);
     }
-    void put(const broker::QueueView& view) {
-        put_members(view);
-        if (version_ >= policy_answers) put(view.transactions);
-        if (version_ >= undecided_answers) put(view.undecided);
-        if (version_ >= tagged_answers) put(view.retrying);
-        if (version_ >= console_answers) put(view.sent);
-        if (version_ >= ledger_answers) put(view.unlisted_shards);
-        if (version_ >= ledger_answers) put(view.drops);
-    }
-    void put(const broker::QueueCounts& counts) {
-        put_members(counts);
-        if (version_ >= console_answers)
-            put_each(std::tie(counts.dead_letters, counts.subscriptions));
-        if (version_ >= ledger_answers)
-            put_each(std::tie(counts.drops, counts.is_paused, counts.bytes));
-    }
     void put(const broker::Origin& origin) {
         put_members(origin);
         if (version_ >= tagged_answers) put(origin.reason);
@@ -304,34 +252,9 @@ public:
         if (version_ >= amazon_answers) out_.varint(delivery.copy).varint(delivery.salt);
         if (version_ >= ledger_answers) put(delivery.report);
     }
-    void put(const broker::Peeked::Item& item) {
-        put_members(item);
-        if (version_ >= amazon_answers) put(item.copy);
-        if (version_ >= ledger_answers)
-            put_each(
-                std::tie(item.result, item.is_blocked, item.holder_id, item.holder, item.salt));
-    }
-    void put(const broker::Peeked& page) {
-        put_members(page);
-        if (version_ >= ledger_answers) put(page.ticket);
-    }
     void put(const broker::NodeEntry& entry) {
         put_each(first_members(entry));
         if (version_ >= tenant_answers) out_.text(entry.name);
-    }
-    void put(const broker::NodeView& view) {
-        put_each(first_members(view));
-        if (version_ >= digest_answers) put(view.digest);
-        if (version_ >= tenant_answers) out_.text(view.name);
-        if (version_ >= shard_answers) put_each(std::tie(view.shard, view.duty));
-    }
-    void put(const broker::ClusterView& view) {
-        put_members(view);
-        if (version_ >= shard_answers) put_each(std::tie(view.shards, view.settings));
-    }
-    void put(const broker::NamespaceView& view) {
-        put_each(first_members(view));
-        if (version_ >= shard_answers) put(view.shards);
     }
     void put(const broker::Refusal& refusal) {
         put_members(refusal);
@@ -363,15 +286,8 @@ public:
         if (version_ >= tagged_answers)
             encode_tagged(broker::subscription_table, attributes, broker::format_max, out_);
     }
-    void put(const broker::SubscriptionView& view) {
-        put_members(view);
-        if (version_ >= sqs_answers) out_.text(view.policy).u8(view.policy_of_body);
-        if (version_ >= tagged_answers) out_.varint(view.delivered).varint(view.dead_lettered);
-    }
     void put(const broker::SubscriptionList::Item& item) {
         put_members(item);
-        if (version_ >= tagged_answers) put(item.counts);
-        if (version_ >= console_answers) put(item.route);
         if (version_ >= ledger_answers && item.counts)
             put_each(std::tie(item.counts->drops, item.counts->is_paused));
     }
@@ -380,6 +296,9 @@ public:
     void put(const T& all) { put_members(all); }
 
 private:
+    void put_members(const HasFieldList auto& all) {
+        ListedFields<Writer, const void*>::transfer(*this, version_, all);
+    }
     void put_members(const auto& all) {
         put_each(members(all));
         if constexpr (requires { ledger_members(all); }) {
@@ -463,22 +382,6 @@ public:
         is_good_ &= read.has_value();
         if (read) command = *std::move(read);
     }
-    void get(broker::QueueView& view) {
-        get_members(view);
-        if (version_ >= policy_answers) get(view.transactions);
-        if (version_ >= undecided_answers) get(view.undecided);
-        if (version_ >= tagged_answers) get(view.retrying);
-        if (version_ >= console_answers) get(view.sent);
-        if (version_ >= ledger_answers) get(view.unlisted_shards);
-        if (version_ >= ledger_answers) get(view.drops);
-    }
-    void get(broker::QueueCounts& counts) {
-        get_members(counts);
-        if (version_ >= console_answers)
-            get_each(std::tie(counts.dead_letters, counts.subscriptions));
-        if (version_ >= ledger_answers)
-            get_each(std::tie(counts.drops, counts.is_paused, counts.bytes));
-    }
     void get(broker::Origin& origin) {
         get_members(origin);
         if (version_ >= tagged_answers) get(origin.reason);
@@ -495,34 +398,9 @@ public:
         get(delivery.salt);
         if (version_ >= ledger_answers) get(delivery.report);
     }
-    void get(broker::Peeked::Item& item) {
-        get_members(item);
-        if (version_ >= amazon_answers) get(item.copy);
-        if (version_ >= ledger_answers)
-            get_each(
-                std::tie(item.result, item.is_blocked, item.holder_id, item.holder, item.salt));
-    }
-    void get(broker::Peeked& page) {
-        get_members(page);
-        if (version_ >= ledger_answers) get(page.ticket);
-    }
     void get(broker::NodeEntry& entry) {
         get_each(first_members(entry));
         if (version_ >= tenant_answers) entry.name = in_.text();
-    }
-    void get(broker::NodeView& view) {
-        get_each(first_members(view));
-        if (version_ >= digest_answers) get(view.digest);
-        if (version_ >= tenant_answers) view.name = in_.text();
-        if (version_ >= shard_answers) get_each(std::tie(view.shard, view.duty));
-    }
-    void get(broker::ClusterView& view) {
-        get_members(view);
-        if (version_ >= shard_answers) get_each(std::tie(view.shards, view.settings));
-    }
-    void get(broker::NamespaceView& view) {
-        get_each(first_members(view));
-        if (version_ >= shard_answers) get(view.shards);
     }
     void get(broker::Refusal& refusal) {
         get_members(refusal);
@@ -559,19 +437,8 @@ public:
         if (version_ >= tagged_answers)
             decode_tagged(broker::subscription_table, attributes, broker::format_max, in_);
     }
-    void get(broker::SubscriptionView& view) {
-        get_members(view);
-        if (version_ < sqs_answers) return;
-        view.policy = in_.text();
-        view.policy_of_body = in_.u8() != 0;
-        if (version_ < tagged_answers) return;
-        view.delivered = in_.varint();
-        view.dead_lettered = in_.varint();
-    }
     void get(broker::SubscriptionList::Item& item) {
         get_members(item);
-        if (version_ >= tagged_answers) get(item.counts);
-        if (version_ >= console_answers) get(item.route);
         if (version_ >= ledger_answers && item.counts)
             get_each(std::tie(item.counts->drops, item.counts->is_paused));
     }
@@ -585,6 +452,9 @@ public:
     }
 
 private:
+    void get_members(HasFieldList auto& all) {
+        ListedFields<Reader, void*>::transfer(*this, version_, all);
+    }
     void get_members(auto& all) {
         get_each(members(all));
         if constexpr (requires { ledger_members(all); }) {

@@ -5,8 +5,9 @@
 //     answer   u8 version | outcome | bodies
 //
 // Numbers are varints, texts and lists begin with their length, and a variant begins with the index
-// of its alternative. The members of each struct are listed in call_codec.cpp. Both orders are
-// contracts between releases: new alternatives go last.
+// of its alternative. The members of each struct are listed in api/answer_fields.h, or in
+// call_codec.cpp if no client sees them. Both orders are contracts between releases: new
+// alternatives go last.
 //
 // A call names the newest version of answers that its node can read, and the leader answers in that
 // version or an older one. So answers can get new members while two releases run together:

@@ -1,0 +1,71 @@
+// api/fields.h: how a struct lists its fields for the codec between nodes, the JSON encoders and
+// the client's decoder. The lists are in api/answer_fields.h. Their rows are in the order of JSON:
+//
+//     visit(5, "heldMsgNum", view.held);                // the fifth between nodes, and in JSON
+//     visit({8, Since{16}}, "lastTime", view.last, Shown::seconds);
+//     visit(1, view.id);                                // only between nodes
+//     visit("pendingMsgNum", view.pending);             // only in JSON
+//     visit("qps", 5'000);                              // a temporary is written, and never read
+//
+// A visitor has three more members, of which the codec between nodes ignores the last two:
+//
+//     has(name, condition)    guards rows: written on the condition, read if `name` is there
+//     flatten(name, optional) lists the fields of an optional struct, `name` among them, in place
+//     computed(value)         calls the encoder's or the decoder's own code for `value`
+#pragma once
+
+#include <cstdint>
+#include <type_traits>
+#include <utility>
+
+namespace cmq::broker {
+
+/// The first version of answers (cluster/route/call_codec.h) that has a field. A client accepts
+/// JSON without that field.
+enum class Since : std::uint8_t {};
+
+/// The position of a field between nodes, from 1. It never changes.
+struct FieldPosition {
+    constexpr FieldPosition(int place, Since first = {}) : number(place), since(first) {}
+    int number;
+    Since since;
+};
+
+/// How a field appears in JSON. By default it is required unless it is a std::optional, a time is
+/// in milliseconds, and the client rejects a text with control characters.
+struct Shown {
+    enum : unsigned {
+        added = 1U << 0,      // An older broker leaves it out.
+        if_set = 1U << 1,     // It is left out if it is empty, false or 0.
+        seconds = 1U << 2,    // The time is in seconds.
+        digits = 1U << 3,     // The number is in a string.
+        free_text = 1U << 4,  // The text may have control characters.
+        any_bytes = 1U << 5,  // Likewise, and invalid UTF-8 is replaced.
+        // The lists of nested structs ask for these with `within`.
+        brief = 1U << 6,
+        topics = 1U << 7,
+    };
+};
+
+/// Matches a struct, and the client's struct that extends it.
+template <class T, class Base>
+concept Extends = std::is_base_of_v<Base, T>;
+
+/// Passes the rows that have a name on to `Visitor::field`.
+template <class Visitor>
+struct JsonFieldVisitor {
+    unsigned context = 0;  // the Shown flags of the enclosing rows
+    bool within(unsigned flag) const { return (context & flag) != 0; }
+
+    void operator()(FieldPosition, const auto&) {}
+    void operator()(FieldPosition at, const char* name, auto& value, unsigned shown = 0) {
+        if (at.since != Since{}) shown |= Shown::added;
+        static_cast<Visitor*>(this)->field(name, value, shown);
+    }
+    template <class T>
+    void operator()(const char* name, T&& value, unsigned shown = 0) {
+        static_cast<Visitor*>(this)->field(name, std::forward<T>(value), shown);
+    }
+};
+
+}  // namespace cmq::broker
