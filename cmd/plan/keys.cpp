@@ -73,8 +73,7 @@ Status save(const std::string& stem, const std::string& id, const std::string& s
 
 Status reported(const Result<broker::KeyChanged>& changed, const std::string& attempt,
                 std::ostream& err) {
-    if (!changed)
-        return fail(changed.error().code, "could not " + attempt + ": " + changed.error().message);
+    if (!changed) return fail_in("could not " + attempt, changed.error());
     for (const auto& link : changed->links)
         err << "cmq: warning: this was set up with the key " << printable(changed->view.key.id)
             << ", and goes on working: " << printable(link.kind + ' ' + link.from) << '\n';

@@ -144,7 +144,7 @@ Status check_endpoint(client::Client& client, const std::string& to) {
     options.to = url->secure ? "https" : "http";
     options.to += to.substr(to.find("://"));
     auto tried = client.topics().subscribe("none-" + hex_encode(random_bytes(16)), "all", options);
-    return !tried && tried.error().message.ends_with("(10630)") ? tried : Status();
+    return !tried && api::is(tried.error(), api::Row::illegal_endpoint) ? tried : Status();
 }
 
 /// Returns what it takes to make the subscription. The result points into it.

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/errors.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
@@ -138,7 +139,7 @@ private:
 
     void scan(const Schedule& schedule) {
         const auto& view = schedule.view;
-        if (view.failure.starts_with(plan_failure)) return;
+        if (api::is_plan_failure(view.failure)) return;
         const auto due = now_ + (view.next - core_.store.time.wall(now_));
         const auto kind = due <= now_ ? ActivityKind::firing : ActivityKind::schedule;
         add(view.space, view.name, schedule.is_foreign ? ActivityKind::splitting : kind, 0, due);

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "api/quotas.h"
 #include "base/result.h"
@@ -430,8 +431,8 @@ Queue* earlier_way(Core& core, const Queue& source, std::string_view target) {
 
 /// `refusal` comes from check_parcel, or from the courier if it cannot read the body.
 Ending ending_of_refusal(std::string_view refusal) {
-    if (refusal.starts_with("its body is damaged")) return Ending::damage;
-    return refusal.ends_with("retention") ? Ending::expired : Ending::size;
+    if (api::says_damaged(refusal)) return Ending::damage;
+    return api::says_expired(refusal) ? Ending::expired : Ending::size;
 }
 
 /// Carries out one ConfirmOutbox.
