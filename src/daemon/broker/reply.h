@@ -62,8 +62,6 @@ struct QueuesCounted {
     std::vector<QueueCounts> queues;
 };
 
-/// Begins a ScheduleView::failure that is not about a run.
-inline constexpr std::string_view plan_failure = "cannot compute the next run: ";
 struct ScheduleList {
     std::vector<ScheduleView> schedules;
 };

@@ -143,9 +143,7 @@ Result<rapidjson::Document> fields_of_change(std::string_view answer) {
 
 constexpr int partially_deleted = 6010;
 constexpr int nothing_deleted = 6020;
-constexpr int not_confirmed = 6040;  // some, or all
-constexpr std::string_view no_leader = "(10092)";
-constexpr std::array later{no_leader, std::string_view("(10250)"), std::string_view("(10460)")};
+constexpr int not_confirmed = 6040;            // some, or all
 constexpr std::size_t error_bytes_max = 4096;  // errors are shorter
 
 bool is_true(const Json& object, std::string_view name) {
@@ -465,23 +463,25 @@ Result<NotDeleted> not_deleted_of(const Json& fields) {
     return NotDeleted{CMQ_TRY(text(fields, name)), error_of(code, message)};
 }
 
-constexpr std::string_view one_zone = "(11042)";
-
-/// `module` is a number in parentheses: "(10092)".
-bool is_error(std::string_view answer, std::string_view module) {
-    if (answer.size() > error_bytes_max || answer.find(module) == answer.npos) return false;
+bool is_error(std::string_view answer, api::ErrorId id) {
+    if (answer.size() > error_bytes_max || !api::may_have_number(answer, id)) return false;
     const auto envelope = open_envelope(answer);
-    return envelope && envelope->code != 0 && envelope->message.starts_with(module);
+    return envelope && envelope->code != 0 && api::has_number(envelope->message, id);
 }
 
 }  // namespace
 
-bool says_no_leader(std::string_view answer) { return is_error(answer, no_leader); }
+bool says_no_leader(std::string_view answer) {
+    return is_error(answer, broker::Reason::not_leader);
+}
 
 bool is_for_later(std::string_view answer) {
-    return std::ranges::any_of(later, [answer](auto number) { return is_error(answer, number); });
+    return says_no_leader(answer) || is_error(answer, broker::Reason::throttled) ||
+           is_error(answer, broker::Reason::too_frequent);
 }
-bool refuses_signature(std::string_view answer) { return is_error(answer, "(10030)"); }
+bool refuses_signature(std::string_view answer) {
+    return is_error(answer, api::Row::bad_signature);
+}
 
 Status decode_done(std::string_view answer) {
     CMQ_TRY(fields_of_change(answer));
@@ -498,8 +498,7 @@ Result<std::string> decode_queue_id(std::string_view answer) {
 }
 
 Result<std::string> decode_route(std::string_view answer) {
-    constexpr std::string_view no_port = "(10050)";
-    if (is_error(answer, no_port))
+    if (is_error(answer, api::Row::no_tcp))
         return fail(Code::unreachable,
                     "the broker has no port for CMQ's TCP protocol; `tcp_port` in its cmq.yaml "
                     "opens one");
@@ -683,7 +682,8 @@ Result<Rotation> decode_rotation(std::string_view answer) {
 Result<Removal> decode_removal(std::string_view answer) {
     const auto envelope = CMQ_TRY(of_change(open_envelope(answer)));
     if (envelope.code == 0) return Removal::done;
-    if (envelope.message.starts_with(one_zone)) return Removal::would_leave_one_zone;
+    if (api::has_number(envelope.message, broker::Reason::one_zone))
+        return Removal::would_leave_one_zone;
     return tl::unexpected(envelope.error());
 }
 
