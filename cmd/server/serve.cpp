@@ -13,6 +13,7 @@
 #include <iostream>
 #include <sstream>
 
+#include "api/errors.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "base/text_input.h"
@@ -544,7 +545,8 @@ struct Serve final : Command {
         for (const auto& queue : queues) CMQ_TRY(node->create_queue(queue));
         auto served = CMQ_TRY(served_by(options, *node));
         if (!seed.empty()) {
-            auto conflicts = CMQ_TRY(apply_seed(context, served.access, wanted, options, *node));
+            auto conflicts = CMQ_TRY(
+                unless_blocked(apply_seed(context, served.access, wanted, options, *node), wanted));
             log_conflicts(conflicts);
             node->set_seed_conflicts(std::move(conflicts));
         }
@@ -823,6 +825,19 @@ struct Serve final : Command {
         const auto first = CMQ_TRY(client.connect()).tenants().key_history(access.secret_id);
         if (!first || first->is_from_file) return applied;
         return apply_file(client, wanted, Occasion::seed);
+    }
+
+    /// Turns a refusal that only a command can have caused, and no plan foresees, into a conflict.
+    static Result<Words> unless_blocked(Result<Words> applied, const Description& wanted) {
+        if (applied) return applied;
+        const auto& error = applied.error();
+        const bool blocks_itself = std::ranges::any_of(wanted.namespaces, [](const auto& wish) {
+            return wish.quotas.messages_per_second == 0 || wish.quotas.control_per_second == 0;
+        });
+        if (api::is(error, broker::Reason::last_operator) ||
+            (api::is(error, broker::Reason::too_frequent) && !blocks_itself))
+            return Words{"the rest of the seed is skipped: " + error.message};
+        return applied;
     }
 
     static void log_conflicts(const Words& conflicts) {

@@ -297,6 +297,18 @@ TEST_SUITE("cli") {
         CHECK(start_with("9").status == 2);
     }
 
+    SCENARIO("seeded keys: neither a rate quota nor the last operator key stops a start") {
+        SeededBroker site("app: {role: operator, id: A1, secret_file: A1.key, enabled: false}");
+        site.out("cmq key enable A1; cmq key delete --yes $(. ./env; echo $CMQ_SECRET_ID)");
+        CHECK(has(good(site.restart()).err, "the rest of the seed is skipped"));
+        CHECK(site.works("A1"));
+
+        SeededBroker limited("");
+        limited.home.write("seed.yaml", "queues: {q: {}}");
+        limited.out("cmq namespace set default --control-per-second 0");
+        CHECK(has(good(limited.restart()).err, "the rest of the seed is skipped"));
+    }
+
     SCENARIO("seeded keys: another id does not revive a deleted or rotated secret") {
         SeededBroker site(key_entry("app", "A1") + key_entry("web", "B1"));
         const auto next = site.make("rotate A1 --grace 0s");
