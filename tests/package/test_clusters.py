@@ -4,6 +4,7 @@ Only paths and host names are replaced: each node gets a directory as its root, 
 """
 
 import base64
+import http.server
 import json
 import os
 import re
@@ -12,6 +13,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 import urllib.request
@@ -32,13 +34,35 @@ EXISTING_SECRET = ("--set", "secrets.existingSecret=mine")
 
 
 def helm(*words):
-    return run("helm", *words, env={**os.environ, "KUBECONFIG": os.devnull})
+    with tempfile.TemporaryDirectory() as cache:
+        return run("helm", *words, env={**os.environ, "KUBECONFIG": os.devnull, "KUBECACHEDIR": cache})
 
 
 def render(*options, release="cmq"):
     """Returns the objects by kind and name."""
     objects = yaml.safe_load_all(helm("template", release, CHART, "--namespace", "shop", *options))
     return {(each["kind"], each["metadata"]["name"]): each for each in objects if each}
+
+
+class Kubernetes(http.server.BaseHTTPRequestHandler):
+    """As much of an API server as Helm needs to find the StatefulSet of an installation."""
+
+    CLAIM = {"metadata": {"name": "data"}, "spec": {"resources": {"requests": {"storage": "1536Mi"}}}}
+    PAGES = {
+        "/version": {"major": "1", "minor": "31", "gitVersion": "v1.31.0"},
+        "/apis": {"groups": [{"name": "apps", "versions": [{"groupVersion": "apps/v1", "version": "v1"}]}]},
+        "/apis/apps/v1": {"groupVersion": "apps/v1",
+                          "resources": [{"name": "statefulsets", "kind": "StatefulSet", "namespaced": True}]},
+        "/apis/apps/v1/namespaces/shop/statefulsets/cmq": {"apiVersion": "apps/v1", "kind": "StatefulSet",
+                                                           "spec": {"volumeClaimTemplates": [CLAIM]}},
+    }
+
+    def do_GET(self):
+        page = self.PAGES.get(self.path.partition("?")[0])
+        self.send_response_only(200 if page else 404)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(page or {}).encode())
 
 
 def pod_of(objects):
@@ -372,11 +396,34 @@ class Chart(unittest.TestCase):
         absent = "preStopSeconds=null,readinessPath=null,podSecurityContext=null,securityContext=null,extraEnv=null"
         self.assertEqual(render(*EXISTING_SECRET, "--set", absent), render(*EXISTING_SECRET))
 
+    def test_it_can_be_a_conditional_dependency(self):
+        with tempfile.TemporaryDirectory() as parent:
+            shutil.copytree(CHART, Path(parent, "charts/cmq"))
+            Path(parent, "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0, "
+                                                  "dependencies: [{name: cmq, version: '*', condition: cmq.enabled}]}")
+            for enabled in (True, False):
+                text = helm("template", parent, "--set", f"cmq.secrets.existingSecret=mine,cmq.enabled={enabled}")
+                self.assertEqual("kind: StatefulSet" in text, enabled)
+
+    def test_other_volumes_are_refused_before_anything_changes(self):
+        with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Kubernetes) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            live = (*EXISTING_SECRET, "--dry-run=server", f"--kube-apiserver=http://127.0.0.1:{server.server_port}")
+            try:
+                with self.assertRaisesRegex(AssertionError, "storage.size is 1536Mi.*--cascade=orphan"):
+                    render(*live, "--set", "storage.size=50Gi")
+                # The size is checked first, and this one is equal.
+                with self.assertRaisesRegex(AssertionError, "storage.className differs"):
+                    render(*live, "--set", "storage.size=1.5Gi,storage.className=fast")
+            finally:
+                server.shutdown()
+
     def test_bad_values_are_refused_by_name(self):
         for options, name in [
             ((), "secrets.existingSecret"),
             (("--set", "secrets.cluster=x"), "secrets.secretKey"),
             ((*EXISTING_SECRET, "--set", "secrets.cluster=x"), "not both"),
+            ((*EXISTING_SECRET, "--set", "enabled=false"), "condition: cmq.enabled"),
             ((*EXISTING_SECRET, "--set", "replica=5"), "replica"),
             ((*EXISTING_SECRET, "--set", "spread.zones=yes"), "zones"),
             ((*EXISTING_SECRET, "--set", "preStopSeconds=-1"), "preStopSeconds"),

@@ -18,6 +18,36 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- .Values.secrets.existingSecret | default (include "cmq.name" .) -}}
 {{- end -}}
 
+{{/* Kubernetes rewrites quantities, such as 1.5Gi to 1536Mi, so they are compared as numbers. */}}
+{{- define "cmq.bytes" -}}
+{{- $unit := regexFind "[kKMGTP]i?$" . -}}
+{{- $bytes := trimSuffix $unit . | float64 -}}
+{{- if hasSuffix "m" . }}{{ $bytes = divf (trimSuffix "m" .) 1000 }}{{ end -}}
+{{- range until (get (dict "K" 1 "M" 2 "G" 3 "T" 4 "P" 5) (trunc 1 $unit | upper) | int) -}}
+{{-   $bytes = mulf $bytes (hasSuffix "i" $unit | ternary 1024 1000) -}}
+{{- end -}}
+{{- int64 $bytes -}}
+{{- end -}}
+
+{{/* Kubernetes refuses a changed volume template only after Helm has updated the other objects. */}}
+{{- define "cmq.checkValues" -}}
+{{- if eq (toString .Values.enabled) "false" -}}
+{{-   fail "enabled is false, but only a parent chart can leave cmq out: give the dependency `condition: cmq.enabled`" -}}
+{{- end -}}
+{{- $name := include "cmq.name" . -}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "volumeClaimTemplates" list -}}
+{{-   if eq .metadata.name "data" -}}
+{{-     $size := .spec.resources.requests.storage -}}
+{{-     if ne (include "cmq.bytes" $size) (include "cmq.bytes" $.Values.storage.size) -}}
+{{-       fail (printf "storage.size is %s in the StatefulSet, which cannot change it. Nothing was changed. Enlarge the volume claims, run `kubectl --namespace %s delete statefulset %s --cascade=orphan`, and upgrade again. See \"Larger volumes\" in cmq-containers(7)." $size $.Release.Namespace $name) -}}
+{{-     end -}}
+{{-     if and $.Values.storage.className (ne $.Values.storage.className (.spec.storageClassName | default "")) -}}
+{{-       fail "storage.className differs from that of the StatefulSet, which cannot change it. Nothing was changed. See \"Larger volumes\" in cmq-containers(7)." -}}
+{{-     end -}}
+{{-   end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The seeds are the first three pods, so a cluster of three or more grows without a restart. */}}
 {{- define "cmq.config" -}}
 {{- $name := include "cmq.name" . -}}

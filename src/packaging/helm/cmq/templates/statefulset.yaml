@@ -2,6 +2,7 @@
 {{- $preStop := hasKey .Values "preStopSeconds" | ternary .Values.preStopSeconds 5 | int -}}
 {{- $security := dict "runAsNonRoot" true "fsGroup" 999 "fsGroupChangePolicy" "OnRootMismatch"
       "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- include "cmq.checkValues" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
