@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 #include <regex.h>
 
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -218,6 +219,32 @@ TEST_SUITE("tidy") {
                 return starts_with_any(
                     path, {"src/common/store/", "src/common/net/", "src/common/config/",
                            "src/toolkit/cli/", "src/toolkit/flow/", "src/launch/"});
+            });
+    }
+
+    /// Otherwise a better message changes what the program does.
+    TEST_CASE("the text of an error is searched in one place only") {
+        auto all = sources_under({"src", "cmd"});
+        for (const auto& file : fs::recursive_directory_iterator("src/daemon/console"))
+            if (file.path().extension() == ".js")
+                all.push_back({file.path(), read_lines(file.path())});
+        // These find a path or a parameter in order to insert or replace it, and decide nothing.
+        const Pattern edits(R"((message|text)\.find\(("%s"|name|folder_\.string\(\))\))");
+        for (auto& source : all)
+            for (auto& line : source.lines)
+                if (edits.is_in(line)) line.clear();
+        const std::string text =
+            R"((message|failure|refusal|reason|why|[eE]rror|error\.text|what\(\)|explain\(\w+\))_?)";
+        const std::array searches{
+            text + R"((\.|->)(r?find|(starts|ends)(_with|With)|compare)\(([^']|$))",
+            text + R"(\??\.(includes|indexOf|match|search)\()",
+            R"((\.test|\.exec|strstr|regex_search|regex_match)\(([][:alnum:]_.()>-]*\.)?)" + text +
+                "[,)]",
+            std::string(R"re((\.|->)(message|failure) [!=]==? "[^"]|\(1[01][0-9]{3}\)")re")};
+        for (const auto& search : searches)
+            forbid(all, search.c_str(), [](const auto& path) {
+                return starts_with_any(
+                    path, {"src/common/api/error_texts.cpp", "src/daemon/console/data/errors.js"});
             });
     }
 
