@@ -142,7 +142,7 @@ struct ScheduleList final : Command {
         Table table{"schedules", schedule_columns, {}};
         for (const auto& each : CMQ_TRY(client.schedules()))
             table.rows.push_back({each.name, each.queue, when(each), or_none(each.next),
-                                  or_none(each.last), each.sent, each.missed, or_none(each.failure),
+                                  or_none(each.last), each.runs, each.missed, or_none(each.failure),
                                   each.body});
         print(context.out, table, form);
         return {};

@@ -73,8 +73,6 @@ using Encoder = void(JsonWriter&, const broker::Answer&, const EncodeOptions&);
 Encoder listed;
 /// The same, for the actions that read the parameter `namespace` themselves.
 Encoder tenants;
-inline constexpr auto *namespace_list = tenants, *key_list = tenants;
-inline constexpr auto *key_changed = tenants, *audit_page = tenants;
 Encoder nothing, queue_id, message_id, message_ids, message, topic_id, topic_list, subscription_id,
     messages, next_visible_time, peeked, route, deleted_count, released_count, watched, node_facts,
     activity, results;

@@ -292,9 +292,7 @@ std::optional<std::string_view> named_namespace(const Requested& asked) {
     if (!fields.find("Action").value_or("").starts_with(namespace_guard) ||
         asked.action->decode == in::delete_namespace)
         return std::nullopt;
-    for (auto* encoder : {encoders::namespace_list, encoders::key_list, encoders::key_changed,
-                          encoders::audit_page})
-        if (asked.action->encode == encoder) return std::nullopt;
+    if (asked.action->encode == encoders::tenants) return std::nullopt;
     return fields.find("namespace").value_or("");
 }
 

@@ -601,7 +601,6 @@ Result<std::vector<Schedule>> decode_schedules(std::string_view answer) {
     for (auto& schedule : schedules)
         for (auto* run : {&schedule.next, &schedule.last})
             if (*run == Stamp{}) run->reset();
-    for (auto& schedule : schedules) schedule.sent = schedule.runs;
     return schedules;
 }
 

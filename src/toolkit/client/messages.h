@@ -107,7 +107,6 @@ struct QueueDetails : broker::QueueView {
 struct Schedule : broker::ScheduleView {
     std::chrono::seconds every{0};  // 0: as `cron` says
     std::optional<Stamp> next{}, last{};
-    std::uint64_t sent = 0;
 };
 
 struct TopicDetails : broker::TopicView {
