@@ -590,8 +590,9 @@ struct Restore final : Command {
     void describe_shards(Arguments& arguments) {
         arguments.about(
             "With --shard and --join, the new node instead continues one lost shard in its running "
-            "cluster, from the latest backup that has the shard. The shard's old nodes are "
-            "removed, and the other shards keep their data. See cmq-scaling(7).");
+            "cluster, from the latest backup that has the shard, or else from one made before it "
+            "split off. The shard's old nodes are removed, and the other shards keep their data. "
+            "See cmq-scaling(7).");
         arguments
             .option("--shard", only_shard, "restore only this shard into its cluster",
                     shard_numbers())
@@ -666,31 +667,30 @@ struct Restore final : Command {
             return fail(
                 Code::invalid,
                 "--new-secrets and --partial make a new cluster, so they do not go with --shard");
-        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, shard));
-        if (secrets.empty() && CMQ_TRY(node::lacks_secrets(files, source)))
-            return fail(
-                Code::invalid,
-                source.string() +
-                    " was made without secrets: give those of the cluster with --secrets FILE");
+        auto there = joining;
+        there.copies = shard;
+        const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
         if (!is_sure)
             CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
                                     " loses all that happened in it after " + source.string() +
                                     ", and its nodes are removed for good. Nodes that are merely "
                                     "cut off go on serving old data. Restore it?"));
-        auto there = joining;
         there.data = CMQ_TRY(clear_place(files));
-        there.copies = shard;
         const auto messages = restore(context, files, source, there, there.data);
         const auto entered = messages ? restore_into_cluster(files, there, secrets)
-                                      : Status(tl::unexpected(messages.error()));
+                                      : Result<ShardId>(tl::unexpected(messages.error()));
         if (!entered) (void)discard(there.data);
-        CMQ_TRY(entered);
+        const auto saved = CMQ_TRY(entered);
         CMQ_TRY(put_in_place(files, there.data));
         const auto file = CMQ_TRY(write_configuration(files, joining)).file;
         print(context.out, "restored " + source.string(),
               backup_record(source, *messages, bytes_in(joining.data)), form);
         warn_of_age(context,
-                    source.filename() == shard_folder(shard) ? source.parent_path() : source);
+                    source.filename() == shard_folder(saved) ? source.parent_path() : source);
+        if (saved != shard)
+            context.err << "cmq: the backup is of shard " << saved.value
+                        << ", from before the split; the node keeps only what shard " << shard.value
+                        << " owns\n";
         context.err << "cmq: this is now the only node of shard " << shard.value
                     << "; start it with: cmq serve --config "
                     << printable(shell_word(file.string())) << '\n';

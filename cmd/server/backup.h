@@ -45,14 +45,17 @@ Result<Manifest> read_manifest(store::Files& files, const std::filesystem::path&
 /// "shard 2, shard 5".
 std::string shard_names(const std::vector<ShardId>& shards);
 
-/// Returns the data directory of `shard` in the latest backup that has one, as `backup_in` does.
+/// Returns the data directory of shard `joining.copies` in the latest backup that has one, as
+/// `backup_in` does. If none has, it asks the cluster which shard had those queues before a split.
+/// `secrets` is a file of cluster secrets; empty: those of the backup.
 Result<std::filesystem::path> shard_backup_in(store::Files& files,
                                               const std::filesystem::path& directory, Stamp until,
-                                              ShardId shard);
+                                              const Joining& joining,
+                                              const std::filesystem::path& secrets);
 /// Makes the verified copy in `joining.data` the only node of shard `joining.copies` in its running
-/// cluster. `secrets` is a file of cluster secrets; empty: those of the copy.
-Status restore_into_cluster(store::Files& files, Joining joining,
-                            const std::filesystem::path& secrets);
+/// cluster. Returns the shard that it was a copy of.
+Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,
+                                     const std::filesystem::path& secrets);
 
 /// A node that has joined a cluster to copy it.
 struct Copier {

@@ -11,9 +11,11 @@
 #include "base/text.h"
 #include "broker/shards/owners.h"
 #include "cmd/server/backup.h"
+#include "node/identity/backup_secrets.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
+#include "store/inspecting_files.h"
 
 namespace cmq::cmd {
 namespace {
@@ -82,6 +84,95 @@ Result<std::vector<std::string>> restore_tokens(store::Files& files,
     return tokens;
 }
 
+Status check_has_secrets(store::Files& files, const std::filesystem::path& copy,
+                         const std::filesystem::path& secrets) {
+    if (!secrets.empty() || !CMQ_TRY(node::lacks_secrets(files, copy))) return {};
+    return fail(
+        Code::invalid,
+        copy.string() + " was made without secrets: give those of the cluster with --secrets FILE");
+}
+
+Result<cluster::JoinAnswer> ask_to_restore(store::Files& files, const std::filesystem::path& copy,
+                                           Joining joining, const std::filesystem::path& secrets,
+                                           const std::string& key) {
+    const auto identity = CMQ_TRY(cluster::look_at_identity(files, copy));
+    if (!identity) return fail(Code::corrupt, copy.string() + ": its node.db is empty");
+    joining.restores = identity->cluster;
+    const auto tokens = CMQ_TRY(restore_tokens(files, copy, secrets, key));
+    Error refusal{Code::unauthenticated, "the cluster does not accept these secrets"};
+    for (const auto& token : tokens) {
+        joining.token = token;
+        auto answer = ask_to_join(files, joining, key);
+        if (!answer && answer.error().code == Code::unauthenticated) continue;
+        if (answer || answer.error().code != Code::unreachable) return answer;
+        refusal = answer.error();
+    }
+    refusal.message +=
+        ". If the cluster secrets were rotated, give the present ones with --secrets";
+    return tl::unexpected(refusal);
+}
+
+/// Returns shard `joining.copies`, the shard that it split off, and so on. It changes nothing.
+Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesystem::path& copy,
+                                         Joining joining, const std::filesystem::path& secrets) {
+    std::vector lineage{std::exchange(joining.copies, {})};
+    // The request needs ports, which are recorded in a directory.
+    joining.data =
+        std::filesystem::temp_directory_path() / ("cmq-restore-" + std::to_string(random_number()));
+    CMQ_TRY(files.make_directory(joining.data));
+    const auto answer = ask_to_restore(files, copy, joining, secrets, net::make_key());
+    std::error_code ignored;  // What is left lies in the temporary directory.
+    std::filesystem::remove_all(joining.data, ignored);
+    if (!answer && answer.error().code != Code::not_found) return tl::unexpected(answer.error());
+    const auto directory = answer ? answer->directory : std::nullopt;
+    if (!directory || directory->head.format < broker::successor_format)
+        return fail(Code::not_found, "there is no backup of " + shard_names(lineage) +
+                                         "; one from before its split needs a cluster with shards "
+                                         "in which format 17 is in force");
+    const auto& shards = directory->head.layout.shards;
+    for (auto at = shards.rbegin(); at != shards.rend(); ++at)  // A parent has a lower number.
+        if (at->first == lineage.back() && at->second.parent != ShardId{})
+            lineage.push_back(at->second.parent);
+    return lineage;
+}
+
+/// Whether the copy is of a shard in `lineage`, and has not trimmed what it passed down that line.
+bool has_queues_of(const engine::EndOfLog& end, const std::vector<ShardId>& lineage) {
+    for (const auto shard : lineage) {
+        if (shard == end.shard) return true;
+        const bool is_kept = end.split && end.split->child == shard &&
+                             end.split->stage == broker::SplitStage::finished;
+        if (!is_kept && std::ranges::count(end.directory.owners, shard,
+                                           &broker::Owners::value_type::second) > 0)
+            return false;
+    }
+    return false;
+}
+
+/// Goes back from `backup` to one that has the first shard of `lineage` that existed at its time.
+/// Returns that data directory, or an empty path.
+Result<std::filesystem::path> nearest_copy(store::Files& files,
+                                           const std::filesystem::path& directory,
+                                           Result<std::filesystem::path> backup,
+                                           const std::vector<ShardId>& lineage) {
+    while (backup) {
+        const bool is_named = *backup == directory;
+        const auto manifest = CMQ_TRY(read_manifest(files, *backup));
+        for (const auto shard : lineage) {
+            if (std::ranges::count(manifest.missing, shard) > 0) break;
+            for (const auto& folder : manifest.folders)
+                if (folder == *backup ? is_named || shard == broker::first_shard
+                                      : folder.filename() == shard_folder(shard))
+                    return folder;
+        }
+        if (is_named) break;
+        const auto moment = CMQ_TRY(parse_rfc3339(backup->filename().string()));
+        backup = backup_in(files, directory, moment - std::chrono::milliseconds{1});
+    }
+    if (!backup && backup.error().code != Code::not_found) return backup;
+    return std::filesystem::path();
+}
+
 }  // namespace
 
 std::string shard_folder(ShardId shard) {
@@ -146,52 +237,45 @@ std::string shard_names(const std::vector<ShardId>& shards) {
 
 Result<std::filesystem::path> shard_backup_in(store::Files& files,
                                               const std::filesystem::path& directory, Stamp until,
-                                              ShardId shard) {
-    auto backup = backup_in(files, directory, until);
-    if (!backup) return backup;
-    while (backup) {
-        const bool is_named = *backup == directory;
-        const auto folders = CMQ_TRY(read_manifest(files, *backup)).folders;
-        for (const auto& folder : folders)
-            if (folder == *backup ? is_named || shard == broker::first_shard
-                                  : folder.filename() == shard_folder(shard))
-                return folder;
-        if (is_named) break;
-        const auto moment = CMQ_TRY(parse_rfc3339(backup->filename().string()));
-        backup = backup_in(files, directory, moment - std::chrono::milliseconds{1});
+                                              const Joining& joining,
+                                              const std::filesystem::path& secrets) {
+    const auto latest = CMQ_TRY(backup_in(files, directory, until));
+    auto found = CMQ_TRY(nearest_copy(files, directory, latest, {joining.copies}));
+    if (found.empty()) {
+        const auto any = CMQ_TRY(read_manifest(files, latest)).folders.front();
+        store::InspectingFiles inspecting(files);
+        CMQ_TRY(check_has_secrets(files, any, secrets));
+        const auto lineage = CMQ_TRY(ask_lineage(inspecting, any, joining, secrets));
+        found = CMQ_TRY(nearest_copy(files, directory, latest, lineage));
     }
-    if (!backup && backup.error().code != Code::not_found) return backup;
-    return fail(Code::not_found, directory.string() + " has no backup of " + shard_names({shard}));
+    if (found.empty())
+        return fail(Code::not_found,
+                    directory.string() + " has no backup of " + shard_names({joining.copies}));
+    CMQ_TRY(check_has_secrets(files, found, secrets));
+    return found;
 }
 
-Status restore_into_cluster(store::Files& files, Joining joining,
-                            const std::filesystem::path& secrets) {
+Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,
+                                     const std::filesystem::path& secrets) {
     const auto end = CMQ_TRY(node::look_at_shard(files, joining.data));
-    if (end.shard != joining.copies)
-        return fail(Code::not_found, "the backup is of " + shard_names({end.shard}));
+    if (end.shard != joining.copies) {
+        const auto lineage = CMQ_TRY(ask_lineage(files, joining.data, joining, secrets));
+        if (!has_queues_of(end, lineage))
+            return fail(Code::not_found, "the backup is of " + shard_names({end.shard}) +
+                                             ", and lacks the queues of " +
+                                             shard_names({joining.copies}));
+    }
     if (end.directory.head.format < broker::shard_format)
         return fail(Code::invalid, "the backup is from before shards; restore it without --shard");
-    const auto identity = CMQ_TRY(cluster::look_at_identity(files, joining.data));
-    joining.restores = identity.value_or(cluster::Identity{}).cluster;
     const auto key = net::make_key();
-    const auto tokens = CMQ_TRY(restore_tokens(files, joining.data, secrets, key));
-    Error refusal{Code::unauthenticated, "the cluster does not accept these secrets"};
-    for (const auto& token : tokens) {
-        joining.token = token;
-        const auto answer = ask_to_join(files, joining, key);
-        if (answer) return node::take_over_shard(files, joining.data, key, *answer);
-        const auto code = answer.error().code;
-        if (code == Code::unknown_outcome)
-            return fail(code,
-                        "the cluster did not answer, and may have removed the shard's old nodes; "
-                        "run this command again");
-        if (code == Code::unauthenticated) continue;
-        refusal = answer.error();
-        if (code != Code::unreachable) return tl::unexpected(refusal);
-    }
-    refusal.message +=
-        ". If the cluster secrets were rotated, give the present ones with --secrets";
-    return tl::unexpected(refusal);
+    const auto answer = ask_to_restore(files, joining.data, joining, secrets, key);
+    if (!answer && answer.error().code == Code::unknown_outcome)
+        return fail(Code::unknown_outcome,
+                    "the cluster did not answer, and may have removed the shard's old nodes; "
+                    "run this command again");
+    if (!answer) return tl::unexpected(answer.error());
+    CMQ_TRY(node::take_over_shard(files, joining.data, key, *answer));
+    return end.shard;
 }
 
 Status hold_at_one_moment(const Copies& copies, std::uint64_t token, const StopSignal& stop) {

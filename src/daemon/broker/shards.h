@@ -212,7 +212,8 @@ struct DecideSplit {
 };
 
 /// The first command of a shard's own log: this state is now that of `shard`. No leader proposes
-/// it: each founder appends it (engine/core/fork.h).
+/// it: each founder appends it (engine/core/fork.h). Since version 17, so does a restore from the
+/// backup of an ancestor, after BeginEpoch.
 struct BecomeShard {
     ShardId shard{};
     std::uint64_t term = 0, chain = 0;  // as in DecideSplit
@@ -278,7 +279,7 @@ struct NoteUsage {
 inline constexpr std::int64_t backup_pause_seconds = 20;
 
 /// For a backup: outboxes neither deliver nor remove, and no split begins, for
-/// backup_pause_seconds. Refused while a split is frozen, or finished and not trimmed.
+/// backup_pause_seconds. Refused while a split is frozen; before version 17, until it is trimmed.
 struct PauseShard {
     std::uint64_t token = 0;  // random, the same in all shards
     bool ends = false;

@@ -703,8 +703,11 @@ Status take_over_shard(store::Files& files, const fs::path& data, const std::str
     auto stopped = CMQ_TRY(look_at_stopped(files, data));
     stopped.audited_as = restore_action;
     stopped.identity.node = answer.node;  // The incarnation stays that of the log.
-    const auto epoch = cluster::next_epoch(directory.head, stopped.end.shard, stopped.end.epoch);
-    CMQ_TRY(take_sole_vote(files, stopped, engine::NewEpoch{epoch}));
+    const auto shard = engine::post_of(directory.head.layout, answer.node).shard;
+    const auto epoch = cluster::next_epoch(directory.head, shard, stopped.end.epoch);
+    CMQ_TRY(take_sole_vote(files, stopped,
+                           shard == stopped.end.shard ? engine::NewEpoch{epoch}
+                                                      : engine::NewEpoch{epoch, directory, shard}));
     const auto old_files = CMQ_TRY(files.list(data / "identity"));
     for (const auto& name : old_files) CMQ_TRY(files.remove(data / "identity" / name));
     CMQ_TRY(write_identity_folder(files, data, key, answer));

@@ -125,6 +125,8 @@ void adopt_directory(Core& core, DirectoryChange change, Stamp now) {
     for (const auto& view : change.tenants.namespaces)
         follow_suspension(core, view.number, view.quotas);
     adopt_tenants(core.tenants, change, core.store.time.wall(now));
+    if (core.format >= successor_format && !change.dropped_namespaces.empty())
+        trim_deleted_namespaces(core, now);
     if (head.rotation != rotation_of(core)) core.tenants.rotation.edit(0) = head.rotation;
     if (head.audit_limits != core.audit_log.limits()) core.audit_log.set_limits(head.audit_limits);
     std::vector<ShardId> removed;

@@ -47,11 +47,8 @@ void mark_foreign_schedules(Core& core) {
 }
 
 /// Deletes what is foreign. Unlike DeleteQueue it tells nobody: the queues live on elsewhere.
-/// With `owner`, it deletes only what the table of owners gives to that shard.
-void trim_foreign(Core& core, Stamp now, std::optional<ShardId> owner = {}) {
-    const auto is_meant = [&](Namespace space, std::string_view name) {
-        return !owner || owner_of(core.shards.owners(), owned_name(space, name)) == *owner;
-    };
+template <class Predicate>
+void trim_foreign_if(Core& core, Stamp now, const Predicate& is_meant) {
     for (const bool takes_topics : {false, true})  // A topic outlives its subscriptions.
         for (auto& [id, queue] : core.queues) {
             if (!queue.is_foreign || (queue.role == QueueRole::topic) != takes_topics ||
@@ -68,6 +65,10 @@ void trim_foreign(Core& core, Stamp now, std::optional<ShardId> owner = {}) {
         core.schedules.remove(*core.schedules.find(id));
     }
     sum_up_foreign(core);
+}
+
+void trim_foreign(Core& core, Stamp now) {
+    trim_foreign_if(core, now, [](Namespace, std::string_view) { return true; });
 }
 
 /// Such a child never says that it can stand alone, so no TrimShard would come.
@@ -267,9 +268,23 @@ void mark_foreign_at_start(Core& core) {
 
 void forget_shard(Core& core, ShardId shard, Stamp now) {
     if (!core.shards.own().is_recovering) trim_for_removed_child(core, now);
-    trim_foreign(core, now, shard);  // A repaired shard may have missed the split.
+    // A repaired shard may have missed the split.
+    trim_foreign_if(core, now, [&](Namespace space, std::string_view name) {
+        return owner_of(core.shards.owners(), owned_name(space, name)) == shard;
+    });
     hold_outboxes_to(core, shard);
     core.shards.usage_elsewhere.erase(shard.value);
+}
+
+void trim_deleted_namespaces(Core& core, Stamp now) {
+    const auto& tenants = core.tenants;
+    for (auto& [id, queue] : core.queues)
+        if (!queue.ended && !queue.is_foreign && tenants.is_deleted(queue.space))
+            set_foreign(core, queue, true);
+    for (const auto& [id, schedule] : core.schedules.all())
+        if (tenants.is_deleted(schedule.view.space)) core.schedules.set_foreign(id, true);
+    trim_foreign_if(core, now,
+                    [&](Namespace space, std::string_view) { return tenants.is_deleted(space); });
 }
 
 Outcome on(Core& core, const Context& context, const BeginSplit& command) {
@@ -304,20 +319,27 @@ Outcome on(Core& core, const Context&, const DecideSplit& command) {
 Outcome on(Core& core, const Context&, const BecomeShard& command) {
     auto& shards = core.shards;
     const auto split = shards.own().split;
-    const bool is_fork =
-        split && split->stage == SplitStage::frozen && split->child == command.shard;
+    const bool is_restored = core.format >= successor_format && shards.own().is_recovering;
+    const bool is_fork = !is_restored && split && split->stage == SplitStage::frozen &&
+                         split->child == command.shard;
     const bool is_empty = shards.is_first() && !shards.is_scaled() && core.queues.empty() &&
                           !core.directory.is_founded();
-    if (command.shard <= shards.id() || command.shard > shard_max || !(is_fork || is_empty))
+    if (command.shard <= shards.id() || command.shard > shard_max ||
+        !(is_fork || is_empty || is_restored))
         return refuse(Reason::shard_missing);
     if (is_fork) hand_over(shards, *split, command.term, command.chain);
     auto& own = shards.edit_own();
     own.id = command.shard;
-    own.epoch = {};
+    if (is_restored) {
+        own.split.reset();  // EndRecovery then trims all that belongs to other shards.
+        shards.usage_elsewhere.erase(command.shard.value);
+    } else {
+        own.epoch = {};
+    }
     own.layout_version = {};
     core.next_queue = shards.in_own_range(core.next_queue);
     forget_parent(core);
-    if (!is_fork) core.tenants.set_as_of({});
+    if (is_empty) core.tenants.set_as_of({});
     mark_foreign(core);
     return Done{};
 }
@@ -378,7 +400,8 @@ Outcome on(Core& core, const Context& context, const PauseShard& command) {
     if (shards.is_paused(context.now))
         return refuse(Reason::change_under_way);  // by another backup
     if (const auto& split = shards.own().split;
-        split && (split->stage == SplitStage::frozen || split->stage == SplitStage::finished))
+        split && (split->stage == SplitStage::frozen ||
+                  (split->stage == SplitStage::finished && core.format < successor_format)))
         return refuse(Reason::change_under_way);
     auto& own = shards.edit_own();
     own.pause_token = command.token;

@@ -33,6 +33,8 @@ void mark_foreign_at_start(Core& core);
 /// Call when the layout has just removed `shard`, and before mark_foreign: the heir must not serve
 /// the outdated copies that it may have of that shard's queues.
 void forget_shard(Core& core, ShardId shard, Stamp now);
+/// Deletes what a restored or repaired shard still has in namespaces that were deleted since.
+void trim_deleted_namespaces(Core& core, Stamp now);
 
 // apply_layout.cpp: the directory.
 Outcome on(Core& core, const Context& context, const SetScale& command);

@@ -7,9 +7,12 @@
 #include <utility>
 #include <vector>
 
+#include "broker/shards/owners.h"
+
 namespace cmq::cluster {
 namespace {
 
+/// For each target shard, so that one that does not answer holds up no other.
 constexpr std::size_t rounds_at_once_max = 16;
 constexpr std::size_t batches_max = 64;  // of one round
 constexpr std::size_t batch_body_bytes_max = 262'144;
@@ -116,8 +119,13 @@ struct Courier::Parts {
         bool is_under_way = false;
         unsigned idle_rounds = 0;  // in a row
         std::uint64_t first = 0;   // the position at which the last round began
+        ShardId target{};          // as of when it was last due
     };
 
+    bool has_room(ShardId target) const {
+        const auto found = under_way.find(target);
+        return found == under_way.end() || found->second < rounds_at_once_max;
+    }
     void advance();
     void read(const SharedRound& round);
     void deliver(const SharedRound& round);
@@ -127,7 +135,7 @@ struct Courier::Parts {
 
     Surroundings& surroundings;
     std::map<std::uint64_t, Schedule> schedules;  // by outbox
-    std::size_t under_way = 0;
+    std::map<ShardId, std::size_t> under_way;     // rounds, by target
     LogIndex routed{};
 };
 
@@ -149,11 +157,16 @@ void Courier::Parts::advance() {
     }
     std::ranges::sort(due);
     for (const auto& entry : due) {
-        if (under_way == rounds_at_once_max) return;
-        ++under_way;
-        schedules.at(entry.second).is_under_way = true;
+        const auto& outbox = *busy.at(entry.second);
+        auto& schedule = schedules.at(entry.second);
+        if (const auto& directory = local.directory)
+            schedule.target = broker::owner_of(directory->owners, directory->head.layout,
+                                               broker::owned_name(outbox.space, outbox.target));
+        if (!has_room(schedule.target)) continue;
+        ++under_way[schedule.target];
+        schedule.is_under_way = true;
         const auto round = std::make_shared<OutboxRound>();
-        round->outbox = *busy.at(entry.second);
+        round->outbox = outbox;
         round->confirmation.outbox = entry.second;
         read(round);
     }
@@ -227,7 +240,7 @@ void Courier::Parts::confirm(const SharedRound& round) {
 
 void Courier::Parts::finish(const OutboxRound& round, bool has_moved) {
     auto& schedule = schedules.at(round.outbox.id);
-    --under_way;
+    --under_way.at(schedule.target);
     schedule.is_under_way = false;
     schedule.due = surroundings.now();
     if (has_moved) {
@@ -250,9 +263,9 @@ void Courier::advance(LogIndex routed) {
 
 std::optional<Steady> Courier::next_wake() const {
     std::optional<Steady> wake;
-    if (parts_->under_way == rounds_at_once_max) return wake;
     for (const auto& [outbox, schedule] : parts_->schedules)
-        if (!schedule.is_under_way) wake = std::min(wake.value_or(Steady::max()), schedule.due);
+        if (!schedule.is_under_way && parts_->has_room(schedule.target))
+            wake = std::min(wake.value_or(Steady::max()), schedule.due);
     return wake;
 }
 

@@ -86,6 +86,12 @@ struct Restoration {
 void admit_restored(Surroundings& surroundings, ShardAgent& agent, RestoreShard request,
                     std::function<void(Result<broker::DirectoryCopy>)> done) {
     if (!agent.directory()) return done(fail(Code::not_found, "the cluster has no shards"));
+    if (request.shard == ShardId{}) {
+        auto copy = *agent.directory();
+        request.node.node = broker::node_id(copy.head.next_node_number, 1);
+        copy.head.nodes = {request.node};
+        return done(std::move(copy));
+    }
     request.newest = broker::change_between({}, *agent.directory());
     const auto rows = request.newest.head.nodes;
     const auto restoration = std::make_shared<Restoration>(

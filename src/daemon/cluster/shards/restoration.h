@@ -18,6 +18,7 @@
 namespace cmq::cluster {
 
 /// Calls `done` with a directory that lists the node. A request may be repeated.
+/// With shard 0 it only reads the directory: the node is listed in the answer, and nowhere else.
 /// errors  not_found: the shard is not live; exists: a node of it answers; unavailable: try again.
 void admit_restored(Surroundings& surroundings, ShardAgent& agent, RestoreShard request,
                     std::function<void(Result<broker::DirectoryCopy>)> done);

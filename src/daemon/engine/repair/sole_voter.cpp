@@ -96,23 +96,33 @@ Status apply_tail(broker::State& state, const raft::Start& start) {
 
 std::vector<broker::Action> epoch_commands(const NewEpoch& next, const broker::SkipNumbers& skip) {
     constexpr std::size_t part_bytes_max = std::size_t{192} << 10;
-    std::vector<broker::Action> commands{skip, broker::BeginEpoch{next.epoch}};
+    std::vector<broker::Action> commands{broker::BeginEpoch{next.epoch}};
+    if (next.descendant == ShardId{}) commands.insert(commands.begin(), skip);
     if (!next.directory) return commands;
     const auto change = broker::change_between({}, *next.directory);
     for (auto& part : broker::adoption_of(change, part_bytes_max))
         commands.emplace_back(std::move(part));
-    commands.emplace_back(broker::EndRecovery{});
+    if (next.descendant == ShardId{}) {
+        commands.emplace_back(broker::EndRecovery{});
+    } else {
+        commands.emplace_back(broker::BecomeShard{next.descendant});
+        commands.emplace_back(skip);  // BecomeShard would drop its audit record.
+    }
     return commands;
 }
 
 void add_epoch(LogEnd& end, const broker::State& state, Stamp stamp, raft::NodeId self,
                const NewEpoch& next, const broker::SkipNumbers& skip) {
-    const raft::Configuration alone{{self}, {}, {}, state.shard().id(), next.epoch};
+    const auto shard = std::max(state.shard().id(), next.descendant);
+    const auto format = next.descendant == ShardId{} || !next.directory
+                            ? state.format()
+                            : next.directory->head.format;
+    const raft::Configuration alone{{self}, {}, {}, shard, next.epoch};
     end.add(raft::Kind::configuration, raft::encode(alone));
     for (const auto& action : epoch_commands(next, skip)) {
         std::string command;
         broker::encode({{}, action}, command);
-        EntryWriter writer(stamp, state.format());
+        EntryWriter writer(stamp, format);
         writer.add(command);
         end.add(raft::Kind::command, std::move(writer).take());
     }
@@ -152,8 +162,8 @@ Result<EndOfLog> look_at_end_of_log(store::Files& files, const std::filesystem::
             if (entry.kind == raft::Kind::configuration)
                 members = CMQ_TRY(raft::decode_configuration(*entry.payload));
         const auto shard = state.shard();
-        found = {shard.id(), shard.epoch(), raft::is_member(members, self), shard.pause(),
-                 shard.directory()};
+        found = {shard.id(),    shard.epoch(),     raft::is_member(members, self),
+                 shard.pause(), shard.directory(), shard.split()};
         return {};
     };
     CMQ_TRY(with_stores(files, directory, incarnation, look));

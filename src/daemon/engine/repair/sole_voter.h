@@ -32,6 +32,7 @@ struct EndOfLog {
     bool is_member = false;                // of the last configuration
     std::optional<std::uint64_t> pause{};  // as in ShardView
     broker::DirectoryCopy directory{};
+    std::optional<broker::SplitRecord> split{};
 };
 
 /// errors  as make_sole_voter.
@@ -43,6 +44,9 @@ struct NewEpoch {
     /// Of a new cluster, with a version above the state's. Nothing: the shard stays in its cluster,
     /// and serves once it has asked the others what it owns (cluster/shards/recovery.h).
     std::optional<broker::DirectoryCopy> directory{};
+    /// Unless 0, the state becomes that of this shard, which has split off since. It stays in its
+    /// cluster, and `directory` is the present one.
+    ShardId descendant{};
 };
 
 /// Entries after the last committed one are kept, and become committed. So use it only for a node
