@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "api/errors.h"
 #include "api/limits.h"
 #include "base/text.h"
 #include "cli/cluster_view.h"
@@ -224,7 +225,8 @@ struct ClusterToken final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Prints only the token. Until it expires or is used, anyone who has it can join the "
+            "Prints the token, and on a terminal also the command for the new machine. Until the "
+            "token expires or is used, anyone who has it can join the "
             "cluster and get a copy of all data, so protect it like a secret key.");
         arguments.option("--ttl", lifetime, "lifetime of the token",
                          seconds_within(broker::token_lifetime));
@@ -235,7 +237,25 @@ struct ClusterToken final : Command {
 
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
-        context.out << CMQ_TRY(client.admin().create_join_token(lifetime)) << '\n';
+        auto made = client.admin().create_join_token(lifetime);
+        if (!made && api::is(made.error(), broker::Reason::no_cluster))
+            made.error().message +=
+                "; in its cmq.yaml set cluster.peer_port and cluster.ca_key, with listen 0.0.0.0 "
+                "or :: also cluster.peer_address and cluster.advertise, and restart it";
+        const auto token = CMQ_TRY(made);
+        context.out << token << std::endl;
+        if (context.reader_of_out() != Reader::terminal) return {};
+        // The token is good even if the cluster cannot be described now.
+        const auto cluster = client.admin().cluster().value_or(client::ClusterDetails{});
+        constexpr std::size_t addresses_max = 3;
+        std::vector<std::string> urls;
+        for (const auto& node : cluster.nodes)
+            if (node.state != "down" && node.endpoint.starts_with("https://") &&
+                urls.size() < addresses_max)
+                urls.push_back(node.endpoint);
+        context.err << "cmq: on the new machine, run:\ncmq cluster join "
+                    << (urls.empty() ? "ADDRESS" : printable(shell_word(joined(urls, ","))))
+                    << " --token " << printable(shell_word(token)) << " --data data\n";
         return {};
     }
 };

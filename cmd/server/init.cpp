@@ -35,9 +35,11 @@ std::string url_word(const std::string& url) {
     return url.find('[') == url.npos ? url : shell_quoted(url);
 }
 
-/// A wildcard address cannot be advertised to other nodes, so there the peer port stays off.
-std::string first_file(const std::string& listen, std::uint16_t port, const std::string& zone) {
-    const bool everywhere = net::is_wildcard(listen);
+/// A wildcard address cannot be advertised to other nodes, so without a `name` the peer port stays
+/// off.
+std::string first_file(const std::string& listen, std::uint16_t port, const std::string& zone,
+                       const std::string& name) {
+    const bool is_alone = net::is_wildcard(listen) && name.empty();
     std::map<std::string_view, std::string> chosen{
         {"listen", config::yaml_quoted(listen)},
         {"https_port", std::to_string(port)},
@@ -47,8 +49,14 @@ std::string first_file(const std::string& listen, std::uint16_t port, const std:
         {"cluster.ca_key", "identity/ca_key.pem"},
         {"keys", "keys.yaml"},
         {"data", "data"},
-        {"cluster.peer_port", everywhere ? "off" : std::to_string(port + 3)}};
+        {"cluster.peer_port", is_alone ? "off" : std::to_string(port + 3)}};
     if (!zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(zone);
+    if (!name.empty()) {
+        const net::Endpoint https{net::Scheme::https, name, port};
+        const net::Endpoint peer{net::Scheme::https, name, static_cast<std::uint16_t>(port + 3)};
+        chosen["cluster.advertise"] = config::yaml_quoted(https.url());
+        chosen["cluster.peer_address"] = config::yaml_quoted(peer.authority());
+    }
     return server_file(chosen);
 }
 
@@ -60,11 +68,16 @@ struct Init final : Command {
     std::vector<std::string> names;
     std::string zone;
     fs::path secrets;
+    bool no_advertise = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Creates cmq.yaml, keys.yaml, a private certificate authority, a server certificate "
             "and a data directory. Files that contain secrets have mode 0600.");
+        arguments.about(
+            "With --listen 0.0.0.0 or ::, the broker advertises the first --name to clients and "
+            "other nodes. Without a name, its peer port stays off, so that no node can join and no "
+            "backup can be made.");
         arguments.about(
             "With --secrets instead of a directory, it only creates new cluster secrets, a CA and "
             "a root key, for the setting cluster.secrets. It prints the CA's certificate, which "
@@ -79,6 +92,7 @@ struct Init final : Command {
                                       "host name or address to add to the certificate, besides "
                                       "localhost, this machine's name and --listen; repeatable");
         name.is_repeated = true;
+        arguments.flag("--no-advertise", no_advertise, "use --name only for the certificate");
         arguments.option("--zone", zone,
                          "availability zone of this node; replicas are spread across zones");
         arguments.option("--secrets", secrets, "write new cluster secrets to this file")
@@ -87,16 +101,34 @@ struct Init final : Command {
                           "set up a broker; then start it: cmq serve --config broker/cmq.yaml");
     }
 
+    /// Returns the name that stands in for a wildcard address; empty if there is none.
+    std::string advertised() const {
+        if (no_advertise || !net::is_wildcard(listen)) return {};
+        for (const auto& name : names)
+            if (!name.starts_with('*') && !net::is_wildcard(name)) return name;
+        return {};
+    }
+
+    void explain_peer_port(std::ostream& err) const {
+        if (!advertised().empty())
+            err << "cmq: advertising " << printable(advertised()) << ": clients connect to port "
+                << port << ", other nodes to the peer port " << port + 3 << '\n';
+        else if (net::is_wildcard(listen) && !no_advertise)
+            err << "cmq: without --name the peer port is off; for a cluster or a backup, set "
+                   "cluster.peer_port, cluster.peer_address and cluster.advertise in cmq.yaml\n";
+    }
+
     /// With a wildcard address, clients are told the first --name.
     std::string endpoint() const {
         if (!net::is_wildcard(listen)) return "https://" + net::local_authority(listen, port);
-        const auto host = names.empty() ? std::string("localhost") : names.front();
+        auto host = advertised();
+        if (host.empty()) host = names.empty() ? std::string("localhost") : names.front();
         return net::Endpoint{net::Scheme::https, host, port}.url();
     }
 
     Status make_secrets(Context& context) const {
         const bool is_alone = directory.empty() && names.empty() && zone.empty() &&
-                              listen == Init().listen && port == Init().port;
+                              listen == Init().listen && port == Init().port && !no_advertise;
         if (!is_alone)
             return fail(Code::invalid, "--secrets takes no directory and no other option");
         if (std::error_code ignored; fs::exists(secrets, ignored))
@@ -123,7 +155,7 @@ struct Init final : Command {
                         "--port must be 1 to 65531: the four above are for other listeners");
         CMQ_TRY(net::listen_addresses(listen));
         CMQ_TRY(net::check_names(names));
-        CMQ_TRY(node::check_place({{}, {}, zone}));
+        CMQ_TRY(node::check_place({{}, advertised().empty() ? "" : endpoint(), zone}));
         umask(077);
         const auto files = store::system_files();
         CMQ_TRY(files->make_directory(directory));
@@ -134,9 +166,10 @@ struct Init final : Command {
                                       "keys:\n  - id: " + config::yaml_quoted(setup.secret_id) +
                                           "\n    secret_key_file: identity/secret_key\n"));
         // Written last: every file that it names exists by then.
-        CMQ_TRY(config::write_private(file, first_file(listen, port, zone)));
+        CMQ_TRY(config::write_private(file, first_file(listen, port, zone, advertised())));
         CMQ_TRY(config::read_server_file(file));
         for (const auto* folder : {"identity", "data"}) hide_from_git(directory / folder);
+        explain_peer_port(context.err);
         context.err << "cmq: wrote " << printable(file.string())
                     << "; so that the commands find it:\n"
                     << context_command(directory, {endpoint(), setup.ca_file, setup.secret_id,

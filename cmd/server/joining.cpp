@@ -13,11 +13,14 @@
 #include "config/files.h"
 #include "config/yaml.h"
 #include "net/addresses.h"
+#include "net/serve/server.h"
 #include "net/tls/tls.h"
+#include "node/config/server.h"
 #include "node/identity/joined.h"
 #include "node/identity/setup.h"
 #include "node/offline.h"
 #include "node/place.h"
+#include "node/shared_settings.h"
 
 namespace cmq::cmd {
 namespace {
@@ -100,9 +103,153 @@ Record joining_record(broker::NodeId node) {
              {{"node", ""}, std::to_string(node.value)}}};  // the first release's name for "id"
 }
 
+bool names_file(const std::string& key) {
+    return std::ranges::any_of(config::server_keys(), [&key](const auto& one) {
+        return one.name == key && one.value == "path";
+    });
+}
+
+/// An empty value stands for the default.
+Status check_shared_setting(const std::string& key, const std::string& value) {
+    std::vector<std::string> keys;
+    for (const auto& one : node::shared_settings({})) keys.push_back(one.first);
+    if (std::ranges::count(keys, key) == 0)
+        return fail(Code::invalid, "not one of " + joined(keys, ", "));
+    return value.empty() ? Status{} : config::check_setting(key, value);
+}
+
+struct ChosenSettings {
+    std::map<std::string, std::string> values;
+    std::string notes;
+};
+
+/// Combines --set with those settings of the cluster or the backup that are not defaults.
+Result<ChosenSettings> choose_settings(store::Files& files, const Joining& joining) {
+    ChosenSettings chosen;
+    for (const auto& [key, value] : joining.settings)
+        chosen.values[key] =
+            names_file(key) && !value.empty() ? fs::absolute(value).string() : value;
+    const auto note = [&chosen](const std::string& line) {
+        chosen.notes += "cmq: " + printable(line) + '\n';
+    };
+    const auto theirs = CMQ_TRY(node::read_joined_settings(files, joining.data));
+    const bool copies = joining.copies_settings || !joining.addresses.empty();
+    if (theirs.empty() && copies)
+        note("warning: no settings were copied, as cmq 0.3.0 and older do not pass them on");
+    const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
+    auto defaults = node::shared_settings({});
+    for (const auto& [key, value] : theirs) {
+        if (value == defaults[key] || chosen.values.contains(key)) continue;
+        const auto setting = key + ": " + value;
+        if (const auto valid = check_shared_setting(key, value); !valid) {
+            note("warning: not copied: " + setting + "; " + valid.error().message);
+        } else if (names_file(key)) {
+            note("warning: not copied: " + key + "; bring that file here, and name it in cmq.yaml");
+        } else if (has_file) {
+            note("not copied, as cmq.yaml exists: " + setting);
+        } else if (!copies) {
+            note("warning: not copied without --with-settings: " + setting);
+        } else {
+            chosen.values[key] = value;
+            note("copied " + setting);
+        }
+    }
+    return chosen;
+}
+
+/// Returns the address from which this machine reaches the cluster; empty if that is loopback.
+Result<std::string> address_towards(const std::string& addresses) {
+    const auto endpoints = CMQ_TRY(client::parse_endpoints(with_scheme(addresses)));
+    Result<std::string> own;
+    for (const auto& endpoint : endpoints) {
+        own = net::own_address_towards(endpoint.host);
+        if (own) return own->starts_with("127.") || *own == "::1" ? "" : *own;
+    }
+    return own;
+}
+
+/// Puts `own` where the options give no address. Returns whether that includes the peer address.
+Result<bool> use_address(store::Files& files, Joining& joining, const std::string& own) {
+    const bool is_open = joining.peer_address.empty() && !joining.is_listen_given;
+    if (is_open) joining.listen = own;
+    if (!net::is_wildcard(joining.listen)) return is_open;
+    const auto ports =
+        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    if (joining.advertise.empty())
+        joining.advertise = "https://" + net::local_authority(own, ports.https);
+    if (!joining.peer_address.empty()) return false;
+    joining.peer_address = net::local_authority(own, ports.peer);
+    return true;
+}
+
+/// Joins while it answers JoinRequest::probe. errors  forbidden: the check failed.
+Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joining) {
+    const auto ports =
+        CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
+    const auto told = CMQ_TRY(addresses_of(files, joining));  // while the peer port is still free
+    joining.peer_address = told.peer;
+    joining.advertise = told.endpoint;
+    joining.probe = std::to_string(random_number());
+    net::Loops loops(1);
+    const auto server =
+        net::Server::open(loops, {joining.listen, ports.peer, {}},
+                          [&joining](const net::Request&, const net::Responder& responder) {
+                              responder.send({200, "text/plain", joining.probe, true});
+                          });
+    if (!server)
+        return fail(Code::forbidden, "the peer port cannot be opened: " + server.error().message);
+    auto answer = join_cluster(files, joining);
+    loops.stop();
+    return answer;
+}
+
+/// Completes the addresses of `joining`, and joins. An address that the user chose only gets a
+/// warning if it cannot be reached: it may begin to work when the node starts.
+Result<cluster::JoinAnswer> join_from_here(store::Files& files, Joining& joining,
+                                           std::ostream& err) {
+    CMQ_TRY(auth::read_token(bare_value(joining.token)));
+    const auto own = CMQ_TRY(address_towards(joining.addresses));
+    const bool is_detected = !own.empty() && CMQ_TRY(use_address(files, joining, own));
+    CMQ_TRY(check_configuration(files, joining));  // before the token is used up
+    if (own.empty()) return join_cluster(files, joining);
+    if (is_detected)
+        err << "cmq: using " << own
+            << ", the address from which this machine reaches the cluster\n";
+    auto answer = join_if_reachable(files, joining);
+    if (answer && answer->settings.empty())
+        err << "cmq: warning: the cluster is too old to check that it can connect back\n";
+    if (answer || answer.error().code != Code::forbidden) return answer;
+    if (is_detected && !CMQ_TRY(files.exists(joining.data / "cmq.yaml"))) return answer;
+    err << "cmq: warning: " << printable(answer.error().message) << '\n';
+    return join_cluster(files, joining);
+}
+
+/// The same in a directory that it creates. If the cluster cannot connect back, nothing stays.
+Result<cluster::JoinAnswer> join_or_undo(store::Files& files, Joining& joining, std::ostream& err) {
+    std::vector<fs::path> made;
+    for (const auto& path : {joining.data / "identity", joining.data / "ports", joining.data})
+        if (!CMQ_TRY(files.exists(path))) made.push_back(path);
+    CMQ_TRY(files.make_directory(joining.data));
+    auto answer = join_from_here(files, joining, err);
+    if (answer || answer.error().code != Code::forbidden) return answer;
+    for (const auto& path : made) {
+        std::error_code failed;
+        if (path == joining.data)
+            fs::remove(path, failed);
+        else
+            fs::remove_all(path, failed);
+        if (failed)
+            err << "cmq: warning: " << printable(path.string()) << ": " << failed.message() << '\n';
+    }
+    return fail(Code::unreachable, answer.error().message +
+                                       "; nothing was changed, and the token is still valid. Open "
+                                       "that port, or give --listen, "
+                                       "and behind NAT also --peer-address and --advertise");
+}
+
 /// For `cmq serve --config`. An existing file is left as it is.
 Result<fs::path> write_server_file(store::Files& files, const Joining& joining,
-                                   const Addresses& told) {
+                                   const Addresses& told, const ChosenSettings& settings) {
     auto file = joining.data / "cmq.yaml";
     if (CMQ_TRY(files.exists(file))) return file;
     const auto ports =
@@ -119,6 +266,8 @@ Result<fs::path> write_server_file(store::Files& files, const Joining& joining,
         {"cluster.advertise", config::yaml_quoted(told.endpoint)},
         {"cluster.peer_address", config::yaml_quoted(told.peer)}};
     if (!joining.zone.empty()) chosen["cluster.zone"] = config::yaml_quoted(joining.zone);
+    for (const auto& [key, value] : settings.values)
+        if (!value.empty()) chosen[key] = config::yaml_quoted(value);
     CMQ_TRY(config::write_private(file, server_file(chosen)));
     return file;
 }
@@ -133,12 +282,16 @@ struct ClusterJoin final : Command {
             "certificate, the client keys and everything else that it needs, which are stored in "
             "the data directory with mode 0600. The command writes a cmq.yaml there and prints the "
             "node's id. Once started, the node replicates all data.\n\n"
+            "The node listens on the address from which it reaches the cluster, and joins only if "
+            "the cluster can connect back to it. The settings by which a leader decides are copied "
+            "and printed; see cmq-cluster(7).\n\n"
             "A second node is a non-voting replica, so that the first can keep running without it. "
             "Once a third node is in sync, all three vote. `cmq serve --dev --join` joins and "
             "starts a node in one step.");
         joining.describe(arguments);
-        arguments.example("cmq cluster join https://10.0.0.1:7800 --token $TOKEN --data data",
-                          "join; then start the node: cmq serve --config data/cmq.yaml");
+        arguments.example(
+            "cmq cluster join https://cmq.example.org:7800 --token $TOKEN --data data",
+            "join; then start the node: cmq serve --config data/cmq.yaml");
     }
 
     Status run(Context& context) override { return joining.run(context); }
@@ -197,6 +350,7 @@ Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& join
                                  told.endpoint, joining.zone, joining.replaces};
     request.copies = joining.copies;
     request.restores = joining.restores;
+    request.probe = joining.probe;
     const auto body =
         CMQ_TRY(client::join({with_scheme(joining.addresses), token.fingerprint,
                               std::string(cluster::join_path), cluster::encode(request)}));
@@ -212,6 +366,15 @@ void Joining::describe(Arguments& arguments) {
         .from_environment();
     arguments.option("--data", data, "data directory for the new node").offers(Offer::directory);
     describe_place(arguments);
+    auto& address = *std::ranges::find(arguments.all(), "--listen", &Argument::name);
+    address.initial.clear();
+    address.help +=
+        " (default: 127.0.0.1, or for a cluster on other machines the address from which it is "
+        "reached)";
+    address.assign = [this](const std::string& text) {
+        is_listen_given = true;
+        return parse_value(text, listen);
+    };
     arguments.output({Format::plain, Format::json}, keys_of(joining_record({})));
 }
 
@@ -234,10 +397,21 @@ void Joining::describe_place(Arguments& arguments) {
                                   "host name or address to add to the certificate, besides "
                                   "localhost, this machine's name and --listen; repeatable");
     name.is_repeated = true;
+    arguments.option("--set", settings,
+                     "use this value for a setting that nodes share, such as push.ca=ca.pem; empty "
+                     "for the default; repeatable");
 }
 
 Status check_configuration(store::Files& files, const Joining& joining) {
     CMQ_TRY(names_for(joining));
+    for (const auto& [key, value] : joining.settings) {
+        if (const auto valid = check_shared_setting(key, value); !valid)
+            return fail_in("--set " + key, valid.error());
+        if (names_file(key) && !value.empty() && !CMQ_TRY(files.exists(value)))
+            return fail(Code::not_found, "--set " + key + ": " + value + " does not exist");
+    }
+    if (!joining.settings.empty() && CMQ_TRY(files.exists(joining.data / "cmq.yaml")))
+        return fail(Code::exists, "--set: the directory has a cmq.yaml already; edit that file");
     CMQ_TRY(addresses_of(files, joining));
     CMQ_TRY(node::choose_ports(files, joining.data, joining.listen, joining.port));
     return {};
@@ -247,8 +421,10 @@ Result<Configured> write_configuration(store::Files& files, const Joining& joini
     const auto names = CMQ_TRY(names_for(joining));
     const auto setup = CMQ_TRY(node::set_up(files, joining.data, names, SystemClock().wall()));
     const auto told = CMQ_TRY(addresses_of(files, joining));
-    return Configured{CMQ_TRY(write_server_file(files, joining, told)),
-                      {told.endpoint, setup.ca_file, setup.secret_id, setup.secret_key_file}};
+    const auto settings = CMQ_TRY(choose_settings(files, joining));
+    return Configured{CMQ_TRY(write_server_file(files, joining, told, settings)),
+                      {told.endpoint, setup.ca_file, setup.secret_id, setup.secret_key_file},
+                      settings.notes};
 }
 
 Status Joining::run(Context& context) const {
@@ -256,11 +432,20 @@ Status Joining::run(Context& context) const {
     const auto form = CMQ_TRY(context.form());
     const auto files = store::system_files();
     CMQ_TRY(check_typed(*files, *this));
-    CMQ_TRY(files->make_directory(data));
-    CMQ_TRY(check_configuration(*files, *this));  // before the token is used up
-    const auto id = CMQ_TRY(join_cluster(*files, *this)).node;
+    auto here = *this;
+    const auto answer = CMQ_TRY(join_or_undo(*files, here, context.err));
+    const auto id = answer.node;
     hide_from_git(data);
-    const auto file = CMQ_TRY(write_configuration(*files, *this)).file;
+    const auto [file, access, notes] = CMQ_TRY(write_configuration(*files, here));
+    context.err << notes;
+    for (const auto& other : answer.nodes) {
+        const auto peer = node::peer_address_of(other.peer_address);
+        if (!peer || other.node == id) continue;
+        if (const auto route = net::own_address_towards(peer->host); !route)
+            context.err << "cmq: warning: this machine cannot find node "
+                        << broker::number_of(other.node) << " at "
+                        << printable(route.error().message) << '\n';
+    }
     print(context.out, std::to_string(id.value), joining_record(id), form);
     context.err << "cmq: joined as node " << broker::number_of(id)
                 << "; certificate and keys are in " << printable((data / "identity").string())

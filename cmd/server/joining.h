@@ -27,8 +27,12 @@ struct Joining {
     std::string zone{};
     std::vector<std::string> names{};  // in its server certificate, beside the usual ones
     broker::NodeId replaces{};         // 0: nobody
-    ShardId copies{};                  // these two as in JoinRequest
+    ShardId copies{};                  // these three as in JoinRequest
     std::string restores{};
+    std::string probe{};
+    bool is_listen_given = false;
+    Pairs settings{};              // of --set
+    bool copies_settings = false;  // those of the cluster or the backup go into cmq.yaml
 
     /// The arguments of `join` and `replace`.
     void describe(Arguments& arguments);
@@ -50,6 +54,7 @@ Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& join
 struct Configured {
     std::filesystem::path file;  // cmq.yaml
     Access access;
+    std::string notes{};  // lines for the user about the shared settings
 };
 /// Finds the options that write_configuration or a start would refuse. Stores the ports that it
 /// chooses in `data`, which must exist. errors  invalid, io.

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -151,6 +152,8 @@ struct NodeHealth {
     std::uint64_t pending_faults = 0;
     std::vector<RecentRefusal> refusals{};
     std::vector<std::string> seed_conflicts{};  // entries of --seed that its start skipped
+    /// See node/shared_settings.h. Empty if the node runs 0.3.0 or older.
+    std::map<std::string, std::string> settings{};
 };
 
 /// The endpoint of a node that makes a backup: it serves no clients, and leaves at the end.

@@ -236,6 +236,26 @@ void check_member(Report& report, const NodeView& node) {
              "systemctl restart cmq   # there, after an upgrade"});
 }
 
+void check_shared_settings(Report& report) {
+    std::map<std::string, std::map<std::string, std::vector<std::string>>> nodes_by_key_and_value;
+    for (const auto& node : report.facts.cluster.nodes)
+        if (node.health && !broker::is_backup_node(node))
+            for (const auto& [key, value] : node.health->settings)
+                nodes_by_key_and_value[key][value].push_back(node_title(node));
+    for (const auto& [key, values] : nodes_by_key_and_value) {
+        if (values.size() < 2) continue;
+        std::string sides;
+        for (const auto& [value, nodes] : values) {
+            sides += (sides.empty() ? "" : "; ") + (value.empty() ? "not set" : value) + " on ";
+            for (const auto& name : nodes) sides += (&name == nodes.data() ? "" : ", ") + name;
+        }
+        report.add(about("cluster", key,
+                         {"settings-differ", key + " is " + sides,
+                          "each node applies its own value, so a failover changes the rules",
+                          "systemctl restart cmq   # on each node whose cmq.yaml you correct"}));
+    }
+}
+
 /// Keys of a file that are in the default namespace are operators. One is needed; where there are
 /// more, most of them are probably those of applications.
 void check_keys(Report& report, const broker::ShardFacts& shard) {
@@ -315,6 +335,7 @@ void check_cluster(Report& report) {
     if (!is_operator) return;
     for (auto& warning : warnings_about(cluster)) report.add(std::move(warning));
     for (const auto& shard : cluster.shards) check_shard(report, shard);
+    check_shared_settings(report);
     for (const auto& [id, shard] : report.facts.shards) check_keys(report, shard);
     if (cluster.settings.replicas == 0 && members >= wasteful_from)
         report.add(

@@ -59,6 +59,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"node-behind", "warning"},
     {"zone-critical", "warning"},
     {"versions-differ", "warning"},
+    {"settings-differ", "warning"},
     {"certificate-ends", "warning"},
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},

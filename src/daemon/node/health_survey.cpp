@@ -27,6 +27,10 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
                                    in.u8() != 0, std::string(in.text()), in.varint()});
     for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
         health.seed_conflicts.emplace_back(in.text());
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+        const std::string key(in.text());
+        health.settings[key] = in.text();
+    }
     return in.ok() ? std::optional(health) : std::nullopt;
 }
 
@@ -78,6 +82,8 @@ std::string health_answer(const broker::NodeHealth& own) {
     }
     out.varint(own.seed_conflicts.size());
     for (const auto& conflict : own.seed_conflicts) out.text(conflict);
+    out.varint(own.settings.size());
+    for (const auto& [key, value] : own.settings) out.text(key).text(value);
     return answer;
 }
 

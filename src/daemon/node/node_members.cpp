@@ -7,9 +7,11 @@
 #include "broker/shards/owners.h"
 #include "cluster/legacy/old_leader.h"
 #include "cluster/shards/restoration.h"
+#include "net/call/http_client.h"
 #include "node/health_survey.h"
 #include "node/node_parts.h"
 #include "node/place.h"
+#include "node/shared_settings.h"
 #include "wire/error_codes.h"
 
 namespace cmq::node {
@@ -50,6 +52,34 @@ void welcome_restored(Sharding& sharding, const cluster::ClusterSecrets& house,
         done(std::move(answer));
     };
     sharding.restore({request.copies, row, admitted.token.expires}, listed);
+}
+
+/// Calls `reached` with the request, less its probe, if the new node answers at its peer address.
+void connect_back(net::Loops& loops, cluster::JoinRequest request,
+                  const server::JoinApi::Done& done, const server::JoinApi::OnJoin& reached) {
+    const auto address = peer_address_of(request.peer_address);
+    if (!address || !check_place({request.peer_address, {}, {}}))
+        return done(tl::unexpected(cluster::refusal(broker::Reason::out_of_range)));
+    net::HttpClient::Options options;
+    options.answer_bytes = cluster::join_request_bytes_max;
+    options.unreachable = net::HttpClient::Unreachable::fail_fast;
+    auto opened =
+        net::HttpClient::open(loops, {net::Scheme::http, address->host, address->port}, options);
+    if (!opened) return done(tl::unexpected(opened.error()));
+    const auto client = std::make_shared<net::HttpClient>(*std::move(opened));
+    net::HttpClient::Request get;
+    get.target = cluster::join_path;
+    get.timeout = options.connect_time;
+    const auto probe = std::exchange(request.probe, {});
+    // The callback keeps the client alive.
+    client->send(std::move(get), [client, request, probe, done, reached](const auto& answer) {
+        if (answer && answer->body == probe) return reached(request, done);
+        const bool is_silent = !answer && answer.error().code == Code::unreachable;
+        done(fail(Code::forbidden,
+                  "the cluster cannot connect back to " + request.peer_address + " (" +
+                      (is_silent ? answer.error().message : "another program listens there") +
+                      ')'));
+    });
 }
 
 }  // namespace
@@ -108,6 +138,7 @@ broker::NodeHealth Node::Parts::health() const {
     own.pending_faults = service->faults.pending();
     own.refusals = router->refusals.recent(clock.steady());
     if (chores.is_seeded) own.seed_conflicts = chores.seed_conflicts;
+    own.settings = shared_settings(options);
     return own;
 }
 
@@ -139,6 +170,7 @@ Result<cluster::ClusterSecrets> Node::Parts::household() {
     const auto held = secrets.for_new_member();
     house.root_keys = secrets_text(held.generations);
     house.root_keys_in_use = in_use_text(held.in_use);
+    house.settings = shared_settings(options);
     return house;
 }
 
@@ -164,6 +196,8 @@ void Node::Parts::on_join(const cluster::JoinRequest& request, const server::Joi
     if (!house) return done(tl::unexpected(house.error()));
     const auto admitted = cluster::admit(*house, request, clock.wall());
     if (!admitted) return done(tl::unexpected(admitted.error()));
+    if (!request.probe.empty())
+        return connect_back(*loops, request, done, std::bind_front(&Parts::on_join, this));
     // A node that joined a new cluster before that would hold a replica, and might be one too many.
     const auto members = std::ssize(neighbours->nodes());
     const bool can_set_replicas = engine->format() >= broker::shard_format ||

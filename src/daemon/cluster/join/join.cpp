@@ -95,6 +95,7 @@ Result<JoinAnswer> welcome(const ClusterSecrets& household, const JoinRequest& r
     answer.secret = household.secret;
     answer.root_keys = household.root_keys;
     answer.root_keys_in_use = household.root_keys_in_use;
+    answer.settings = household.settings;
     return answer;
 }
 

@@ -10,6 +10,7 @@
 // the CA. So it is sent over HTTPS only, never logged, and stored in files of mode 0600.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,6 +41,9 @@ struct JoinRequest {
     /// Not empty: it brings a backup of shard `copies` of this cluster instead. The id of its token
     /// must be the start of its key's digest, so only a holder of the cluster secrets can make one.
     std::string restores{};
+    /// Not empty: the node is admitted only if an HTTP GET of `join_path` at `peer_address` returns
+    /// this text. Otherwise the error is `forbidden`, and the token stays unused.
+    std::string probe{};
 };
 
 struct JoinAnswer {
@@ -54,6 +58,8 @@ struct JoinAnswer {
     /// root keys.
     std::string root_keys{}, root_keys_in_use{};
     std::optional<broker::DirectoryCopy> directory{};  // for a node that restores a shard
+    /// See node/shared_settings.h. Empty from 0.3.0 or older, which also ignores `probe`.
+    std::map<std::string, std::string> settings{};
 };
 
 /// JSON, both ways. Every limit is checked when reading; unknown members are skipped.
@@ -71,7 +77,8 @@ struct ClusterSecrets {
     std::string secret;
     std::vector<std::string> token_secrets{};     // a token is signed with one; none: with `secret`
     std::string root_keys{}, root_keys_in_use{};  // as in JoinAnswer
-    std::vector<std::string> other_authorities{};  // fingerprints; a token may name one of them
+    std::vector<std::string> other_authorities{};   // fingerprints; a token may name one of them
+    std::map<std::string, std::string> settings{};  // as in JoinAnswer
 };
 
 /// What `admit` read from a valid request.

@@ -125,6 +125,10 @@ broker::NodeEntry node_of(Members& node) {
     return entry;
 }
 
+std::pair<std::string, std::string> setting_of(Members& setting) {
+    return {setting.text("key", word_bytes_max), setting.text("value", pem_bytes_max, 0)};
+}
+
 /// Returns a value without members if `body` is too long or is not JSON.
 Json parsed(std::string_view body, std::size_t bytes_max) {
     if (body.size() > bytes_max) return {};
@@ -162,6 +166,7 @@ std::string encode(const JoinRequest& request) {
               {"knows", std::to_string(request.knows.value)}};
     if (request.copies != ShardId{}) json["copies"] = std::to_string(request.copies.value);
     if (!request.restores.empty()) json["restores"] = request.restores;
+    if (!request.probe.empty()) json["probe"] = request.probe;
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
@@ -177,6 +182,7 @@ Result<JoinRequest> decode_join_request(std::string_view body) {
     request.replaces.value = members.number("replaces", 0);
     if (members.has("copies")) request.copies.value = members.number("copies", 0);
     if (members.has("restores")) request.restores = members.text("restores", cluster_digits);
+    if (members.has("probe")) request.probe = members.text("probe", word_bytes_max);
     request.knows.value = members.number("knows", broker::oldest_format.value);
     if (members.first_wrong().empty()) return request;
     return fail(Code::invalid,
@@ -203,6 +209,8 @@ std::string encode(const JoinAnswer& answer) {
         broker::FieldWriter{out}.put(*answer.directory);
         json["directory"] = base64_encode(bytes);
     }
+    for (const auto& [key, value] : answer.settings)
+        json["settings"].push_back(Json{{"key", key}, {"value", value}});
     for (const auto& key : answer.keys) json["keys"].push_back(to_json(key));
     for (const auto& node : answer.nodes) json["nodes"].push_back(to_json(node));
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
@@ -222,6 +230,9 @@ Result<JoinAnswer> decode_join_answer(std::string_view body) {
     answer.nodes = members.list("nodes", broker::nodes_max, node_of);
     answer.secret = read_secret(members);
     if (members.has("directory")) answer.directory = read_directory_copy(members);
+    if (members.has("settings"))
+        for (const auto& one : members.list("settings", keys_max, setting_of))
+            answer.settings.insert(one);
     if (members.has("root_keys")) {
         answer.root_keys = members.text("root_keys", pem_bytes_max);
         answer.root_keys_in_use = members.text("root_keys_in_use", pem_bytes_max, 0);

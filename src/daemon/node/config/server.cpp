@@ -618,6 +618,13 @@ Result<node::Options> parse_server(std::string_view text, const fs::path& file) 
     return std::move(draft.options);
 }
 
+Status check_setting(std::string_view key, const std::string& value) {
+    Draft draft;
+    for (const auto& row : rows())
+        if (row.about.name == key) return row.assign(draft, value);
+    return fail(Code::invalid, "not a known key");
+}
+
 Status check_reachable(const node::Options& options) {
     const bool everywhere = net::is_wildcard(options.listen);
     const bool told = !options.advertise.empty() && !options.peer_address.empty();

@@ -40,6 +40,9 @@ std::string changed_keys(const ServerText& before, const ServerText& now);
 /// errors  invalid.
 Status check_reachable(const node::Options& options);
 
+/// Checks one value of cmq.yaml. errors  invalid.
+Status check_setting(std::string_view key, const std::string& value);
+
 /// 1 to 128 bytes, no control characters. errors  invalid.
 Result<std::string> parse_key_id(const std::string& text);
 

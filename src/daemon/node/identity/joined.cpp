@@ -1,6 +1,7 @@
 #include "node/identity/joined.h"
 
 #include <nlohmann/json.hpp>
+#include <sstream>
 
 #include "base/text.h"
 #include "cluster/join/identity.h"
@@ -140,6 +141,9 @@ Status write_identity_folder(store::Files& files, const fs::path& data, const st
     CMQ_TRY(write_root_keys(files, data, answer));
     CMQ_TRY(write_keys(files, folder, answer.keys));
     CMQ_TRY(write_whole(files, facts_file(data), facts_text(answer)));
+    std::string settings;
+    for (const auto& [name, value] : answer.settings) settings += name + '=' + value + '\n';
+    if (!settings.empty()) CMQ_TRY(write_whole(files, folder / "settings", settings));
     return files.sync_directory(folder);
 }
 
@@ -152,6 +156,15 @@ Result<std::optional<Joined>> read_joined(store::Files& files, const fs::path& d
     } catch (const Json::exception& error) {
         return fail(Code::corrupt, file.string() + ": not what was written: " + error.what());
     }
+}
+
+Result<std::map<std::string, std::string>> read_joined_settings(store::Files& files,
+                                                                const fs::path& data) {
+    const auto text = CMQ_TRY(read_if_there(files, folder_of(data) / "settings"));
+    std::istringstream lines(text.value_or(""));
+    std::map<std::string, std::string> settings;
+    for (std::string key; std::getline(lines, key, '=');) std::getline(lines, settings[key]);
+    return settings;
 }
 
 fs::path joined_keys_file(const fs::path& data) { return folder_of(data) / "keys.yaml"; }

@@ -7,6 +7,7 @@
 //                joining.pem              token and key of a join that is not finished
 //                cluster.json             the secret and the nodes, for the time until the node has
 //                                         the replicated state, which has both
+//                settings                 the cluster's shared settings at that time, as KEY=VALUE
 //     node.db                             written last: from then on the directory is not new
 //
 // Everything has mode 0600. A certificate for the clients' listener is made at the first start, as
@@ -14,6 +15,7 @@
 #pragma once
 
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,6 +51,10 @@ struct Joined {
 };
 /// Returns nothing if this node founded its cluster. errors  corrupt, io.
 Result<std::optional<Joined>> read_joined(store::Files& files, const std::filesystem::path& data);
+
+/// Returns JoinAnswer::settings of the join that made this node or backup. errors  io.
+Result<std::map<std::string, std::string>> read_joined_settings(store::Files& files,
+                                                                const std::filesystem::path& data);
 
 /// Where a join stores the clients' keys. The file is missing if this node did not join.
 std::filesystem::path joined_keys_file(const std::filesystem::path& data);
