@@ -7,13 +7,16 @@
 #include <filesystem>
 #include <string>
 
+#include "base/hash.h"
 #include "base/text.h"
+#include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/endpoint.h"
 #include "cmd/commands.h"
 #include "config/contexts.h"
 #include "config/files.h"
+#include "config/invitation.h"
 #include "config/settings.h"
 
 namespace cmq::cmd {
@@ -76,6 +79,7 @@ struct ContextAdd final : Command {
     std::string name;
     bool replaces = false;
     bool uses = false;
+    bool is_invited = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -83,7 +87,12 @@ struct ContextAdd final : Command {
             "environment; they are taken from another context only if --context names it. A key "
             "given in CMQ_SECRET_KEY is copied into the user's contexts file (mode 0600). For a "
             "key file, only the path is stored.");
+        arguments.about(
+            "Over HTTPS, the context learns the addresses of the cluster's nodes whenever it is "
+            "used. Commands fall back on them if its own endpoints fail.");
         arguments.required("name", name, "context name: letters, digits, '-', '_' and '.'");
+        arguments.flag("--invite", is_invited,
+                       "read the line of cmq key create --invite from standard input");
         arguments.flag("--replace", replaces, "replace an existing context with the same name");
         arguments.flag("--use", uses, "also make it the current context");
         arguments.connects();
@@ -94,8 +103,56 @@ struct ContextAdd final : Command {
     }
 
     Status run(Context& context) override {
-        namespace setting = config::setting;
         CMQ_TRY(config::check_context_name(name));
+        auto made = CMQ_TRY(is_invited ? from_input(context) : from_settings(context));
+        const auto file = CMQ_TRY(config::user_file(config::surroundings_of_process()));
+        const auto added = config::change_contexts(file, [&](config::Contexts& contexts) -> Status {
+            if (contexts.find(name) && !replaces)
+                return fail(Code::exists, "context \"" + name + "\" exists already; --replace it");
+            if (!authority_.empty()) {  // The file is named by its contents: contexts share it.
+                made.ca_file =
+                    file.parent_path() / "ca" / (hex_sha256(authority_).substr(0, 32) + ".pem");
+                CMQ_TRY(config::write_private(made.ca_file, authority_));
+            }
+            contexts.put(made);
+            if (uses || contexts.current.empty()) contexts.current = name;
+            return config::enable_discovery(file, made);
+        });
+        if (!added) return added;
+        context.out << "added " << name << '\n';
+        warn_if_denied(made.secret_key_file, context.err);
+        return {};
+    }
+
+private:
+    Result<config::NamedContext> from_input(const Context& context) {
+        namespace setting = config::setting;
+        for (const auto other :
+             {setting::ca_file, setting::secret_id, setting::secret_key_file, setting::context})
+            if (context.has_given(other))
+                return fail(Code::invalid,
+                            "--invite supplies the CA and the key; only --endpoint can replace a "
+                            "part of it");
+        Deadline end;
+        if (context.has_given(setting::timeout))
+            if (const auto limit = CMQ_TRY(context.timeout()))
+                end = std::chrono::steady_clock::now() + *limit;
+        if (context.can_ask()) context.err << "Paste the invitation: " << std::flush;
+        RecordReader input(context.in, Records::text_lines, end);
+        const auto line = CMQ_TRY(input.next());
+        auto given = config::decode_invitation(line.value_or(""));
+        if (!given) return fail_in("standard input", given.error());
+        if (context.has_given(setting::endpoint))
+            given->endpoints =
+                CMQ_TRY(context.settings(config::ContextFrom::flag)).value(setting::endpoint);
+        CMQ_TRY(client::parse_endpoints(given->endpoints));
+        authority_ = given->authority;
+        return config::NamedContext{name, given->endpoints, {}, given->secret_id,
+                                    {},   given->secret_key};
+    }
+
+    Result<config::NamedContext> from_settings(const Context& context) {
+        namespace setting = config::setting;
         const auto settings = CMQ_TRY(context.settings(config::ContextFrom::flag));
         CMQ_TRY(settings.check_key());
         config::NamedContext made;
@@ -111,18 +168,13 @@ struct ContextAdd final : Command {
         if (made.secret_id.empty() || !has_key)
             return fail(Code::invalid,
                         "--secret-id and --secret-key-file (or CMQ_SECRET_KEY) are needed");
-        const auto added = change_user_contexts([&](config::Contexts& contexts) -> Status {
-            if (contexts.find(name) && !replaces)
-                return fail(Code::exists, "context \"" + name + "\" exists already; --replace it");
-            contexts.put(made);
-            if (uses || contexts.current.empty()) contexts.current = name;
-            return {};
-        });
-        if (!added) return added;
-        context.out << "added " << name << '\n';
-        warn_if_denied(made.secret_key_file, context.err);
-        return {};
+        if (const auto* ca = settings.find(setting::ca_file);
+            ca && ca->origin == config::invitation_origin)
+            authority_ = CMQ_TRY(config::read_text(ca->value));
+        return made;
     }
+
+    std::string authority_;  // of an invitation
 };
 
 struct ContextUse final : Command {
@@ -172,6 +224,9 @@ struct ContextRemove final : Command {
             if (is_gone) return {};
             const auto known = CMQ_TRY(find(contexts, name));
             contexts.remove_if([&](const auto& one) { return one.name == known.name; });
+            const auto file = CMQ_TRY(config::user_file(config::surroundings_of_process()));
+            std::error_code ignored;  // the next context of this name overwrites it
+            fs::remove(config::nodes_file(file, name), ignored);
             return {};
         });
         if (!removed) return removed;

@@ -220,6 +220,7 @@ struct Chaos final : Command {
     Status run(Context& context) override {
         const auto all = CMQ_TRY(faults());
         auto options = CMQ_TRY(context.client_options());
+        options.discovery.reset();
         Status silent;  // a node that is down needs no faults
         bool is_told = false;
         for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {

@@ -10,10 +10,12 @@
 #include "cli/input.h"
 #include "cli/print.h"
 #include "cli/text.h"
+#include "client/discovery.h"
 #include "cmd/admin/key_names.h"
 #include "cmd/commands.h"
 #include "cmd/plan/plan.h"
 #include "config/files.h"
+#include "config/invitation.h"
 #include "config/lookalikes.h"
 
 namespace cmq::cmd {
@@ -457,7 +459,10 @@ Record changed_key_record(const broker::KeyChanged& changed, Stamp now) {
 /// Prints the outcome of a key command. `sentence` is the plain form.
 void print_changed_key(Context& context, const Form& form, const client::Client& client,
                        const std::string& sentence, const broker::KeyChanged& changed) {
-    print(context.out, sentence, changed_key_record(changed, client.broker_time()), form);
+    auto record = changed_key_record(changed, client.broker_time());
+    if (sentence.starts_with(config::invitation_prefix))
+        record.fields.emplace_back(Column{"invite", ""}, sentence);
+    print(context.out, sentence, record, form);
     if (!changed.links.empty())
         context.err << "cmq: warning: these were set up with the key, and go on working:\n";
     for (const auto& link : links_of_key(changed)) context.err << "  " << printable(link) << '\n';
@@ -572,6 +577,39 @@ struct KeyTerms {
     }
 };
 
+/// Returns an invitation that lacks only its key. It has our endpoints, then those that the nodes
+/// advertise. Loopback addresses are left out if there are others.
+Result<config::Invitation> draft_invitation(const Context& context) {
+    const auto options = CMQ_TRY(context.unsigned_options());
+    config::Invitation invitation;
+    if (!options.ca_file.empty())
+        invitation.authority = CMQ_TRY(config::authority_for_invitation(options.ca_file));
+    std::vector<std::string> urls, advertised;
+    const auto limit = CMQ_TRY(context.timeout()).value_or(std::chrono::hours{1}) / 4;
+    for (const auto& endpoint : CMQ_TRY(client::parse_endpoints(options.endpoints))) {
+        urls.push_back(endpoint.path == client::Endpoint{}.path ? endpoint.url()
+                                                                : endpoint.full_url());
+        if (!advertised.empty()) continue;
+        auto connection = CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
+        // A node may be down, or too old to list the others.
+        if (const auto nodes =
+                client::advertised_nodes(connection, std::min(limit, options.connect_time)))
+            advertised = nodes->endpoints;
+    }
+    if (const auto discovery = context.discovery(); discovery && advertised.empty())
+        advertised = discovery->known().endpoints;
+    for (const auto& url : advertised)
+        if (std::ranges::count(urls, url) == 0) urls.push_back(url);
+    if (std::ranges::all_of(urls, is_on_this_machine))
+        context.err << "cmq: warning: the invitation has only loopback addresses; for another "
+                       "machine, give an --endpoint that it can reach\n";
+    else
+        std::erase_if(urls, is_on_this_machine);
+    for (const auto& url : urls) invitation.endpoints += url + ',';
+    invitation.endpoints.pop_back();
+    return invitation;
+}
+
 /// Hands a new secret to the user: on standard output, or in a file.
 class SecretDelivery {
 public:
@@ -580,6 +618,9 @@ public:
             .option("--save-secret", file_,
                     "write the secret key to this new file (mode 0600) instead of printing it")
             .offers(Offer::file);
+        arguments.flag("--invite", invites_,
+                       "print one secret line with the endpoints, the CA and the key, for cmq "
+                       "context add --invite or CMQ_INVITE");
     }
 
     /// Runs `make`, which creates the key. The file is created first, so that no secret is lost to
@@ -588,11 +629,23 @@ public:
     Status run(Context& context, const client::Client& client, Make make) const {
         const auto form = CMQ_TRY(context.form());
         CMQ_TRY(reserve());
+        config::Invitation invitation;
+        if (invites_) invitation = CMQ_TRY(draft_invitation(context));
         Result<broker::KeyChanged> changed = make();
         if (!changed) {
             std::error_code ignored;  // an empty file does no harm
             if (!file_.empty()) std::filesystem::remove(file_, ignored);
             return tl::unexpected(changed.error());
+        }
+        if (invites_) {
+            invitation.secret_id = changed->view.key.id;
+            invitation.secret_key = changed->secret;
+            print_changed_key(context, form, client, config::encode_invitation(invitation),
+                              *changed);
+            if (context.reader_of_out() == Reader::terminal)
+                context.err << "cmq: this line is a secret; on the other machine, paste it into: "
+                               "cmq context add NAME --invite\n";
+            return {};
         }
         const auto variable = CMQ_TRY(deliver(*changed));
         const auto id = "CMQ_SECRET_ID=" + shell_word(changed->view.key.id);
@@ -608,6 +661,9 @@ public:
         const auto form = CMQ_TRY(context.form());
         const auto notice = "key " + in_quotes(view.key.name) +
                             " exists already, and its secret cannot be shown again";
+        if (invites_)
+            return fail(Code::exists, notice + "; for a new one: cmq key rotate " +
+                                          shell_word(view.key.id) + " --invite");
         auto variables = "CMQ_SECRET_ID=" + shell_word(view.key.id);
         if (file_.empty()) {
             context.err << "cmq: " << notice << '\n';
@@ -624,6 +680,7 @@ public:
 private:
     Status reserve() const {
         if (file_.empty()) return {};
+        if (invites_) return fail(Code::invalid, "give either --invite or --save-secret, not both");
         std::error_code ignored;  // writing reports what is wrong with the path
         if (std::filesystem::exists(std::filesystem::symlink_status(file_, ignored)))
             return fail(Code::exists, "--save-secret: " + file_.string() +
@@ -641,6 +698,7 @@ private:
     }
 
     std::filesystem::path file_;
+    bool invites_ = false;
 };
 
 constexpr auto namespace_of_new_key = "namespace of the key; by default that of your own key";

@@ -277,6 +277,7 @@ struct With final : Command {
         if (!data.empty()) data = fs::absolute(data).lexically_normal();
         if (!account_id.empty()) ::setenv("CMQ_ACCOUNT_ID", account_id.c_str(), 1);
         auto given = take_variables();
+        given.erase("CMQ_INVITE");
         given.erase("CMQ_CONTEXT");  // names another broker, as do those that are replaced below
         (void)block_signals();       // those that an Interrupt leaves alone
         auto brokers = CMQ_TRY(Brokers::make_directory());

@@ -134,7 +134,8 @@ Status save_context(const std::string& name, const Access& access) {
     made.secret_id = access.secret_id;
     made.secret_key_file = access.secret_key_file;
     const auto user_file = CMQ_TRY(config::user_file(config::surroundings_of_process()));
-    return config::change_contexts(user_file, [&made](config::Contexts& contexts) -> Status {
+    return config::change_contexts(user_file, [&](config::Contexts& contexts) -> Status {
+        if (!contexts.find(name)) CMQ_TRY(config::enable_discovery(user_file, made));
         contexts.put(made);
         contexts.current = made.name;
         return {};

@@ -60,7 +60,8 @@ Result<pid_t> spawn_browser(std::vector<std::string> words) {
     arguments.push_back(nullptr);
     for (char** variable = environ; *variable != nullptr; ++variable) {
         const std::string_view text = *variable;
-        if (!text.starts_with("CMQ_SECRET_KEY=") && !text.starts_with("AWS_SECRET_ACCESS_KEY="))
+        if (!text.starts_with("CMQ_INVITE=") && !text.starts_with("CMQ_SECRET_KEY=") &&
+            !text.starts_with("AWS_SECRET_ACCESS_KEY="))
             variables.push_back(*variable);
     }
     variables.push_back(nullptr);

@@ -135,6 +135,14 @@ Status change_contexts(const std::filesystem::path& file,
     });
 }
 
+std::filesystem::path nodes_file(const std::filesystem::path& file, const std::string& name) {
+    return file.parent_path() / "nodes" / std::filesystem::path(name + ".txt").filename();
+}
+
+Status enable_discovery(const std::filesystem::path& file, const NamedContext& context) {
+    return write_private(nodes_file(file, context.name), context.endpoint + '\n');
+}
+
 std::filesystem::path data_of(const std::filesystem::path& ca_file) {
     const auto folder = ca_file.parent_path();
     const bool is_made = ca_file.filename() == "ca.pem" && folder.filename() == "identity";

@@ -45,6 +45,13 @@ Status write_contexts(const std::filesystem::path& file, const Contexts& context
 Status change_contexts(const std::filesystem::path& file,
                        const std::function<Status(Contexts&)>& change);
 
+/// Returns the file in which a context keeps the nodes that it has discovered. Its lines are the
+/// context's endpoint, the cluster's id, and the nodes. A context without it discovers nothing.
+/// It is apart from the user `file`, in which older releases refuse unknown keys.
+std::filesystem::path nodes_file(const std::filesystem::path& file, const std::string& name);
+/// Creates that file, or makes it forget its nodes.
+Status enable_discovery(const std::filesystem::path& file, const NamedContext& context);
+
 /// Returns the data directory of the broker that made `ca_file` for itself; empty: none did.
 std::filesystem::path data_of(const std::filesystem::path& ca_file);
 

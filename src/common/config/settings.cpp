@@ -11,6 +11,7 @@
 #include "base/text_input.h"
 #include "config/contexts.h"
 #include "config/files.h"
+#include "config/invitation.h"
 #include "config/yaml.h"
 
 namespace cmq::config {
@@ -132,6 +133,26 @@ void fall_back(Layer& upper, const Layer& lower) {
     }
 }
 
+/// CMQ_INVITE stands for four variables, each of which overrides its part.
+Status fall_back_to_invitation(Layer& environment, const Surroundings& surroundings) {
+    const std::string line(bare_value(surroundings.variable("CMQ_INVITE").value_or("")));
+    if (line.empty()) return {};
+    const std::string origin(invitation_origin);
+    const auto invitation = decode_invitation(line);
+    if (!invitation) return fail_in(origin, invitation.error());
+    Layer layer;
+    const auto add = [&](std::string_view name, const std::string& value) {
+        layer[std::string(name)] = {std::string(name), value, origin, Source::environment};
+    };
+    add(setting::endpoint, invitation->endpoints);
+    add(setting::secret_id, invitation->secret_id);
+    add(setting::secret_key, invitation->secret_key);
+    if (!invitation->authority.empty())
+        add(setting::ca_file, CMQ_TRY(file_in_memory(invitation->authority)));
+    fall_back(environment, layer);
+    return {};
+}
+
 bool is_complete(const Layer& layer) {
     return layer.contains(std::string(setting::endpoint)) &&
            layer.contains(std::string(setting::secret_id)) && has_key(layer);
@@ -245,6 +266,8 @@ Status check_projects_key(const Setting& key, const Setting& endpoint) {
 Result<Settings> Settings::resolve(const std::map<std::string, std::string>& flags,
                                    const Surroundings& surroundings, ContextFrom from) {
     std::vector<Layer> layers{flag_layer(flags), environment_layer(surroundings)};
+    if (!flags.contains(std::string(setting::context)))
+        CMQ_TRY(fall_back_to_invitation(layers.back(), surroundings));
     if (const auto file = find_project_file(surroundings.directory))
         layers.push_back(CMQ_TRY(project_layer(*file)));
     Layer merged;

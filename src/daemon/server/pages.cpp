@@ -19,6 +19,7 @@ net::Response front_page(const Pages& pages, const net::Request& request) {
         "/healthz  is it alive?\n"
         "/readyz   can it store a message?\n"
         "/servingz has it caught up, and can it serve clients?\n"
+        "/nodes    where clients find the nodes of its cluster\n"
         "/metrics  for Prometheus\n";
     if (pages.console) text += "/console/ the web console; open it with: cmq console\n";
     text += "\nManual pages: cmq(1), cmq-api(7), cmq-sqs(7)\n";
@@ -98,6 +99,11 @@ std::optional<net::Response> Pages::find(const net::Request& request) const {
             return net::Response{404, "application/json",
                                  "{\"error\":\"the console is turned off\"}\n", false};
         if (auto page = console_page(path)) return page;
+    }
+    if (reads && path == "/nodes" && endpoints) {
+        const nlohmann::json page{{"cluster", cluster}, {"endpoints", endpoints()}};
+        const auto text = page.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+        return net::Response{200, "application/json", text + "\n", false};
     }
     // Any method is answered here, because some load balancers check with OPTIONS.
     if (path == "/healthz") return liveness_page();

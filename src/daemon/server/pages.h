@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -45,6 +46,8 @@ struct Pages {
     bool development = false;                // then there is /_localstack/health, too
     std::string version{};                   // of the program
     bool console = true;
+    std::string cluster{};                                  // its id, for /nodes
+    std::function<std::vector<std::string>()> endpoints{};  // empty: there is no /nodes
 
     /// Returns the page that `request` asks for, or status 404. Returns nothing if it is for an API
     /// or for /metrics.

@@ -18,7 +18,10 @@
 #include "cli/screen.h"
 #include "cli/temporary_broker.h"
 #include "cli/text.h"
+#include "client/discovery.h"
 #include "client/endpoint.h"
+#include "config/contexts.h"
+#include "config/invitation.h"
 #include "config/variables.h"
 #include "net/addresses.h"
 
@@ -303,6 +306,42 @@ bool share_an_endpoint(const std::string& first, const std::string& second) {
     return these && those && std::ranges::find_first_of(*these, *those, is_same) != these->end();
 }
 
+/// Returns null unless the endpoint comes from an invitation, or a context with a file of nodes.
+std::shared_ptr<client::Discovery> discovery_for(const config::Settings& settings) {
+    const auto* endpoint = settings.find(config::setting::endpoint);
+    if (endpoint == nullptr) return {};
+    client::AdvertisedNodes known;
+    if (endpoint->origin == config::invitation_origin)
+        return std::make_shared<client::Discovery>(endpoint->value, known, nullptr);
+    if (endpoint->source != config::Source::context) return {};
+    const auto user_file = config::user_file(config::surroundings_of_process());
+    if (!user_file) return {};
+    const auto file = config::nodes_file(*user_file, settings.value(config::setting::context));
+    const auto text = config::read_text(file);
+    if (!text || !config::check_own(file)) return {};
+    auto lines = split(*text, '\n');
+    std::erase(lines, std::string_view());
+    if (lines.size() >= 2 && lines[0] == endpoint->value)  // Otherwise the context was edited.
+        known = {std::string(lines[1]), std::vector<std::string>(lines.begin() + 2, lines.end())};
+    const auto save = [file, own = endpoint->value](const client::AdvertisedNodes& nodes) {
+        auto all = own + '\n' + nodes.cluster + '\n';
+        for (const auto& url : nodes.endpoints) all += url + '\n';
+        // A home that cannot be written is no reason to fail a request that has succeeded.
+        if (config::read_text(file) && config::check_not_of_sudo_caller(file))
+            (void)config::write_private(file, all);
+    };
+    return std::make_shared<client::Discovery>(endpoint->value, known, save);
+}
+
+/// The parser's own error would quote the secret.
+bool has_invitation(const Command& command, const Words& words) {
+    return command.path == "context add" && std::ranges::any_of(words, [](std::string_view word) {
+               if (word.starts_with("--invite=")) word.remove_prefix(word.find('=') + 1);
+               return word.starts_with(config::invitation_prefix) &&
+                      !config::check_context_name(word);
+           });
+}
+
 /// Reads one line, byte by byte: the rest of the input belongs to the shell.
 std::string read_answer(int in) {
     std::string answer;
@@ -334,6 +373,11 @@ int run_command_line(const Commands& commands, const Words& words, std::ostream&
         Words rest(words.begin(), words.begin() + static_cast<std::ptrdiff_t>(before));
         rest.insert(rest.end(), words.begin() + static_cast<std::ptrdiff_t>(before + match.words),
                     words.end());
+        if (has_invitation(*match.command, rest))
+            return report(context,
+                          Error{Code::invalid,
+                                "an invitation is a secret, and other users can see arguments; "
+                                "give it on standard input: cmq context add NAME --invite < FILE"});
         return run_command(*match.command, rest, context);
     }
     if (before < words.size()) {
@@ -408,6 +452,7 @@ Result<client::Options> Context::client_options() const {
     options.signer.secret_id = known.value(config::setting::secret_id);
     options.signer.secret_key = CMQ_TRY(known.read_secret_key());
     options.signer.space = given_namespace();
+    options.discovery = discovery_for(known);
     options.on_clock_off = [&to = err](std::chrono::seconds behind) {
         to << "cmq: warning: the clock of this machine is "
            << config::format_duration(
@@ -415,6 +460,11 @@ Result<client::Options> Context::client_options() const {
            << (behind.count() > 0 ? " behind" : " ahead of") << " the broker's\n";
     };
     return options;
+}
+
+std::shared_ptr<client::Discovery> Context::discovery() const {
+    const auto known = settings();  // Commands that need them report the error.
+    return known ? discovery_for(*known) : nullptr;
 }
 
 Result<client::Client> Context::connect() const {

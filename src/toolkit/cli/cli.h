@@ -70,7 +70,8 @@ public:
     /// Endpoints, key and deadline.
     /// errors  invalid: no endpoint is set, or the key is for another one.
     Result<client::Options> client_options() const;
-    Result<client::Options> unsigned_options() const;  // without the key
+    Result<client::Options> unsigned_options() const;      // without the key
+    std::shared_ptr<client::Discovery> discovery() const;  // that of client_options(), or null
     Result<client::Client> connect() const;
     /// The form that -o chose, else the environment or the project file; else a table on a terminal
     /// and plain in a pipe, if the command has them. errors  invalid: a wrong template, or an

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -11,6 +12,8 @@
 #include "base/result.h"
 
 namespace cmq::client {
+
+class Discovery;
 
 struct Signer {
     std::string secret_id;
@@ -39,6 +42,7 @@ struct Options {
     std::function<void(std::chrono::seconds behind)> on_clock_off{};
     /// Called around each attempt. An error ends the request: the broker will not come back.
     std::function<Status()> check_broker{};
+    std::shared_ptr<Discovery> discovery{};  // null: only `endpoints` are used
 };
 
 /// What a pipeline is for. Calls that settle received messages ignore the deadline, and get

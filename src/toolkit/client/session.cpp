@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "client/answer.h"
 #include "client/connection.h"
+#include "client/discovery.h"
 #include "client/requests.h"
 
 namespace cmq::client {
@@ -123,12 +124,20 @@ private:
     std::chrono::milliseconds connect_time(End end, std::size_t endpoints) const;
     std::chrono::milliseconds connect_time(const Question& question, std::size_t endpoints) const;
     bool corrects_clock(const Connection::Answer& answer, const Endpoint& endpoint);
+    void adopt_discovered();
+    void note_answer(const Result<Connection::Answer>& answer);
+    void discover(const Question& question);
+    Status check_cluster(const Question& question, milliseconds limit);
     void turn_to_next() { current_ = (current_ + 1) % connections_.size(); }
 
     Options options_;
     std::vector<Connection> connections_;
     std::vector<std::shared_ptr<Pipeline::Findings>> findings_;  // of each connection's endpoint
     std::size_t current_ = 0;                                    // the connection that worked last
+    std::size_t configured_;  // so many connections are to Options::endpoints; the rest, discovered
+    AdvertisedNodes adopted_;
+    std::optional<std::size_t> answered_;  // the connection that answered last, if it still works
+    Time answered_at_{};
     bool has_answered_ = false;
     std::chrono::seconds ahead_{0};  // of the broker's clock, compared with ours
     SystemClock clock_;
@@ -140,7 +149,10 @@ private:
 NetworkSession::NetworkSession(Options options, std::vector<Connection> connections)
     : options_(std::move(options)),
       connections_(std::move(connections)),
-      findings_(connections_.size()) {
+      findings_(connections_.size()),
+      configured_(connections_.size()) {
+    if (options_.discovery && !options_.discovery->is_for(options_.endpoints))
+        options_.discovery.reset();
     std::ranges::generate(findings_, [] { return std::make_shared<Pipeline::Findings>(); });
 }
 
@@ -154,6 +166,65 @@ Result<std::unique_ptr<Session>> Session::open(Options options) {
                                                            .signer = options.signer})));
     return std::unique_ptr<Session>(
         std::make_unique<NetworkSession>(std::move(options), std::move(connections)));
+}
+
+/// Replaces the connections to discovered nodes if their list has changed.
+void NetworkSession::adopt_discovered() {
+    if (!options_.discovery) return;
+    auto known = options_.discovery->known();
+    if (known == adopted_) return;
+    adopted_ = std::move(known);
+    const auto url_of = [](const Connection& connection) { return connection.endpoint().url(); };
+    const auto index_of = [&](const std::string& url) {
+        return static_cast<std::size_t>(std::ranges::find(connections_, url, url_of) -
+                                        connections_.begin());
+    };
+    const auto in_use = url_of(connections_[current_]);
+    while (connections_.size() > configured_) connections_.pop_back();
+    findings_.resize(configured_);
+    for (const auto& url : adopted_.endpoints) {
+        const auto endpoint = parse_endpoint(url);
+        if (!endpoint || !url.starts_with("https://") || index_of(url) < connections_.size())
+            continue;
+        auto connection = Connection::open(*endpoint, {.ca_file = options_.ca_file});
+        if (!connection) continue;  // The CA file is gone, which the next command reports.
+        connections_.push_back(*std::move(connection));
+        findings_.push_back(std::make_shared<Pipeline::Findings>());
+    }
+    if (current_ >= configured_) current_ = index_of(in_use) % connections_.size();
+    answered_.reset();
+}
+
+void NetworkSession::note_answer(const Result<Connection::Answer>& answer) {
+    if (answer) {
+        answered_ = current_;
+        answered_at_ = Time::clock::now();
+    } else if (answered_ == current_) {
+        answered_.reset();
+    }
+}
+
+void NetworkSession::discover(const Question& question) {
+    constexpr milliseconds limit{1'000};
+    if (options_.discovery && answered_ && !is_over(question.end))
+        options_.discovery->refresh(connections_[*answered_], within(question.end, limit));
+}
+
+/// A discovered address may belong to another cluster by now. If that was restored from a backup,
+/// it even has the same CA and keys.
+Status NetworkSession::check_cluster(const Question& question, milliseconds limit) {
+    constexpr milliseconds trusted_for{250};  // too short to replace a broker
+    if (current_ < configured_) return {};
+    if (answered_ == current_ && !is_over(answered_at_ + trusted_for)) return {};
+    auto& connection = connections_[current_];
+    const auto read = [&] { return advertised_nodes(connection, limit); };
+    const auto nodes = question.receives ? waiting_.on(connection, read) : read();
+    if (question.receives && waiting_.was_cancelled())
+        return fail(Code::unknown_outcome, "the receive was cancelled");
+    if (nodes && nodes->cluster == adopted_.cluster) return {};
+    const auto url = connection.endpoint().url();
+    return fail(Code::unreachable,
+                nodes ? url + " belongs to another cluster" : "cannot connect to " + url);
 }
 
 /// After a timeout the outcome is unknown, unless the request changes nothing.
@@ -235,7 +306,10 @@ Result<std::string> NetworkSession::ask_each(const Question& question, Post post
         const auto form = form_for(endpoint, question.action, std::move(parameters),
                                    options_.signer, {clock_.wall() + options_.clock_behind, nonce});
         connection.set_connect_time(connect_time(question, left));
-        auto answer = post(connection, form, left);
+        const auto member = check_cluster(question, connect_time(question, left));
+        auto answer = member ? post(connection, form, left)
+                             : Result<Connection::Answer>(tl::unexpected(member.error()));
+        note_answer(answer);
         const bool is_silent = !answer && answer.error().code == Code::timed_out;
         if (is_silent && left > 1 && question.end && !question.receives) hurried = current_;
         answer = checked(judged(question, std::move(answer), left), nonce, endpoint);
@@ -246,7 +320,7 @@ Result<std::string> NetworkSession::ask_each(const Question& question, Post post
         }
         has_answered_ = has_answered_ || answer;
         if (answer && answer->date) ahead_ = ahead_of(*answer->date, clock_.wall());
-        const bool is_refused = answer && is_worth_repeating(question, answer->body);
+        const bool is_refused = answer && is_for_later(answer->body);
         if (answer && !is_refused) return std::move(answer->body);
         // Later requests begin with the next endpoint, too, unless we ended this one ourselves.
         const bool is_ours =
@@ -255,11 +329,12 @@ Result<std::string> NetworkSession::ask_each(const Question& question, Post post
         if (!answer && !may_go_on(question, answer.error()))
             return tl::unexpected(std::move(answer).error());
         // Report the most informative result: a refusal, then an unknown outcome, then no
-        // connection.
+        // connection. A majority counts as lost only if all nodes that answer say so.
         const bool is_unknown = !answer && answer.error().code == Code::unknown_outcome;
         if (is_unknown && !lost) lost = answer.error();
         if (is_refused) {
-            unanswered = std::move(answer->body);
+            if (!unanswered || !*unanswered || !api::says_majority_lost(answer->body))
+                unanswered = std::move(answer->body);
         } else if (!unanswered || (is_unknown && !*unanswered)) {
             unanswered = tl::unexpected(std::move(answer).error());
         }
@@ -297,7 +372,9 @@ Result<std::string> NetworkSession::ask(const Question& question, Post post) {
     std::optional<std::string> refusal;
     for (auto pause = pause_first;; pause = std::min(2 * pause, pause_most)) {
         if (options_.check_broker) CMQ_TRY(options_.check_broker());
+        adopt_discovered();
         auto answer = ask_each(question, post, lost);
+        if (answer) discover(question);
         if (!answer && options_.check_broker) CMQ_TRY(options_.check_broker());
         if (!answer && refusal && is_over(question.end)) return verdict(*std::move(refusal));
         const bool is_last = Time::clock::now() + pause > end;
@@ -371,10 +448,12 @@ Result<std::string> NetworkSession::receive(std::string_view action,
 }
 
 Result<std::unique_ptr<Pipeline>> NetworkSession::pipeline(Calls calls) const {
-    const auto& connection = connections_[current_];
+    // A pipeline does not check which cluster a discovered node belongs to.
+    const auto at = current_ < configured_ ? current_ : answered_.value_or(0);
+    const auto& connection = connections_[at];
     Pipeline::Options options{options_.ca_file,     options_.signer,   options_.clock_behind,
                               options_.answer_time, options_.deadline, connection.offer(),
-                              findings_[current_]};
+                              findings_[at]};
     if (calls == Calls::settling) {
         options.answer_time = options_.settle_time;
         options.deadline.reset();

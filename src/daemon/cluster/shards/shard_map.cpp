@@ -111,11 +111,18 @@ NodeId ShardMap::leader_of(ShardId shard) const {
 ShardReach ShardMap::reach_of(ShardId shard, const std::set<NodeId>& connected) const {
     if (!nodes_.contains(shard)) return ShardReach::majority;  // The directory is too old to tell.
     int inside = 0, outside = 0;  // by how many the connected nodes outnumber the others
-    for (const auto& row : directory_->head.nodes)
-        if (post_of(row.node).duty != broker::Duty::released && !broker::is_backup_node(row))
-            (has_node(shard, row.node) ? inside : outside) += connected.contains(row.node) ? 1 : -1;
+    int in_first = 0;
+    for (const auto& row : directory_->head.nodes) {
+        if (post_of(row.node).duty == broker::Duty::released || broker::is_backup_node(row))
+            continue;
+        const int vote = connected.contains(row.node) ? 1 : -1;
+        (has_node(shard, row.node) ? inside : outside) += vote;
+        if (has_node(broker::first_shard, row.node)) in_first += vote;
+    }
     if (inside > 0) return ShardReach::majority;
-    return outside > 0 ? ShardReach::minority : ShardReach::cut_off;
+    // A lone spare is a majority of the nodes outside the shard, and yet knows nothing.
+    const bool is_with_cluster = in_first > 0 || inside + outside > 0;
+    return outside > 0 && is_with_cluster ? ShardReach::minority : ShardReach::cut_off;
 }
 
 /// The next node is remembered as a guess, so that other requests do not begin with the one that

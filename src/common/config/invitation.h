@@ -1,0 +1,35 @@
+// config/invitation.h: all that a client needs, in one line. It contains a secret key.
+//
+//     "cmq-invite-" base64url( CRC32C of the rest, endpoints, id, key, CA; separated by NUL )
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+
+namespace cmq::config {
+
+inline constexpr std::string_view invitation_prefix = "cmq-invite-";
+inline constexpr std::string_view invitation_origin = "variable CMQ_INVITE";  // of its settings
+
+struct Invitation {
+    std::string endpoints{};
+    std::string secret_id{};
+    std::string secret_key{};
+    std::string authority{};  // PEM; empty: the system's
+};
+
+std::string encode_invitation(const Invitation& invitation);
+/// errors  invalid: not an invitation, damaged, or above 64 KiB. No error quotes `line`.
+Result<Invitation> decode_invitation(std::string_view line);
+
+/// Returns the certificates of a PEM file, without any private key beside them.
+/// errors  as read_text; invalid: there are none, or more than 32 KiB.
+Result<std::string> authority_for_invitation(const std::filesystem::path& ca_file);
+
+/// Returns a path at which only this process can read `text`. Needs no writable file system.
+Result<std::string> file_in_memory(const std::string& text);
+
+}  // namespace cmq::config
