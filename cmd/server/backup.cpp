@@ -582,6 +582,8 @@ struct Restore final : Command {
             "up all keys and the secrets of subscriptions");
         describe_shards(arguments);
         joining.describe_place(arguments);
+        arguments.flag("--with-settings", joining.copies_settings,
+                       "apply the settings that the backup has kept, such as cluster.copies");
         arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
         arguments.example("cmq restore backups --data new",
                           "restore; then start the broker: cmq serve --config new/cmq.yaml");
@@ -641,6 +643,7 @@ struct Restore final : Command {
         }
         print(context.out, "restored " + backup.string(),
               backup_record(backup, messages, bytes_in(joining.data)), form);
+        context.err << configured.front().notes;
         warn_of_age(context, backup);
         for (const auto shard : manifest.missing)
             context.err << "cmq: warning: the backup lacks shard " << shard.value
@@ -682,7 +685,8 @@ struct Restore final : Command {
         if (!entered) (void)discard(there.data);
         const auto saved = CMQ_TRY(entered);
         CMQ_TRY(put_in_place(files, there.data));
-        const auto file = CMQ_TRY(write_configuration(files, joining)).file;
+        const auto [file, access, notes] = CMQ_TRY(write_configuration(files, joining));
+        context.err << notes;
         print(context.out, "restored " + source.string(),
               backup_record(source, *messages, bytes_in(joining.data)), form);
         warn_of_age(context,
