@@ -83,6 +83,27 @@ TEST_SUITE("unit/engine") {
         CHECK(lead.timekeeper->is_sure());
     }
 
+    SCENARIO("late replies are not taken for wrong clocks, and do not hide them") {
+        Lead lead;
+        std::uint64_t round = 0;
+        const auto exchange = [&](std::chrono::milliseconds off) {
+            lead.timekeeper->sent({1, ++round});
+            const auto wall = lead.clock.now + off;
+            lead.clock.pass(3s);
+            lead.timekeeper->sent({1, ++round});
+            for (const auto node : lead.voters)
+                lead.timekeeper->heard_reply(node, wall, {1, round - 1});
+            return lead.timekeeper->look(lead.voters);
+        };
+        for (int times = 0; times < 20; ++times) {
+            CHECK_FALSE(exchange(0s));
+            CHECK(lead.timekeeper->own_error() == 0s);
+        }
+        CHECK(lead.shown() == lead.clock.now);
+        CHECK(exchange(-10s));
+        CHECK(lead.timekeeper->own_error() == 10s);
+    }
+
     SCENARIO("a short break is made up at once, before anybody is served") {
         Lead lead;
         for (int times = 0; times < 5; ++times) {

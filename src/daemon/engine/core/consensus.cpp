@@ -44,7 +44,11 @@ void Consensus::tick() {
 
 void Consensus::hand_out(raft::Output output) {
     if (output.install) return outcomes_.install(std::move(output));
-    for (const auto& message : output.send) group_.ports.send(message);
+    for (const auto& message : output.send) {
+        if (const auto* append = std::get_if<raft::Append>(&message.body))
+            group_.time.sent({message.term.value, append->round});
+        group_.ports.send(message);
+    }
     write(output);  // second: a leader's entries take longer to reach other disks than its own
     for (const auto& entry : output.apply) outcomes_.apply(entry);
     outcomes_.stepped();
@@ -88,8 +92,13 @@ void Consensus::write_ended() {
 
 void Consensus::take(FromPeer event) {
     if (!listens_to(event)) return;
-    if (group_.options.planted != Planted::own_clock_rules)
-        group_.time.heard(event.message.from, event.wall);
+    if (group_.options.planted != Planted::own_clock_rules) {
+        const auto& message = event.message;
+        if (const auto* reply = std::get_if<raft::AppendReply>(&message.body))
+            group_.time.heard_reply(message.from, event.wall, {message.term.value, reply->round});
+        else
+            group_.time.heard(message.from, event.wall);
+    }
     // What is left is a heartbeat that compares no logs. A refusal would make the leader send the
     // entries again and again; now it does so once, when there is room.
     auto* append = std::get_if<raft::Append>(&event.message.body);

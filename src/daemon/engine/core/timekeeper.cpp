@@ -1,5 +1,6 @@
 #include "engine/core/timekeeper.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -10,6 +11,9 @@ namespace {
 constexpr std::chrono::seconds time_check_interval{1};
 constexpr std::chrono::seconds format_patience{1};
 constexpr std::chrono::milliseconds format_interval{10};
+constexpr std::chrono::milliseconds round_sample_interval{50};
+constexpr std::size_t round_samples_max = 1'200;  // a minute or more
+constexpr auto late_reply = clock_error_max / 2;
 
 }  // namespace
 
@@ -20,6 +24,26 @@ Timekeeper::Timekeeper(const Clock& clock, raft::NodeId self, const broker::Stat
       development_(development),
       walls_(clock, self),
       stamper_(clock, state.clock()) {}
+
+void Timekeeper::sent(Round round) {
+    if (std::exchange(last_round_, round) == round) return;
+    const auto uptime = clock_.uptime();
+    if (!rounds_.empty() && uptime - rounds_.rbegin()->second < round_sample_interval) return;
+    rounds_.emplace(round, uptime);
+    if (rounds_.size() > round_samples_max) rounds_.erase(rounds_.begin());
+}
+
+/// The peer read its clock after the round began, so that clock now shows between `wall` and `wall`
+/// plus the round trip. A late reply counts as the value in that range nearest the cluster's time.
+void Timekeeper::heard_reply(raft::NodeId node, Stamp wall, Round round) {
+    if (rounds_.empty()) return heard(node, wall);
+    auto sample = rounds_.upper_bound(round);
+    if (sample != rounds_.begin()) --sample;
+    const auto trip =
+        std::chrono::floor<std::chrono::milliseconds>(clock_.uptime() - sample->second);
+    heard(node,
+          trip < late_reply ? wall : std::clamp(state_.time().wall(now()), wall, wall + trip));
+}
 
 /// A follower steers its time to the leader's. Otherwise a clock that is a little fast would be far
 /// ahead one day, and leases would end early once its node leads.

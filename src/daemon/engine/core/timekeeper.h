@@ -8,8 +8,10 @@
 // held for ten minutes and a majority of clocks agrees.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "broker/state.h"
 #include "engine/core/stamp.h"
@@ -34,6 +36,11 @@ public:
     bool stands_still() const { return development_ && state_.time().is_still(); }
     std::chrono::milliseconds stopped_for() const;  // 0: the clock runs
     void heard(raft::NodeId node, Stamp wall) { walls_.heard(node, wall); }
+    /// A round of heartbeats, which replies repeat: its term and its number.
+    using Round = std::pair<std::uint64_t, std::uint64_t>;
+    void sent(Round round);
+    /// Like `heard`, but allows for the time that a reply to `round` may have been under way.
+    void heard_reply(raft::NodeId node, Stamp wall, Round round);
     void applied();  // an entry: the state's clock may have risen
 
     void lead_gained();
@@ -62,6 +69,9 @@ private:
     const broker::State& state_;
     const bool development_;
     Walls walls_;
+    std::map<Round, std::chrono::nanoseconds>
+        rounds_;  // the uptime at which some recent ones began
+    Round last_round_{};
     Stamper stamper_;
     bool leads_ = false;
     bool continuous_ = false;  // our steady clock has run since the state's clock was right
