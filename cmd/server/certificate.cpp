@@ -112,6 +112,7 @@ struct CertificateReissue final : Command {
     fs::path directory;
     std::vector<std::string> names;
     bool replaces = false;
+    bool extends_ca = false;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -129,19 +130,30 @@ struct CertificateReissue final : Command {
             .offers(Offer::directory);
         arguments.option("--name", names, "DNS name or IP address to add; repeatable");
         arguments.flag("--replace", replaces, "drop the names that were added earlier");
+        arguments.flag("--extend-ca", extends_ca,
+                       "change nothing, and print a copy of the CA's certificate that is valid for "
+                       "825 days; clients can use it after the CA has expired");
         arguments.example("cmq certificate reissue broker --name cmq.example.org",
                           "add a name for the broker that cmq init broker set up");
     }
 
     Status run(Context& context) override {
         CMQ_TRY(net::check_names(names));
+        if (extends_ca && (replaces || !names.empty()))
+            return fail(Code::invalid, "--extend-ca cannot be combined with --name or --replace");
         if (directory.empty())
             directory = CMQ_TRY(config::dev_directory(config::surroundings_of_process()));
         const auto files = store::system_files();
         const auto broker =
             CMQ_TRY(read_broker_at(*files, fs::absolute(directory).lexically_normal()));
         const auto authority = CMQ_TRY(read_authority_of(*files, broker));
-        // A development broker takes the same lock when it renews its certificate.
+        if (extends_ca) {
+            context.out << CMQ_TRY(net::extend_authority(authority, SystemClock().wall()));
+            context.err << "cmq: make this the CA file of the clients, then replace the CA: cmq "
+                           "cluster rotate start\n";
+            return {};
+        }
+        // The broker takes the same lock when it renews its certificate.
         CMQ_TRY(config::with_lock(broker.data / "identity",
                                   [&] { return reissue(context, *files, broker, authority); }));
         context.err << "cmq: " << how_to_reload(*files, broker) << '\n';

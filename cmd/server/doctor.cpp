@@ -24,6 +24,7 @@
 #include "launch/announcing.h"
 #include "launch/restart_advice.h"
 #include "net/addresses.h"
+#include "net/tls/certificates.h"
 #include "node/disk_limits.h"
 #include "node/identity/setup.h"
 
@@ -317,21 +318,57 @@ std::vector<Page> check_endpoints(const std::vector<client::Endpoint>& endpoints
 
 // ---- what a page shows
 
+/// A new CA must reach every client, which takes longer than a renewal.
+constexpr std::chrono::days ca_notice{90};
+
+Finding certificate_finding(const std::string& which, seconds left, const std::string& users,
+                            const std::string& remedy) {
+    return {"certificate-ends",
+            which + (left.count() > 0 ? " ends in " + text_of(left)
+                                      : " ended " + text_of(left) + " ago"),
+            "then " + users + " cannot connect any more", remedy};
+}
+
 void check_certificates(const Page& page, Findings& findings) {
-    const auto check = [&](const std::string& whose, const std::string& users,
-                           const std::string& remedy) {
+    const auto left_of = [&](const std::string& whose) {
         const auto left =
             page.value("cmq_certificate_expires_seconds{certificate=\"" + whose + "\"}");
-        if (!left || *left > seconds{node::renew_before}.count()) return;
-        const seconds time{static_cast<std::int64_t>(*left)};
-        findings.push_back({"certificate-ends",
-                            "the certificate of " + page.url + " for " + users +
-                                (time.count() > 0 ? " ends in " : " ended ") + text_of(time) +
-                                (time.count() > 0 ? "" : " ago"),
-                            "then " + users + " cannot connect any more", remedy});
+        return left ? seconds{static_cast<std::int64_t>(*left)} : seconds::max();
+    };
+    const auto ca = left_of("ca");
+    if (ca <= ca_notice)
+        findings.push_back(certificate_finding(
+            "the CA of " + page.url, ca, "clients, new nodes and backups",
+            "cmq cluster rotate start   # replaces the CA; see cmq-security(7)"));
+    const auto check = [&](const std::string& whose, const std::string& users,
+                           const std::string& remedy) {
+        const auto left = left_of(whose);
+        const bool ends_with_ca =
+            ca <= ca_notice && left <= ca + seconds{1} && left >= ca - seconds{1};
+        if (left <= node::renew_before && !ends_with_ca)
+            findings.push_back(certificate_finding(
+                "the certificate of " + page.url + " for " + users, left, users, remedy));
     };
     check("listener", "clients", "systemctl reload cmq   # there, once a new one is in its place");
     check("node", "other nodes", "systemctl restart cmq   # there; it renews its own");
+}
+
+/// The broker cannot know what a client trusts. Connecting reports a file that cannot be read.
+void check_ca_file_expiry(const fs::path& file, Findings& findings) {
+    const auto text = node::read_whole(*store::system_files(), file).value_or("");
+    constexpr std::string_view begin = "-----BEGIN CERTIFICATE";
+    std::optional<seconds> longest;
+    for (auto at = text.find(begin); at != std::string::npos; at = text.find(begin, at + 1)) {
+        const auto validity = net::validity(text.substr(at, text.find(begin, at + 1) - at));
+        if (!validity) return;
+        const auto left = std::chrono::floor<seconds>(validity->until - SystemClock().wall());
+        longest = std::max(longest.value_or(left), left);
+    }
+    if (longest && *longest <= node::renew_before)
+        findings.push_back(
+            certificate_finding("the CA in " + file.string(), *longest, "commands here",
+                                "cmq certificate reissue DIRECTORY --extend-ca   # on the broker, "
+                                "if the CA is its own; prints a new CA file"));
 }
 
 void check_page(const Page& page, Findings& findings) {
@@ -514,6 +551,8 @@ private:
             return;
         }
         auto pages = check_endpoints(*endpoints, *options, findings);
+        if (std::ranges::any_of(*endpoints, &client::Endpoint::secure) && !options->ca_file.empty())
+            check_ca_file_expiry(options->ca_file, findings);
         if (pages.empty()) return;
         const auto of_broker =
             ask(context, impatient(*std::move(options), diagnosis_time), pages, findings);

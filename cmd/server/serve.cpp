@@ -56,10 +56,11 @@ namespace fs = std::filesystem;
 
 static_assert(node::format_too_new_status == exit_code::exists);
 
-/// How often certificates are checked; they are replaced weeks before they expire.
+/// How often certificates are checked, by the wall clock, which may step. They are replaced weeks
+/// before they expire.
 constexpr std::chrono::hours renewal_interval{6};
-/// How often the nodes of the cluster are compared with those in the context of a development
-/// broker.
+/// How often that clock is read, and the nodes of the cluster are compared with those in the
+/// context of a development broker.
 constexpr std::chrono::seconds context_interval{1};
 /// Wakes the main thread for a reset. Its default action is none, so taking it changes nothing.
 constexpr int reset_signal = SIGURG;
@@ -907,12 +908,10 @@ struct Serve final : Command {
         auto& node = *started.node;
         auto& served = started.served;
         const bool has_context = dev && port_file.empty();
-        auto renews_at = clock.steady() + renewal_interval;
+        auto renewed_at = clock.wall();
         for (;;) {
-            const int number = service.wait(
-                started.signals,
-                has_context ? context_interval : std::chrono::seconds{renewal_interval},
-                [&](auto patience) { return node.responds(patience); });
+            const int number = service.wait(started.signals, context_interval,
+                                            [&](auto patience) { return node.responds(patience); });
             if (number == SIGHUP) {
                 if (node::has_renewal_note(*files, served.data).value_or(false))
                     return ServeEvent::release;
@@ -923,9 +922,9 @@ struct Serve final : Command {
                 return ServeEvent::stop;
             } else if (errno == EAGAIN) {
                 if (has_context) keep_context(node, served);
-                if (clock.steady() < renews_at) continue;
+                if (std::chrono::abs(clock.wall() - renewed_at) < renewal_interval) continue;
+                renewed_at = clock.wall();
                 renew(node);
-                renews_at = clock.steady() + renewal_interval;
             }
         }
     }

@@ -64,12 +64,14 @@ int ServiceManager::wait(const sigset_t& signals, microseconds limit,
         if (watchdog_.count() > 0) pause = std::min(pause, watchdog_ / 2);
         const auto time = to_timespec(pause);
         const int number = ::sigtimedwait(&signals, nullptr, &time);
-        if (number > 0 || errno != EAGAIN || steady_clock::now() >= end) return number;
+        if (number > 0 || errno != EAGAIN || watchdog_.count() == 0) return number;
         if (responds(watchdog_ / 4))
             tell("WATCHDOG=1");
         else
             log::error("not_responding",
                        {{"detail", "event loops or groups hang; the watchdog is not fed"}});
+        errno = EAGAIN;
+        if (steady_clock::now() >= end) return number;
     }
 }
 

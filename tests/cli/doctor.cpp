@@ -556,9 +556,14 @@ TEST_SUITE("cli") {
         const cmq::chaos::FakedClock clock(directory.path() / "clock");
         Broker own({}, clock.place().environment);
         const OnCall person{own.options()};
+        // These take the names of the temporary files, so the broker cannot renew it.
+        const auto obstacles = {own.data() / "identity/key.pem.new",
+                                own.data() / "identity/certificate.pem.new"};
+        for (const auto& one : obstacles) std::filesystem::create_directory(one);
         clock.move(std::chrono::days{820});
         person.await_finding("certificate-ends");
         own.stop();
+        for (const auto& one : obstacles) std::filesystem::remove(one);
         own.restart();
         person.await_end("certificate-ends");
     }

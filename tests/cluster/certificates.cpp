@@ -4,9 +4,13 @@
 
 #include "base/clock.h"
 #include "client/connection.h"
+#include "net/addresses.h"
 #include "net/tls/tls.h"
+#include "tests/chaos/faked_clock.h"
 #include "tests/chaos/nodes.h"
 #include "tests/support/await.h"
+#include "tests/support/good.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using cmq::chaos::Nodes;
@@ -61,9 +65,142 @@ void await_days_left(const Nodes& nodes, Number node, days least, days most) {
           {.seen = [&] { return std::to_string(left.count()); }});
 }
 
+/// Three nodes from `cmq init` and `cmq cluster join`. They and their clients share a faked clock.
+struct AgingCluster {
+    AgingCluster() {
+        options.environment = clock.place().environment;
+        options.environment["HOME"] = options.directory = home.path();
+        const auto ports = cmq::net::free_ports("127.0.0.1", 2).value();
+        good(cmq({"init", "0"}));
+        auto settings = read_file(home.path() / "0/cmq.yaml");
+        settings.replace(settings.find("https_port: 7800"), 16,
+                         "https_port: " + std::to_string(ports[0]));
+        settings.replace(settings.find("peer_port: 7803"), 15,
+                         "peer_port: " + std::to_string(ports[1]));
+        home.write("0/cmq.yaml", settings);
+        endpoints.push_back("https://127.0.0.1:" + std::to_string(ports[0]));
+        trust(read_file(home.path() / "0/identity/ca.pem"));
+        options.environment["CMQ_CA_FILE"] = home.path() / "trusted.pem";
+        options.environment["CMQ_ENDPOINT"] = endpoints[0];
+        options.environment["CMQ_SECRET_ID"] =
+            first_word(read_file(home.path() / "0/identity/secret_id"));
+        options.environment["CMQ_SECRET_KEY_FILE"] = home.path() / "0/identity/secret_key";
+        start("0");
+        for (const std::string node : {"1", "2"}) {
+            const auto token = first_word(eventually({"cluster", "token"}));
+            good(cmq({"cluster", "join", endpoints[0], "--token", token, "--data", node, "--port",
+                      "0"}));
+            endpoints.push_back("https://127.0.0.1:" +
+                                first_word(read_file(home.path() / node / "ports")));
+            start(node);
+        }
+        await("three voters", [&] {
+            const auto roles = eventually({"cluster", "status", "-o", "template={role}"});
+            return count(roles, "\n") == 3 && !has(roles, "learner");
+        });
+        eventually({"queue", "create", "orders"});
+    }
+
+    static std::string first_word(const std::string& text) {
+        return text.substr(0, text.find_first_of(" \n"));
+    }
+    void trust(const std::string& authorities) const { home.write("trusted.pem", authorities); }
+    std::string log() const { return read_file(home.path() / "log"); }
+
+    Outcome cmq(std::vector<std::string> words) const {
+        words.insert(words.begin(), cmq_binary());
+        return run(words, options);
+    }
+    std::string eventually(const std::vector<std::string>& words) const {
+        Outcome last;
+        await("cmq " + words[0], [&] { return (last = cmq(words)).status == 0; },
+              {.seen = [&] { return last.err + log(); }});
+        return last.out;
+    }
+    void start(const std::string& node) {
+        ProcessOptions its{clock.place().environment, home.path(), {}, home.path() / "log"};
+        its.environment["HOME"] = home.path();
+        its.environment["CMQ_TIMER_SPEEDUP"] = "10";
+        running.push_back(std::make_unique<Process>(
+            std::vector<std::string>{cmq_binary(), "serve", "--config", node + "/cmq.yaml"}, its));
+    }
+    void restart_on(days day) {
+        running.clear();
+        clock.move(day);
+        for (const auto* node : {"0", "1", "2"}) start(node);
+    }
+    /// Sends through each node, and receives it all.
+    void check_serves() const {
+        for (const auto& one : endpoints) eventually({"send", "orders", one, "--endpoint", one});
+        const auto received = eventually({"receive", "orders", "--drain"});
+        for (const auto& one : endpoints) CHECK(has(received, one));
+    }
+
+    TemporaryDirectory home;
+    cmq::chaos::FakedClock clock{home.path() / "clock"};
+    ProcessOptions options;
+    std::vector<std::string> endpoints;
+    std::vector<std::unique_ptr<Process>> running;
+};
+
 }  // namespace
 
 TEST_SUITE("cluster") {
+    SCENARIO("certificates carry a cluster through five years without a command") {
+        AgingCluster cluster;
+        for (const int day : {400, 800, 826, 1'200, 1'600, 1'827}) {
+            CAPTURE(day);
+            cluster.clock.move(days{day});
+            await("renewals before the end",
+                  [&] {
+                      return count(cluster.log(), "certificate_renewed certificate=listener") ==
+                             3 * static_cast<std::size_t>(day / 800);
+                  },
+                  {.seen = [&] { return cluster.log(); }});
+            cluster.check_serves();
+        }
+        cluster.running.pop_back();  // new connections verify the certificates of the other nodes
+        cluster.start("2");
+        cluster.check_serves();
+        CHECK_FALSE(has(cluster.cmq({"doctor", "-o", "json"}).out, "certificate-ends"));
+
+        cluster.clock.move(days{0});  // as if the clocks had been wrong
+        cluster.check_serves();
+    }
+
+    SCENARIO("expired certificates are renewed at a start, and an expired CA is replaced") {
+        AgingCluster cluster;
+        cluster.restart_on(days{3'648});
+        cluster.check_serves();
+        const auto warned = cluster.cmq({"doctor", "-o", "json"}).out;
+        CHECK_MESSAGE(has(warned, "the CA of " + cluster.endpoints[0]), warned);
+        CHECK_MESSAGE(has(warned, "trusted.pem ends in "), warned);
+
+        cluster.restart_on(days{3'700});
+        await("the remedy", [&] { return has(cluster.cmq({"queue", "list"}).err, "--extend-ca"); });
+        CHECK(cluster.cmq({"certificate", "reissue", "1", "--extend-ca", "--replace"}).status == 2);
+        const auto extended = good(cluster.cmq({"certificate", "reissue", "1", "--extend-ca"})).out;
+        cluster.trust(extended);
+        cluster.check_serves();
+        cluster.trust(extended + cluster.eventually({"cluster", "rotate", "start"}));
+        cluster.trust(cluster.eventually({"cluster", "rotate", "finish"}));
+        cluster.check_serves();
+        CHECK_FALSE(has(cluster.cmq({"doctor", "-o", "json"}).out, "certificate-ends"));
+    }
+
+    SCENARIO("the metric of the listener's certificate covers its CA") {
+        const TemporaryDirectory directory;
+        const auto authority = cmq::net::make_authority("old", now() - days{3'640} - 12h).value();
+        auto place = cmq::chaos::steady_place();
+        place.data = directory.path();
+        std::filesystem::create_directory(place.data / "identity");
+        directory.write("identity/ca.pem", authority.certificate);
+        directory.write("identity/ca_key.pem", authority.key);
+        const Nodes nodes(std::vector{place});
+        CHECK(days_left(nodes, 0, "listener") == days{9});
+        CHECK(days_left(nodes, 0, "ca") == days{9});
+    }
+
     SCENARIO("a node renews its certificate before it ends, at a start and on SIGHUP") {
         Nodes nodes(cmq::chaos::steady_places(2));
         CHECK(days_left(nodes, 0, "node") >= days{820});  // the founder's

@@ -282,7 +282,8 @@ void show_certificates(Registry& registry, const Clock& clock,
                        std::function<CertificateEnds()> read) {
     registry.gauge(
         "cmq_certificate_expires_seconds",
-        "Time until a certificate expires: the listener's (for clients) or the node's (for peers)",
+        "Time until a certificate expires: the listener's chain, the node's (for peers) or the "
+        "CA's",
         [&clock, read = std::move(read)] {
             Samples samples;
             for (const auto& [name, end] : read())

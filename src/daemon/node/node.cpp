@@ -177,6 +177,8 @@ Status Node::Parts::start_neighbours() {
 /// release must still open the directory.
 Status Node::Parts::prepare_listeners() {
     CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
+    if (const auto renewed = secrets.renew_listener(); !renewed)  // it may still be valid
+        log::error("renewal_failed", {{"detail", renewed.error().message}});
     if (options.https_port || options.tcps_port)
         tls = CMQ_TRY(net::Tls::load(options.certificate, options.key,
                                      neighbours ? neighbours->links().tls() : nullptr));
@@ -422,6 +424,8 @@ CertificateEnds Node::Parts::certificate_ends() const {
     CertificateEnds ends;
     if (tls) ends.emplace_back("listener", tls->expires());
     if (neighbours) ends.emplace_back("node", neighbours->links().certificate_expires());
+    if (const auto end = secrets.authority_expires(); end && !ends.empty())
+        ends.emplace_back("ca", *end);
     return ends;
 }
 
@@ -571,25 +575,33 @@ Status Node::Parts::reload() {
     const auto listener = tls ? tls->reload() : Status{};
     const auto node = renew_node_certificate();
     for (const auto& [name, ends] : certificate_ends())
-        if (name == "listener" ? listener.has_value() : node.has_value())
+        if (name == "listener" ? listener.has_value() : name == "node" && node.has_value())
             log::info("certificate_reloaded",
                       {{"certificate", name}, {"expires", to_rfc3339(ends)}});
     CMQ_TRY(node);
     return listener;
 }
 
+/// A certificate that is not valid yet was issued while the clock was wrong.
 Status Node::Parts::renew() {
-    const auto soon = clock.wall() + renew_before;
-    if (neighbours && neighbours->links().certificate_expires() <= soon)
-        CMQ_TRY(renew_node_certificate());
-    if (!tls || tls->expires() > soon) return {};
-    CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), clock.wall()));
-    CMQ_TRY(tls->reload());  // somebody may have put a new one there
-    if (const auto left = tls->expires() - clock.wall(); left <= renew_before)
-        log::warn("certificate_ends",
-                  {{"certificate", "listener"},
-                   {"seconds", std::chrono::duration_cast<std::chrono::seconds>(left).count()}});
-    return {};
+    const auto now = clock.wall();
+    const auto is_due = [now](const auto& one) {
+        return one && (now < one->begins() || one->expires() <= now + renew_before);
+    };
+    const auto renew_listener = [&]() -> Status {
+        CMQ_TRY(keep_listener_certificate(*files, options, *secrets.held(), now));
+        CMQ_TRY(secrets.renew_listener());
+        return tls->reload();  // also if somebody else has put a new one there
+    };
+    const auto node =
+        neighbours && is_due(neighbours->links().tls()) ? renew_node_certificate() : Status{};
+    const auto listener = is_due(tls) ? renew_listener() : Status{};
+    for (const auto& [name, end] : certificate_ends())
+        if (end - now <= renew_before)
+            log::warn("certificate_ends",
+                      {{"certificate", name},
+                       {"seconds", std::chrono::floor<std::chrono::seconds>(end - now).count()}});
+    return node ? listener : node;
 }
 
 /// Top-down: listeners close first, so that nothing new arrives while the engine finishes. After a

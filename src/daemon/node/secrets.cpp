@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "config/files.h"
 #include "node/identity/setup.h"
 
 namespace cmq::node {
@@ -101,6 +102,42 @@ Issuing Secrets::issuing() const {
         made.trusted = present->trusted();
     }
     return made;
+}
+
+/// A broker without a peer port need not set `cluster.ca_key`; `cmq init` put it next to the CA.
+Result<net::Identity> Secrets::listener_authority(const HeldSecrets& secrets) const {
+    const auto key_file = options_.ca_key_file.empty()
+                              ? options_.ca_file.parent_path() / "ca_key.pem"
+                              : options_.ca_key_file;
+    return node::authority(
+        files_, {name_, options_.data, options_.ca_file, key_file, secrets.active().authority});
+}
+
+std::optional<Stamp> Secrets::authority_expires() const {
+    const std::lock_guard lock(mutex_);
+    return authority_expires_;
+}
+
+Status Secrets::renew_listener() const {
+    const auto now = clock_.wall();
+    const auto validity = net::validity(read_whole(files_, options_.certificate).value_or(""));
+    // Loading the certificate reports a file that is missing or damaged.
+    if (!validity || (validity->from <= now && validity->until > now + renew_before)) return {};
+    // `cmq certificate reissue` and a rotation take the same lock.
+    return config::with_lock(options_.data / "identity", [&]() -> Status {
+        const auto issuer = listener_authority(*held());
+        net::Identity present;
+        present.certificate = CMQ_TRY(read_whole(files_, options_.certificate));
+        present.key = CMQ_TRY(read_whole(files_, options_.key));
+        if (!issuer || !net::has_issued(issuer->certificate, present)) return {};
+        if (now < CMQ_TRY(net::validity(issuer->certificate)).from)
+            return {};  // the clock is wrong
+        const auto chain = CMQ_TRY(net::reissue_certificate(*issuer, present.certificate, now));
+        CMQ_TRY(replace_if_different(files_, options_.certificate,
+                                     chain + private_key_in(present.certificate)));
+        log::info("certificate_renewed", {{"certificate", "listener"}});
+        return {};
+    });
 }
 
 Generations Secrets::in_force() const {
@@ -268,7 +305,9 @@ Status Secrets::reissue_listener(const HeldSecrets& next) const {
     };
     if (has_issued(active) || std::ranges::none_of(next.generations, has_issued)) return {};
     const auto chain = CMQ_TRY(net::reissue_certificate(active.authority, present, clock_.wall()));
-    return replace_if_different(files_, options_.certificate, chain + private_key_in(present));
+    return config::with_lock(options_.data / "identity", [&] {
+        return replace_if_different(files_, options_.certificate, chain + private_key_in(present));
+    });
 }
 
 /// Clients on this machine, `cmq certificate reissue` and `cmq repair` read these files.
@@ -308,7 +347,10 @@ void Secrets::publish(HeldSecrets next) {
         if (std::ranges::find(keys, generation.root_key) == keys.end())
             keys.push_back(generation.root_key);
     auto made = std::make_shared<const auth::RootKeys>(keys, std::move(fingerprint_key));
+    const auto expires =
+        net::chain_expires(listener_authority(next).value_or(net::Identity{}).certificate);
     const std::lock_guard lock(mutex_);
+    authority_expires_ = expires ? std::optional(*expires) : std::nullopt;
     root_keys_ = std::move(made);
     held_ = std::make_shared<const HeldSecrets>(std::move(next));
 }

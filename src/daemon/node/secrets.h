@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,11 @@ public:
     Issuing issuing() const;
     /// The CA that issues certificates. errors  as node::authority.
     Result<net::Identity> authority() const { return node::authority(files_, issuing()); }
+    /// Returns nothing if this node has no CA.
+    std::optional<Stamp> authority_expires() const;
+    /// Renews `tls.certificate` for the same key and names, if it is from that CA and expires soon,
+    /// has expired or is not valid yet. Any thread. errors  io, forbidden.
+    Status renew_listener() const;
 
     /// The generations whose root keys give access, the newest first. Once a rotation has started
     /// that is only the new one; none if this node lacks it.
@@ -62,6 +68,7 @@ public:
 
 private:
     Generation first_generation(const cluster::Identity& identity, SecretsInUse& in_use) const;
+    Result<net::Identity> listener_authority(const HeldSecrets& secrets) const;
     Status store(HeldSecrets next);
     Status update_certificates(HeldSecrets& next) const;
     Status reissue_listener(const HeldSecrets& next) const;
@@ -76,6 +83,7 @@ private:
     mutable std::mutex mutex_;
     std::shared_ptr<const HeldSecrets> held_;
     std::shared_ptr<const auth::RootKeys> root_keys_;
+    std::optional<Stamp> authority_expires_;
     std::string next_;  // id of the new root key, while a rotation is under way
 };
 

@@ -43,6 +43,10 @@ std::string verdict_of(X509_STORE_CTX* check) {
     ASN1_TIME_to_tm(is_over ? X509_get0_notAfter(certificate) : X509_get0_notBefore(certificate),
                     &time);
     const Stamp moment{std::chrono::seconds{::timegm(&time)}};
+    if (is_over && X509_STORE_CTX_get_error_depth(check) > 0)
+        return "its CA expired on " + to_http_date(moment) +
+               "; if the clock of this machine is right and the CA is the broker's own, run there: "
+               "cmq certificate reissue DIRECTORY --extend-ca";
     return (is_over ? "it expired on " : "it is not valid before ") + to_http_date(moment) +
            "; is the clock of this machine right?";
 }

@@ -295,6 +295,22 @@ Result<Peer> peer_of(const X509* certificate) {
 }
 
 Stamp end_of(const X509* certificate) { return stamp_of(X509_get0_notAfter(certificate)); }
+Stamp start_of(const X509* certificate) { return stamp_of(X509_get0_notBefore(certificate)); }
+
+Stamp end_of_chain(X509* certificate, std::vector<X509*> others) {
+    auto end = end_of(certificate);
+    const auto is_issuer = [&](X509* one) {
+        return X509_check_issued(one, certificate) == X509_V_OK;
+    };
+    while (!is_issuer(certificate)) {
+        const auto issuer = std::ranges::find_if(others, is_issuer);
+        if (issuer == others.end()) break;
+        certificate = *issuer;
+        others.erase(issuer);
+        end = std::min(end, end_of(certificate));
+    }
+    return end;
+}
 
 Status check_time(const X509* certificate) {
     const auto* from = X509_get0_notBefore(certificate);
@@ -318,6 +334,24 @@ Result<Identity> make_authority(const std::string& name, Stamp now) {
     CMQ_TRY(extend(certificate, self, NID_subject_key_identifier, "hash"));
     CMQ_CHECK(X509_sign(certificate.get(), key.get(), EVP_sha256()) > 0);
     return Identity{pem_of(certificate), pem_of(key)};
+}
+
+Result<std::string> extend_authority(const Identity& authority, Stamp now) {
+    const auto issuer = CMQ_TRY(read_issuer(authority));
+    auto* old = issuer.certificate.get();
+    const auto copy = blank(issuer.key.get(), "CA", now, certificate_life);
+    X509_set_subject_name(copy.get(), X509_get_subject_name(old));
+    X509_set_issuer_name(copy.get(), X509_get_subject_name(old));
+    for (int at = 0; at < X509_get_ext_count(old); ++at)
+        if (at !=
+            X509_get_ext_by_NID(old, NID_authority_key_identifier, -1))  // may name the serial
+            X509_add_ext(copy.get(), X509_get_ext(old, at), -1);
+    const bool is_signed = X509_verify(old, issuer.key.get()) == 1 &&
+                           X509_sign(copy.get(), issuer.key.get(), EVP_sha256()) > 0;
+    ERR_clear_error();
+    if (!is_signed)
+        return fail(Code::invalid, "the CA is not self-signed; ask its issuer to renew it");
+    return pem_of(copy);
 }
 
 bool has_issued(const std::string& authority, const Identity& issued) {
@@ -440,8 +474,14 @@ Result<std::string> sign_request(const Identity& authority, const std::string& r
 
 Result<Validity> validity(const std::string& chain) {
     const auto parsed = CMQ_TRY(read_certificates(chain));
-    return Validity{stamp_of(X509_get0_notBefore(parsed.front().get())),
-                    end_of(parsed.front().get())};
+    return Validity{start_of(parsed.front().get()), end_of(parsed.front().get())};
+}
+
+Result<Stamp> chain_expires(const std::string& chain) {
+    const auto parsed = CMQ_TRY(read_certificates(chain));
+    std::vector<X509*> all(parsed.size());
+    std::ranges::transform(parsed, all.begin(), [](const auto& one) { return one.get(); });
+    return end_of_chain(all.front(), all);
 }
 
 Result<std::string> fingerprint(const std::string& certificate) {

@@ -44,6 +44,9 @@ struct Identity {
     std::string key;
 };
 Result<Identity> make_authority(const std::string& name, Stamp now);
+/// Returns a copy of the CA's certificate that is valid for 825 days from `now`. It verifies all
+/// that the original does. errors  invalid: not a self-signed certificate and its key.
+Result<std::string> extend_authority(const Identity& authority, Stamp now);
 /// errors  invalid: not a certificate and its key, or certificates signed by it cannot be verified.
 Status check_authority(const Identity& authority);
 /// errors  invalid: one is neither a DNS name nor an IP address.
@@ -91,6 +94,9 @@ struct Validity {
 };
 /// Of the first certificate in `chain`. errors  invalid: not a certificate.
 Result<Validity> validity(const std::string& chain);
+/// Returns when the first certificate in `chain` expires, or one of its issuers there if that is
+/// earlier. errors  invalid: not certificates.
+Result<Stamp> chain_expires(const std::string& chain);
 
 /// SHA-256 of the first certificate in `certificate`, in DER: 64 hex digits, as printed by
 /// `openssl x509 -fingerprint` except for colons and case. errors  invalid: not a certificate.

@@ -33,7 +33,10 @@ Result<std::vector<Certificate>> read_certificates(const std::string& pem);  // 
 
 /// The one node that `certificate` names, and its key. errors  invalid: none, or more than one.
 Result<Peer> peer_of(const X509* certificate);
+Stamp start_of(const X509* certificate);
 Stamp end_of(const X509* certificate);
+/// Returns the earliest end of `certificate` and its issuers among `others`.
+Stamp end_of_chain(X509* certificate, std::vector<X509*> others);
 /// errors  invalid: not valid yet, or no more; the message begins with a verb.
 Status check_time(const X509* certificate);
 
@@ -46,7 +49,7 @@ std::string tls_failure();
 
 struct Tls::Parts {
     std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>> context{SSL_CTX_new(TLS_server_method())};
-    Stamp expires{};
+    Stamp begins{}, expires{};
 };
 
 struct PeerTls::Parts {
@@ -57,7 +60,7 @@ struct PeerTls::Parts {
 
     std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>> context{SSL_CTX_new(TLS_method())};
     Peer self;
-    Stamp expires{};
+    Stamp begins{}, expires{};
 };
 
 /// The node at the other end, and the agreed protocol. Known after the handshake.

@@ -156,13 +156,25 @@ int choose_protocol(SSL* session, const unsigned char** chosen, unsigned char* s
     return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
+/// Members hold the CA's key and could extend it, so its end protects nothing among them. It would
+/// only prevent the rotation that replaces the CA. A node's own certificate must still be valid.
+int accept_expired_authority(int is_valid, X509_STORE_CTX* check) {
+    if (is_valid == 1 || X509_STORE_CTX_get_error(check) != X509_V_ERR_CERT_HAS_EXPIRED ||
+        X509_STORE_CTX_get_error_depth(check) <
+            std::max(1, X509_STORE_CTX_get_num_untrusted(check)))
+        return is_valid;
+    X509_STORE_CTX_set_error(check, X509_V_OK);
+    return 1;
+}
+
 void set_up_peer(SSL_CTX* context) {
     set_up_any(context);
     SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_default_read_buffer_len(context, read_ahead_bytes);
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                       accept_expired_authority);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);
 }
 
@@ -204,6 +216,7 @@ Result<std::shared_ptr<PeerTls::Parts>> prepare(const PeerCredentials& credentia
     CMQ_TRY(show(context, credentials));
     const auto* own = SSL_CTX_get0_certificate(context);
     fresh->self = CMQ_TRY(peer_of(own));
+    fresh->begins = start_of(own);
     fresh->expires = end_of(own);
     return fresh;
 }
@@ -264,10 +277,16 @@ struct Tls::Shared {
             return wrong(key, "not the PEM key of " + chain.string());
         if (SSL_CTX_check_private_key(context) != 1)
             return wrong(key, "not the key of " + chain.string());
-        const auto* leaf = SSL_CTX_get0_certificate(context);
+        auto* leaf = SSL_CTX_get0_certificate(context);
         if (const auto in_time = check_time(leaf); !in_time)
             return fail(Code::invalid, chain.string() + ' ' + in_time.error().message);
-        fresh->expires = end_of(leaf);
+        STACK_OF(X509)* rest = nullptr;
+        SSL_CTX_get0_chain_certs(context, &rest);
+        std::vector<X509*> issuers;
+        for (int at = sk_X509_num(rest); at > 0; --at)
+            issuers.push_back(sk_X509_value(rest, at - 1));
+        fresh->begins = start_of(leaf);
+        fresh->expires = end_of_chain(leaf, std::move(issuers));
         return fresh;
     }
 };
@@ -293,6 +312,7 @@ Status Tls::reload() {
     return {};
 }
 
+Stamp Tls::begins() const { return current()->begins; }
 Stamp Tls::expires() const { return current()->expires; }
 
 std::shared_ptr<Tls::Parts> Tls::current() const {
@@ -362,6 +382,7 @@ Status PeerTls::replace(const PeerCredentials& credentials) {
 
 PeerName PeerTls::name() const { return current()->self.name; }
 std::string PeerTls::key() const { return current()->self.key; }
+Stamp PeerTls::begins() const { return current()->begins; }
 Stamp PeerTls::expires() const { return current()->expires; }
 
 std::shared_ptr<PeerTls::Parts> PeerTls::current() const {

@@ -30,7 +30,8 @@ public:
                                              std::shared_ptr<PeerTls> node = {});
     /// Reads the files again. If they are bad, the old ones stay in use.
     Status reload();
-    Stamp expires() const;  // of the leaf
+    Stamp begins() const;   // of the leaf
+    Stamp expires() const;  // of the leaf, or of an issuer in its chain if that is earlier
 
     struct Parts;
     std::shared_ptr<Parts> current() const;
@@ -62,6 +63,7 @@ public:
 
     PeerName name() const;    // our own
     std::string key() const;  // the digest of our key, as in Peer
+    Stamp begins() const;     // of our certificate
     Stamp expires() const;    // of our certificate; an expired one is no error here
 
     struct Parts;
