@@ -114,6 +114,17 @@ protocol::NodeFacts node_facts(const Options& options, const cluster::Identity& 
     return facts;
 }
 
+/// Returns where clients find the nodes other than `except`, sorted.
+std::vector<std::string> endpoints_in(Neighbours* neighbours, raft::NodeId except) {
+    std::vector<std::string> endpoints;
+    if (!neighbours) return endpoints;
+    for (const auto& row : neighbours->nodes())
+        if (row.node != except && row.endpoint.starts_with("http"))
+            endpoints.push_back(row.endpoint);
+    std::ranges::sort(endpoints);
+    return endpoints;
+}
+
 }  // namespace
 
 Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -328,7 +339,12 @@ Status Node::Parts::start_listeners() {
     show_cluster(registry, identity.cluster, neighbours.get());
     show_process(registry, started, options.version);
     show_certificates(registry, clock, [this] { return certificate_ends(); });
-    pages = {std::bind_front(&Parts::ready, this), options.dev, options.version, options.console};
+    pages = {std::bind_front(&Parts::ready, this),
+             options.dev,
+             options.version,
+             options.console,
+             identity.cluster,
+             [this] { return endpoints_in(neighbours.get(), {}); }};
     limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
@@ -654,12 +670,7 @@ void Node::Parts::drain_listeners(std::chrono::milliseconds patience) {
 raft::NodeId Node::id() const { return parts_->identity.node; }
 
 std::vector<std::string> Node::others() const {
-    std::vector<std::string> endpoints;
-    if (!parts_->neighbours) return endpoints;
-    for (const auto& row : parts_->neighbours->nodes())
-        if (row.node != id() && row.endpoint.starts_with("http")) endpoints.push_back(row.endpoint);
-    std::ranges::sort(endpoints);
-    return endpoints;
+    return endpoints_in(parts_->neighbours.get(), id());
 }
 
 Node::Ports Node::ports() const {
