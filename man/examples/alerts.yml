@@ -84,6 +84,10 @@ groups:
         expr: sum by (namespace, job) (cmq_findings{finding="certificate-ends"}) > 0
         annotations:
           summary: A node's certificate expires within a week. See cmq doctor.
+      - alert: CmqCaEnds
+        expr: min by (namespace, job) (cmq_certificate_expires_seconds{certificate="ca"}) < 90 * 86400
+        annotations:
+          summary: The cluster's CA expires within 90 days. Replace it with cmq cluster rotate.
       - alert: CmqFinding
         # All findings that have no alert of their own.
         expr: sum by (namespace, job, finding) (cmq_findings{severity!="suggestion",

@@ -466,6 +466,7 @@ class Alerts(unittest.TestCase):
         ("CmqDeadLetters", {'cmq_findings finding="dead-letters"': 1}),
         ("CmqMessagesDropped", {'cmq_findings finding="messages-dropped"': 1}),
         ("CmqCertificateEnds", {'cmq_findings finding="certificate-ends"': 1}),
+        ("CmqCaEnds", {'cmq_certificate_expires_seconds certificate="ca"': 89 * 86400}),
         ("CmqFinding", {'cmq_findings finding="queue-full"': 1}),
         ("CmqFinding", {'cmq_findings finding="not-checked"': 1}),
         ("CmqDiskLow", {"cmq_log_waits": 1}),

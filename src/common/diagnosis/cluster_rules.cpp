@@ -205,7 +205,8 @@ void check_health(Report& report, const NodeView& node, const broker::NodeHealth
     if (expires < report.facts.now + std::chrono::weeks{1})
         add({"certificate-ends", "a certificate of " + name + " ends at " + to_rfc3339(expires),
              "then clients or other nodes cannot connect any more",
-             "systemctl reload cmq   # there, once a new one is in its place"});
+             "systemctl reload cmq   # there, once a new one is in its place; for the CA: cmq "
+             "cluster rotate start"});
 }
 
 void check_member(Report& report, const NodeView& node) {
