@@ -22,6 +22,7 @@
 #include "cluster/join/lost_identity.h"
 #include "cmd/commands.h"
 #include "cmd/server/backup.h"
+#include "cmd/server/backup_follow.h"
 #include "cmd/server/joining.h"
 #include "net/addresses.h"
 #include "node/config/server.h"
@@ -189,6 +190,8 @@ struct Backup final : Command {
     bool without_secrets = false;
     bool is_partial = false;
     std::optional<std::uint16_t> only_shard;
+    bool follows = false;
+    fs::path metrics_file;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -225,10 +228,40 @@ struct Backup final : Command {
                        "leave out shards that are down, name them, and exit with status 10; shard "
                        "1 must be up");
         arguments.option("--shard", only_shard, "back up only this shard", shard_numbers());
-        arguments.output({Format::plain, Format::json}, keys_of(backup_record({}, 0, 0)));
+        describe_following(arguments);
+        auto keys = keys_of(backup_record({}, 0, 0));
+        keys.insert(keys.end(), {"as_of", "lag_ms"});
+        arguments.output({Format::plain, Format::json}, keys);
         arguments.connects();
         arguments.example("cmq backup backups",
                           "take a backup; to restore it: cmq restore backups --data NEW");
+    }
+
+    void describe_following(Arguments& arguments) {
+        arguments.about(
+            "With --follow, the command keeps one copy in DIR current until it is stopped, and "
+            "prints its lag every second. `cmq restore DIR` takes that copy however the command "
+            "ended. It also copies purges and deletions, so keep making dated backups in another "
+            "directory.");
+        arguments.flag("--follow", follows, "keep running, and keep the copy in DIR current");
+        arguments
+            .option(
+                "--metrics-file", metrics_file,
+                "write the time of the backup, or the lag of --follow, to this file for Prometheus")
+            .offers(Offer::file);
+    }
+
+    Status check_options(store::Files& files) const {
+        if (follows && (without_secrets || is_partial || only_shard))
+            return fail(Code::invalid,
+                        "--follow copies everything, so it does not go with --without-secrets, "
+                        "--partial or --shard");
+        if (!follows && files.exists(directory / following_name).value_or(false))
+            return fail(
+                Code::exists,
+                directory.string() +
+                    " belongs to cmq backup --follow; dated backups need another directory");
+        return check_metrics_file(metrics_file);
     }
 
     Status run(Context& context) override {
@@ -240,6 +273,7 @@ struct Backup final : Command {
         log::set_level(log::Level::error);
         auto client = CMQ_TRY(client::Client::open(options));
         const auto files = store::system_files();
+        CMQ_TRY(check_options(*files));
         const auto lock = cluster::DirectoryLock::take(*files, directory, ::getpid());
         if (!lock && lock.error().code == Code::busy)
             return fail(Code::busy, directory.string() +
@@ -247,9 +281,10 @@ struct Backup final : Command {
                                         "choose another directory");
         if (!lock) return tl::unexpected(lock.error());
         const auto place = directory / unfinished;
-        CMQ_TRY(discard_last(*files, client, place));
         Progress progress(context.err, context.progress(), "MiB copied");
         const Copying copying{*files, client, options.endpoints, deadline, interrupt, progress};
+        if (follows) return follow(context, copying);
+        CMQ_TRY(discard_last(*files, client, place));
         const auto taken = copy(copying, place);
         CMQ_TRY(leave_all(*files, client, place));  // if this fails, the next backup does it first
         const auto kept = taken ? keep(context, copying, place, *taken, form)
@@ -267,6 +302,20 @@ struct Backup final : Command {
         const Interrupt& interrupt;
         Progress& progress;
     };
+
+    Status follow(Context& context, const Copying& with) const {
+        FollowOptions options{directory, metrics_file, listen, port.value_or(0)};
+        options.join = [&](client::Client& client, const client::ClusterDetails& cluster,
+                           const fs::path& place, ShardId shard) -> Status {
+            const Copying now{with.files, client,         with.endpoints,
+                              {},         with.interrupt, with.progress};
+            CMQ_TRY(join(now, cluster, place, cluster.settings.replicas == 0 ? ShardId{} : shard,
+                         shard.value - 1));
+            return {};
+        };
+        options.leave = std::bind_front(leave_cluster, std::ref(with.files));
+        return follow_cluster(context, options, with.interrupt);
+    }
 
     Status discard_last(store::Files& files, client::Client& client, const fs::path& place) const {
         CMQ_TRY(leave_all(files, client, place));
@@ -404,6 +453,7 @@ struct Backup final : Command {
         joining.listen = options.listen;
         joining.port = 0;
         joining.copies = shard;
+        if (follows) joining.zone = broker::following_zone;
         joining.advertise = options.advertise;
         joining.peer_address = net::local_authority(options.listen, *options.peer_port);
         if (joining.addresses.empty())
@@ -411,6 +461,7 @@ struct Backup final : Command {
         // The copy records its file of keys as read, like any node that joins. A restored broker
         // would otherwise import the file, and so undo what the files of other nodes have changed.
         options.keys = CMQ_TRY(join_cluster(with.files, joining)).keys;
+        if (follows) return Copier{};  // The follower opens its nodes itself.
         auto running = CMQ_TRY(node::Node::open(options));
         return Copier{shard, std::move(options), std::move(running)};
     }
@@ -520,7 +571,7 @@ struct Backup final : Command {
         std::vector<std::string> lacking;
         if (!only_shard && !taken.missing.empty()) lacking.push_back(shard_names(taken.missing));
         if (!all.empty()) lacking.push_back("messages that no node can read: " + all);
-        if (lacking.empty()) return {};
+        if (lacking.empty()) return write_backup_metrics(metrics_file, directory, taken.moment);
         return fail(Code::partial, "the backup lacks " + joined(lacking, ", and "));
     }
 };
@@ -624,6 +675,7 @@ struct Restore final : Command {
             if (!moment) return fail(Code::invalid, "--to-time: " + moment.error().message);
             latest = *moment;
         }
+        CMQ_TRY(check_followed(context, *files));
         if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);
         const auto backup = CMQ_TRY(backup_in(*files, directory, latest));
         const auto manifest = CMQ_TRY(read_manifest(*files, backup));
@@ -698,6 +750,16 @@ struct Restore final : Command {
         context.err << "cmq: this is now the only node of shard " << shard.value
                     << "; start it with: cmq serve --config "
                     << printable(shell_word(file.string())) << '\n';
+        return {};
+    }
+
+    Status check_followed(Context& context, store::Files& files) const {
+        const auto as_of = CMQ_TRY(followed_until(files, directory));
+        if (!as_of) return {};
+        if (!until.empty())
+            return fail(Code::invalid,
+                        "--to-time needs dated backups; --follow keeps only the latest state");
+        context.err << "cmq: the copy is current as of " << to_rfc3339(*as_of) << '\n';
         return {};
     }
 

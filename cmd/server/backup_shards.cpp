@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "broker/shards/owners.h"
 #include "cmd/server/backup.h"
+#include "cmd/server/backup_follow.h"
 #include "node/identity/backup_secrets.h"
 #include "node/identity/secrets_file.h"
 #include "node/identity/setup.h"
@@ -224,7 +225,8 @@ Result<Manifest> read_manifest(store::Files& files, const std::filesystem::path&
             return fail(Code::corrupt, backup.string() + " is incomplete: it lacks " + name);
         folders.push_back(backup / name);
     }
-    if (folders.empty() || folders.size() + missing.size() < 2) return damaged;
+    const std::size_t least = CMQ_TRY(files.exists(backup / following_name)) ? 1 : 2;
+    if (folders.empty() || folders.size() + missing.size() < least) return damaged;
     return Manifest{std::move(folders), std::move(missing)};
 }
 

@@ -162,6 +162,12 @@ inline constexpr std::string_view copier_endpoint = "backup";
 /// `node` is a row of the node registry, or a view of one.
 bool is_backup_node(const auto& node) { return node.endpoint == copier_endpoint; }
 
+/// The zone of such a node if it stays: `cmq backup --follow`.
+inline constexpr std::string_view following_zone = "follow";
+bool is_following_node(const auto& node) {
+    return is_backup_node(node) && node.zone == following_zone;
+}
+
 struct NodeView {
     NodeId id;
     std::string address;   // of its listener for other nodes

@@ -53,6 +53,7 @@ struct SecretsView {
     std::vector<NodeId> members{};
     /// Secrets that are plain, or sealed under the root key that was asked for; at most reseal_max.
     std::vector<StoredSecret> stale{};
+    std::vector<NodeId> following{};  // members for which no rotation waits: is_following_node
 };
 inline constexpr std::size_t reseal_max = 50;  // with the longest headers, about half an entry
 

@@ -461,8 +461,10 @@ std::uint64_t Group::cleared_bytes() const {
     const auto before = context_.flushes.mark().cleared_bytes;
     const auto cleared = context_.state.stripes().cleared_bytes();
     if (cleared - before < std::max(least, context_.options.flush_log_bytes / 8)) return before;
-    const auto is_in_sync = [](const raft::Peer& peer) {
-        return peer.copy == raft::Peer::Copy::in;
+    const auto is_in_sync = [nodes = context_.state.nodes()](const raft::Peer& peer) {
+        const auto row = std::ranges::find(nodes, peer.id, &broker::NodeEntry::node);
+        return peer.copy == raft::Peer::Copy::in ||
+               (row != nodes.end() && broker::is_following_node(*row));
     };
     return std::ranges::all_of(consensus_.raft().leading.peers, is_in_sync) ? cleared : before;
 }
@@ -481,7 +483,9 @@ Tidy Group::tidy_after_flush(const WriteBehind::Mark& mark) const {
     if (mark.cleared_bytes == context_.flushes.mark().cleared_bytes) return tidy;
     tidy.keep_log_bytes = 0;
     for (const auto& peer : consensus_.raft().leading.peers)
-        tidy.needed_after = std::min(tidy.needed_after.value_or(peer.match), peer.match);
+        if (peer.copy == raft::Peer::Copy::in ||
+            context_.now() < peer.heard + context_.options.raft.election)
+            tidy.needed_after = std::min(tidy.needed_after.value_or(peer.match), peer.match);
     return tidy;
 }
 

@@ -26,6 +26,7 @@ Result<std::unique_ptr<Neighbours>> Neighbours::open(net::Loops& loops, Options 
         new Neighbours(options.self, std::move(options.known), clock));
     neighbours->remember_ = std::move(options.remember);
     neighbours->on_removed_ = std::move(options.on_removed);
+    neighbours->guard_ = std::move(options.guard);
     neighbours->peer_ = std::move(options.peer);
     neighbours->seeds_ =
         std::make_unique<SeedService>(loops, clock, options.cluster, std::move(options.seeds));
@@ -84,6 +85,7 @@ void Neighbours::serve(engine::Engine& engine, OnCall on_call) {
 }
 
 void Neighbours::send(const raft::Message& message, const engine::JournalNote& note) {
+    if (guard_ && !guard_->may_send(message)) return;
     auto pieces = raft::encode(message);
     std::string head;
     Encoder out(head);
@@ -107,6 +109,7 @@ void Neighbours::on_message(raft::NodeId from, std::string_view bytes) {
     }
     if (message->from != from)
         return log::error("message_unreadable", {{"detail", "it names another sender"}});
+    if (guard_) guard_->filter(*message);
     engine->receive(*std::move(message), wall, note);
 }
 
@@ -148,6 +151,9 @@ void Neighbours::on_bulk(raft::NodeId from, const std::string& request,
                          const cluster::Responder& reply) {
     auto* engine = engine_.load();
     if (!engine) return void(reply.fail({Code::unreachable, "this node is starting"}));
+    if (guard_ && !guard_->may_take(request))
+        return void(
+            reply.fail({Code::unavailable, "this backup keeps its state, and copies afresh"}));
     engine->asked(from, request, [reply](Result<std::string> answer) {
         (void)(answer ? reply.send(*std::move(answer)) : reply.fail(answer.error()));
     });

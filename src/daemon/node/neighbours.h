@@ -19,6 +19,7 @@
 #include "engine/engine.h"
 #include "net/client_types.h"
 #include "net/loops.h"
+#include "node/copy_guard.h"
 #include "node/seeds.h"
 
 namespace cmq::node {
@@ -40,6 +41,7 @@ public:
         std::optional<net::PeerAddress> peer;
         SeedService::Options seeds{};
         std::chrono::seconds idle_time{3};  // a peer that is silent for this long is disconnected
+        std::shared_ptr<CopyGuard> guard{};
     };
     /// Listens when it returns. Messages and calls that arrive before `serve` are not processed.
     static Result<std::unique_ptr<Neighbours>> open(net::Loops& loops, Options options,
@@ -96,9 +98,10 @@ private:
     std::atomic<engine::Engine*> engine_ = nullptr;
     std::atomic<bool> takes_calls_ = true;
     std::atomic<bool> takes_messages_ = true;
-    OnCall on_call_;            // set before engine_ is
-    raft::NodeId followed_;     // the latest known leader; used only in the group's turn
-    ShardId followed_shard_{};  // the same
+    std::shared_ptr<CopyGuard> guard_;  // may be empty
+    OnCall on_call_;                    // set before engine_ is
+    raft::NodeId followed_;             // the latest known leader; used only in the group's turn
+    ShardId followed_shard_{};          // the same
 
     std::mutex mutex_;
     std::condition_variable_any changed_;

@@ -168,6 +168,12 @@ Status Node::Parts::start_neighbours() {
         if (const auto written = write_nodes(*files, options.data, directory); !written)
             log::warn("nodes_not_written", {{"detail", written.error().message}});
     };
+    links.guard = options.copy_guard;
+    if (links.guard)
+        links.guard->lacks_secrets = [this](const broker::RotationState& next) {
+            return next.step > engine->figures().group.state.rotation_step &&
+                   !secrets.held()->find(next.to);
+        };
     links.on_removed = [this](raft::NodeId by) { on_removed(by); };
     if (auto known = read_nodes(*files, options.data)) {
         links.known = *std::move(known);

@@ -53,6 +53,8 @@ public:
     // or has not answered.
     Status pause_shard(ShardId shard, const broker::PauseShard& pause);
     Result<broker::ShardState> describe_shard(ShardId shard);  // with its owners
+    Result<broker::ShardReport> report_of(ShardId shard);      // also in a cluster without shards
+    Result<broker::ClusterView> describe_cluster();
     void hold_log();  // it takes no more entries, and goes on routing requests
     void release_log();
 

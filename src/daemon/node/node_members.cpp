@@ -102,6 +102,21 @@ Result<broker::ShardState> Node::describe_shard(ShardId shard) {
     return fail(Code::unavailable, "shard " + std::to_string(shard.value) + " has no leader yet");
 }
 
+Result<broker::ShardReport> Node::report_of(ShardId shard) {
+    const cluster::Call call{engine::ClusterRequest{broker::DescribeShard{}}};
+    const auto reply =
+        CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), shard, call));
+    const auto* state = std::get_if<broker::ShardState>(&reply);
+    if (state && state->report.shard == shard) return state->report;
+    return fail(Code::unavailable, "shard " + std::to_string(shard.value) + " has no leader yet");
+}
+
+Result<broker::ClusterView> Node::describe_cluster() {
+    const cluster::Call call{engine::ClusterRequest{broker::DescribeCluster{}}};
+    return std::get<broker::ClusterView>(
+        CMQ_TRY(ask_shard_leader(*parts_->router, parts_->clock.steady(), {}, call)));
+}
+
 std::string Node::owner_secret() const { return parts_->secrets.owner_secret(); }
 
 void Node::set_seed_conflicts(std::vector<std::string> conflicts) {

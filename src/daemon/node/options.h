@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,6 +17,8 @@
 #include "raft/options.h"
 
 namespace cmq::node {
+
+class CopyGuard;
 
 struct PushOptions {
     std::filesystem::path ca_file;  // PEM, for HTTPS endpoints; empty: the system's
@@ -82,6 +85,7 @@ struct Options {
     std::chrono::milliseconds election_timeout = raft::Options{}.election;
     /// For tests: divides the waits that man/cluster.md lists.
     int timer_speedup = 1;
+    std::shared_ptr<CopyGuard> copy_guard{};  // for `cmq backup --follow`
 };
 
 }  // namespace cmq::node

@@ -205,6 +205,8 @@ Result<broker::SecretsView> Rotation::look(std::optional<std::string> stale_unde
         for (const auto& row : copy->head.nodes)
             if (engine::post_of(copy->head.layout, row.node).duty != broker::Duty::released)
                 view.members.push_back(row.node);
+        for (const auto& row : copy->head.nodes)
+            if (broker::is_following_node(row)) view.following.push_back(row.node);
     }
     return view;
 }
@@ -338,6 +340,8 @@ Rotation::Members Rotation::ask_members(const std::string& wanted) {
         member.secrets = in.text();
         if (in.done()) members[node] = std::move(member);
     }
+    for (const auto node : view_.following)
+        if (!members[node]) members.erase(node);
     return members;
 }
 
@@ -378,6 +382,8 @@ Status Rotation::advance(broker::RotationState next, const Members& ready) {
     next.step = view_.rotation.step + 1;
     broker::AdvanceRotation command{next};
     for (const auto& entry : ready) command.ready.push_back(entry.first);
+    for (const auto node : view_.members)
+        if (std::ranges::count(view_.following, node) > 0) command.ready.push_back(node);
     // After a change of leader it is repeated, and then refused although it took effect.
     auto proposed = propose(std::move(command));
     const auto end = ports_.clock.steady() + (proposed ? step_patience : member_patience);
@@ -437,7 +443,8 @@ Result<broker::Rotated> Rotation::finish_rotation() {
         const auto is_ready = [step = next.step](const std::optional<Member>& member) {
             return member && member->step >= step;
         };
-        const auto members = await(is_ready, is_started ? secrets_patience : step_patience);
+        auto members = await(is_ready, is_started ? secrets_patience : step_patience);
+        for (const auto node : view_.following) members.erase(node);
         if (stop_.stop_requested()) return node_stops();
         if (const auto nodes = unready_nodes(members, is_ready); !nodes.empty())
             return fail(Code::exists,

@@ -93,6 +93,8 @@ SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key) {
     SecretsView view{rotation_of(core)};
     for (const auto& entry : core.directory.nodes())
         if (!core.shards.is_released(entry.node)) view.members.push_back(entry.node);
+    for (const auto& entry : core.directory.nodes())
+        if (is_following_node(entry)) view.following.push_back(entry.node);
     if (root_key)
         view.stale = find_secrets(core, [&root_key](std::string_view value) {
             return !is_sealed(value) || root_key_of(value) == *root_key;

@@ -250,7 +250,7 @@ std::optional<broker::RaiseFormat> Coordinator::next_format() const {
     broker::RaiseFormat raise{broker::newest_format(), {}};
     for (const auto& row : head.nodes) {
         raise.heard.push_back(row.node);
-        if (is_released_in(head.layout, row.node)) continue;
+        if (is_released_in(head.layout, row.node) || broker::is_following_node(row)) continue;
         if (!is_fresh(row.node)) return std::nullopt;
         raise.to = std::min(raise.to, reports_.at(row.node).report.knows);
     }

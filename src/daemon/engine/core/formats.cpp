@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/cluster.h"
 #include "base/log.h"
 
 namespace cmq::engine {
@@ -25,7 +26,9 @@ std::optional<broker::RaiseFormat> Formats::raise(const raft::GroupStatus& group
                                                   const std::vector<broker::NodeEntry>& directory) {
     broker::RaiseFormat raise{newest_, {}};
     const auto take = [&](raft::NodeId node, bool is_heard) {
-        if (node == group.leader) return;
+        const auto row = std::ranges::find(directory, node, &broker::NodeEntry::node);
+        if (node == group.leader || (row != directory.end() && broker::is_following_node(*row)))
+            return;
         const auto knows = is_heard ? known_by(node) : std::nullopt;
         raise.to = std::min(raise.to, knows.value_or(broker::oldest_format));
     };

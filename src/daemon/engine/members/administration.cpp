@@ -237,6 +237,7 @@ GroupView Administration::group_view() const {
         const auto member = std::ranges::find(view.members, view.directory.back(), &Member::id);
         if (member == view.members.end()) continue;
         member->is_copier = broker::is_backup_node(node);
+        member->is_following = broker::is_following_node(node);
         member->zone = node.zone;
     }
     if (group_.state.shard().layout().settings.replicas == 0) return view;

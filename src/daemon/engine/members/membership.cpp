@@ -239,7 +239,8 @@ Nodes Membership::leaving(const GroupView& view) const {
         });
         // With posts it would be added again, so it leaves the directory first.
         const bool abandoned =
-            !view.postings && member.is_copier && member.silent >= copier_patience;
+            !view.postings && member.is_copier &&
+            member.silent >= (member.is_following ? following_patience : copier_patience);
         if (removed || replaced || abandoned) all.push_back(member.id);
     }
     return all;
