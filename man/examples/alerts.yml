@@ -88,6 +88,16 @@ groups:
         expr: min by (namespace, job) (cmq_certificate_expires_seconds{certificate="ca"}) < 90 * 86400
         annotations:
           summary: The cluster's CA expires within 90 days. Replace it with cmq cluster rotate.
+      - alert: CmqBackupOld
+        # This one and the next need cmq backup --metrics-file.
+        expr: time() - cmq_backup_timestamp_seconds > 26 * 3600
+        annotations:
+          summary: The last backup in {{ $labels.directory }} is more than 26 hours old.
+      - alert: CmqBackupLags
+        expr: time() - cmq_backup_follow_timestamp_seconds > 120
+        for: 5m
+        annotations:
+          summary: The copy in {{ $labels.directory }} is more than two minutes behind. See the log of cmq backup --follow.
       - alert: CmqFinding
         # All findings that have no alert of their own.
         expr: sum by (namespace, job, finding) (cmq_findings{severity!="suggestion",

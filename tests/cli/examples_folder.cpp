@@ -62,10 +62,10 @@ void check_report(const Copy& copy) {
 }
 
 /// Metrics that `file` names are those of /metrics. Those about all shards have no samples without
-/// shards; tests/cluster/growth.cpp looks for them.
+/// shards; tests/cluster/growth.cpp looks for them, and following.cpp for those of backups.
 void check_metrics(const std::string& file, const std::string& page) {
     const auto text = read_file(folder / file);
-    const std::regex metric("cmq_[a-z_]+");
+    const std::regex metric("cmq_(?!backup_)[a-z_]+");
     const std::regex about_shards("cmq_shard_[a-z_]+|cmq_spares|cmq_outbox_messages");
     for (std::sregex_iterator name(text.begin(), text.end(), metric), end; name != end; ++name) {
         const std::string start = std::regex_match(name->str(), about_shards) ? "\n# TYPE " : "\n";
