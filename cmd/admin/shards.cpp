@@ -132,7 +132,7 @@ void show_growth(Progress& progress, const client::ClusterDetails& cluster,
     if (shard.stage == "live")
         return progress.say_news(name + " serves; each side deletes what it does not own");
     const auto down = std::ranges::find_if(cluster.nodes, [&](const client::ClusterNode& node) {
-        return node.state == "down" && node.duty != "released" &&
+        return node.state == "down" && node.duty != "released" && !broker::is_backup_node(node) &&
                (node.shard == shard.id || node.shard == parent->id);
     });
     progress.say_news(down == cluster.nodes.end()

@@ -470,6 +470,8 @@ class Alerts(unittest.TestCase):
         ("CmqFinding", {'cmq_findings finding="queue-full"': 1}),
         ("CmqFinding", {'cmq_findings finding="not-checked"': 1}),
         ("CmqDiskLow", {"cmq_log_waits": 1}),
+        ("CmqBackupOld", {"cmq_backup_timestamp_seconds": -26 * 3600}),
+        ("CmqBackupLags", {"cmq_backup_follow_timestamp_seconds": 0}),
         ("CmqClockOff", {"cmq_clock_error_seconds": 2}),
     ]
 
