@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "auth/join_token.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "base/text_input.h"
 #include "cli/print.h"
@@ -198,8 +199,10 @@ Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joini
                           });
     if (!server)
         return fail(Code::forbidden, "the peer port cannot be opened: " + server.error().message);
+    log::set_level(log::Level::error);  // Members try TLS here as soon as the node is admitted.
     auto answer = join_cluster(files, joining);
     loops.stop();
+    log::set_level(log::Level::info);
     return answer;
 }
 
