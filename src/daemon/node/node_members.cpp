@@ -46,7 +46,8 @@ void welcome_restored(Sharding& sharding, const cluster::ClusterSecrets& house,
                          done](const Result<broker::DirectoryCopy>& copy) {
         if (!copy) return done(tl::unexpected(copy.error()));
         const auto node = cluster::node_with_key(copy->head, row.key);
-        log::record("shard_restoring", {{"shard", request.copies.value}, {"node", node.value}});
+        if (request.copies != ShardId{})
+            log::record("shard_restoring", {{"shard", request.copies.value}, {"node", node.value}});
         auto answer = cluster::welcome(house, request, node, copy->head.nodes, now);
         if (answer) answer->directory = *copy;
         done(std::move(answer));
