@@ -12,6 +12,7 @@
 
 #include "check/checker.h"
 #include "tests/chaos/load.h"
+#include "tests/support/await.h"
 #include "tests/support/remedy.h"
 #include "tests/support/shards.h"
 
@@ -224,7 +225,7 @@ void check_fails(const Outcome& outcome, int status, const std::string& text) {
 }
 
 /// Topic "events" in shard 1 feeds "near" there, and "far" in shard 2. The backup has "saved" in
-/// both, and lacks "later". Node 6 is a spare.
+/// both, and lacks "later". It also has a namespace in each shard. Node 6 is a spare.
 struct BackedUp {
     BackedUp() {
         good(shards.cmq({"topic", "create", "events"}));
@@ -235,6 +236,13 @@ struct BackedUp {
         shards.split({"1", "--queue", "far"});
         shards.join();
         publish("saved", "saved\n");
+        for (const std::string shard : {"1", "2"}) {
+            const auto space = "gone" + shard;
+            good(shards.cmq({"namespace", "create", space, "--shard", shard}));
+            good(shards.cmq({"queue", "create", "jobs", "--namespace", space}));
+            good(shards.cmq({"schedule", "add", "tick", "--every", "1m", "--to", "jobs", "go",
+                             "--namespace", space}));
+        }
         good(shards.cmq({"backup", path("backups")}));
         publish("later", "saved\nlater\n");
         shards.nodes().await("an empty outbox", [this] {
@@ -263,6 +271,10 @@ struct BackedUp {
                     {"restore", path("backups"), "--shard", shard, "--join",
                      shards.nodes().url(spare, "https"), "--data", path(shard), "--port=0"});
         return shards.cmq(more);
+    }
+
+    void delete_namespace(const std::string& space) const {
+        good(shards.cmq({"namespace", "delete", space, "--with-contents", "--yes"}));
     }
 
     void start_restored(const std::string& shard) {
@@ -300,6 +312,52 @@ void check_partial_backup(const BackedUp& site) {
     CHECK(good(shards.cmq(whole)).err.find("remove-shard 2 --lost") != std::string::npos);
 }
 
+void await_queues(const Shards& shards, std::size_t shard, std::uint64_t count) {
+    shards.nodes().await(std::to_string(count) + " queues in shard " + std::to_string(shard), [&] {
+        const auto all = shards.status().shards;
+        return all.size() >= shard && all[shard - 1].queues == count;
+    });
+}
+
+/// Node 5 usually dies before the new shard has trimmed, which then waits for it.
+void split_and_lose_founder(Shards& shards) {
+    const auto leader = shards.leader_of(1);
+    const Process split(
+        {cmq_binary(), "cluster", "split", "1", "--queue", "far", "--queue", "kept"},
+        {.environment = shards.nodes().environment()});
+    await("the end of the split",
+          [&] { return shards.nodes().log(leader).find("split_finishes") != std::string::npos; },
+          {.pause_max = std::chrono::milliseconds{1}});
+    shards.nodes().kill(5);
+    await_queues(shards, 2, 2);
+    cmq::chaos::say("the split is " + shards.status().shards.front().split);
+}
+
+void check_restore_from_parent(Shards& shards, const std::string& backups) {
+    auto& nodes = shards.nodes();
+    const auto lost_id = std::stoull(good(shards.cmq({"send", "kept", "lost"})).out);
+    for (cmq::chaos::Number node = 3; node < 5; ++node) nodes.kill(node);
+    good(shards.cmq({"publish", "events", "waits"}));
+    auto place = cmq::chaos::steady_place();
+    place.data = nodes.directory() / "child";
+    const auto said =
+        good(shards.cmq({"restore", backups, "--shard", "2", "--join", nodes.url(0, "https"),
+                         "--data", place.data.string(), "--port=0", "--yes"}))
+            .err;
+    CHECK_MESSAGE(said.find("from before the split") != std::string::npos, said);
+    const auto restored = nodes.add_joined(place);
+    nodes.await("the waiting message", [&] {
+        return shards.cmq({"receive", "far", "--drain"}).out.ends_with("waits\n");
+    });
+    CHECK(std::stoull(good(shards.cmq({"send", "kept", "new"})).out) > lost_id);
+    for (int spare = 0; spare < 2; ++spare) shards.join();
+    shards.await_settled();
+    await_queues(shards, 2, 2);
+    CHECK(good(shards.cmq({"receive", "kept", "--drain"})).out == "saved\nnew\n");
+    nodes.stop(restored);
+    good(shards.cmq({"verify", place.data.string()}));
+}
+
 }  // namespace
 
 TEST_SUITE("cluster") {
@@ -309,7 +367,14 @@ TEST_SUITE("cluster") {
         check_fails(site.restore("2", {}), 2, "give --yes");
         check_fails(site.restore("2"), 7, "of shard 2 is running");
         check_fails(site.restore("3"), 3, "has no backup of shard 3");
+        auto parent = good(shards.cmq({"backup", site.path("parent"), "--shard", "1"})).out;
+        parent.pop_back();
+        check_fails(shards.cmq({"restore", parent + "/shard-1", "--shard", "2", "--join",
+                                shards.nodes().url(0, "https"), "--data", site.path("2"),
+                                "--port=0", "--yes"}),
+                    3, "lacks the queues of shard 2");
 
+        site.delete_namespace("gone2");
         for (cmq::chaos::Number node = 3; node < 6; ++node) shards.nodes().kill(node);
         good(shards.cmq({"publish", "events", "waits"}));
         check_partial_backup(site);
@@ -319,6 +384,8 @@ TEST_SUITE("cluster") {
         site.await_bodies("far", "saved\nwaits\n");
         site.publish("unsaved", "saved\nwaits\nunsaved\n");
         site.await_bodies("near", "saved\nlater\nwaits\nunsaved\n");
+        await_queues(shards, 2, 1);
+        site.delete_namespace("gone1");
         good(shards.cmq({"namespace", "create", "newer"}));
         good(shards.cmq({"backup", site.path("backups"), "--shard", "2"}));
 
@@ -332,6 +399,25 @@ TEST_SUITE("cluster") {
         site.publish("new", "saved\nwaits\nunsaved\nnew\n");
         good(shards.cmq({"namespace", "show", "newer"}));
         good(shards.cmq({"namespace", "create", "newest"}));
+        await_queues(shards, 1, 1);
+    }
+
+    SCENARIO("a split that loses a node is backed up, and its shard restored from before it") {
+        Shards shards(6);
+        good(shards.cmq({"topic", "create", "events"}));
+        for (const auto* queue : {"near", "far", "kept"})
+            good(shards.cmq({"queue", "create", queue}));
+        for (const std::string queue : {"near", "far"})
+            good(shards.cmq({"subscribe", "events", queue, "--to", "queue:" + queue}));
+        good(shards.cmq({"send", "kept", "saved"}));
+        const auto early = (shards.nodes().directory() / "early").string();
+        good(shards.cmq({"backup", early}));
+
+        split_and_lose_founder(shards);
+        History history(shards.nodes());
+        history.publish(History::Kept::certainly);
+        check_restored(shards, back_up_under_load(shards, history), history);
+        check_restore_from_parent(shards, early);
     }
 
     SCENARIO("two shards are backed up at one moment and restored, and one is repaired") {

@@ -8,6 +8,7 @@
 #include "broker/codec.h"
 #include "broker/shards/directory_change.h"
 #include "cluster/shards/agent.h"
+#include "cluster/shards/courier.h"
 
 using namespace cmq;
 using namespace cmq::cluster;
@@ -241,6 +242,26 @@ TEST_SUITE("unit/cluster") {
         CHECK(around.count_proposed<broker::RaiseFormat>() == 0);
         report(4, broker::newest_format());
         CHECK(around.count_proposed<broker::RaiseFormat>() == 1);
+    }
+
+    SCENARIO("outboxes that wait for one shard do not hold up those to another") {
+        constexpr auto space = broker::default_namespace;
+        auto copy = copy_at(1);
+        copy.owners = {{{space, "dead"}, ShardId{2}}, {{space, "healthy"}, ShardId{3}}};
+        Noted around(1);
+        around.shard = {{broker::first_shard, {}}, id_of(1), true, false, shared(copy)};
+        for (std::uint64_t id = 1; id <= 96; ++id)
+            around.shard.outboxes.push_back({id, space, "source", "dead", 1});
+        Courier courier(around);
+        const auto begins_round = [&] {
+            courier.advance({});
+            return std::exchange(around.describing, {}) != nullptr;
+        };
+        CHECK(begins_round());
+        CHECK_FALSE(begins_round());
+        CHECK_FALSE(courier.next_wake().has_value());
+        around.shard.outboxes.push_back({97, space, "source", "healthy", 1});
+        CHECK(begins_round());
     }
 
     SCENARIO("a call about shards that is cut short is refused") {

@@ -578,6 +578,38 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("from format 17, a shard drops what it still has of a deleted namespace") {
+        for (const auto format : {ledger_format, successor_format}) {
+            TwoShards site;
+            auto& first = site.first;
+            REQUIRE(first.apply(RaiseFormat{format, {founder}}));
+            const auto shop = site.create_namespace("shop", second).number;
+            const auto kept = site.create_namespace("kept", second).number;
+            site.other.adopt(first);
+            for (const auto space : {shop, kept}) {
+                REQUIRE(site.other.apply(CreateQueue{"q", {}}, space));
+                REQUIRE(site.other.apply(Send{"q", 0, {}, {"body"}}, space));
+                REQUIRE(site.other.apply(AddSchedule{"often", "q", "body", 60}, space));
+            }
+            REQUIRE(first.apply(DeleteNamespace{"shop"}));
+            REQUIRE(first.apply(ChangeLayout{.seen = first.view().version(), .deleted = {shop}}));
+            site.other.adopt(first);
+            site.other.restart();
+            const auto left = format == successor_format ? 1U : 2U;
+            CHECK(site.other->counts().ready == left);
+            CHECK(site.other->counts().schedules == left);
+        }
+    }
+
+    SCENARIO("from format 17, a backup need not wait until a split is trimmed") {
+        TwoQueues site;
+        auto& first = site.first;
+        REQUIRE(first.apply(DecideSplit{first.freeze({queue_named("goes")}), true}));
+        CHECK(reason_of(first.apply(PauseShard{1})) == Reason::change_under_way);
+        REQUIRE(first.apply(RaiseFormat{successor_format, {founder}}));
+        CHECK(first.apply(PauseShard{1}).has_value());
+    }
+
     SCENARIO("a pause ends by itself, and never begins again under the same token") {
         TwoQueues site;
         auto& first = site.first;
