@@ -63,7 +63,7 @@ std::string variable_of(const Argument& argument) {
 
 /// Finds misspelt variables, which have no effect and cause no error.
 void check_names(const Commands& commands, Findings& findings) {
-    std::vector<std::string> known{"CMQ_SECRET_KEY", "CMQ_HTTP_ENDPOINT"};
+    std::vector<std::string> known{"CMQ_SECRET_KEY", "CMQ_INVITE", "CMQ_HTTP_ENDPOINT"};
     for (const auto& command : commands) {
         const auto arguments = describe(*command);
         for (const auto& argument : arguments.all())

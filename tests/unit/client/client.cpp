@@ -217,16 +217,18 @@ TEST_SUITE("unit/client") {
         CHECK(leader.requests().size() == 2);
     }
 
-    TEST_CASE("a shard that has lost its majority is reported without asking again") {
+    TEST_CASE("a shard that has lost its majority is reported after one round") {
         FakeBroker first, second;
-        first.on("ClearQueue", [](const auto&) {
-            return R"({"code":6000,"message":"(10092)no leader, try again: )"
-                   R"(shard 2 has lost its majority"})";
-        });
+        for (auto* node : {&first, &second})
+            node->on("ClearQueue", [](const auto&) {
+                return R"({"code":6000,"message":"(10092)no leader, try again: )"
+                       R"(shard 2 has lost its majority"})";
+            });
         const auto purged = connect(first.url() + "," + second.url()).purge_queue("orders");
         REQUIRE_FALSE(purged);
         CHECK(purged.error().message.starts_with("shard 2 has lost its majority"));
-        CHECK(first.requests().size() + second.requests().size() == 1);
+        CHECK(first.requests().size() == 1);
+        CHECK(second.requests().size() == 1);
     }
 
     TEST_CASE("all are asked again until one has a leader") {
