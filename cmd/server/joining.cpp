@@ -191,6 +191,7 @@ Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joini
     joining.peer_address = told.peer;
     joining.advertise = told.endpoint;
     joining.probe = std::to_string(random_number());
+    log::set_level(log::Level::error);  // Members try TLS here as soon as the node is admitted.
     net::Loops loops(1);
     const auto server =
         net::Server::open(loops, {joining.listen, ports.peer, {}},
@@ -199,10 +200,8 @@ Result<cluster::JoinAnswer> join_if_reachable(store::Files& files, Joining joini
                           });
     if (!server)
         return fail(Code::forbidden, "the peer port cannot be opened: " + server.error().message);
-    log::set_level(log::Level::error);  // Members try TLS here as soon as the node is admitted.
     auto answer = join_cluster(files, joining);
     loops.stop();
-    log::set_level(log::Level::info);
     return answer;
 }
 
@@ -219,6 +218,7 @@ Result<cluster::JoinAnswer> join_from_here(store::Files& files, Joining& joining
         err << "cmq: using " << own
             << ", the address from which this machine reaches the cluster\n";
     auto answer = join_if_reachable(files, joining);
+    log::set_level(log::Level::info);
     if (answer && answer->settings.empty())
         err << "cmq: warning: the cluster is too old to check that it can connect back\n";
     if (answer || answer.error().code != Code::forbidden) return answer;
