@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "api/limits.h"
 #include "api/message.h"
@@ -151,7 +152,9 @@ struct Putting : Command {
     /// errors  not_found: there is no such target.
     virtual Status find(client::Client& client) const = 0;
     /// The pace for a stream of messages.
-    virtual Outbox::Pace pace(Context&, client::Client&) const { return Outbox::Pace::ahead; }
+    virtual Outbox::Pace pace(Context&, client::Client&) { return Outbox::Pace::ahead; }
+    /// Called with each message of a stream before it is sent.
+    virtual void adapt(Context&, OutgoingMessage&) {}
 
     void describe_input(Arguments& arguments, Words keys = keys_of(send_record({}))) {
         arguments.about(
@@ -238,7 +241,7 @@ private:
         return client::Client::open(std::move(broker));
     }
 
-    Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored) const {
+    Outbox open_outbox(Context& context, client::Client& client, Outbox::Stored stored) {
         auto destination = to();
         if (is_stream()) destination.input = name_of_input(context.in);
         const auto its_pace = pace(context, client);
@@ -429,6 +432,8 @@ private:
             context.err << "cmq: warning: from line " << message.line
                         << " on, bodies with cmq.encoding=base64 are decoded, and lose that "
                            "attribute; to keep both, add \"version\":1 to each line\n";
+        parsed->line = message.line;
+        adapt(context, *parsed);
         message.body = is_base64 ? base64_encode(parsed->body) : std::move(parsed->body);
         message.options = std::move(parsed->options);
         return outbox.add(std::move(message));
@@ -450,6 +455,7 @@ Result<Stamp> parse_delivery_time(const std::string& text) {
 struct Send : Putting {
     std::string at;  // only declares the option: its value goes to `common`
     bool wants_results = false;
+    broker::Attributes settings;  // of the queue, if `pace` could read them
 
     using Putting::Putting;
     Send()
@@ -490,10 +496,11 @@ struct Send : Putting {
     }
 
     /// A FIFO queue gets one batch at a time. Warns when the queue ignores groups or priorities.
-    Outbox::Pace pace(Context& context, client::Client& client) const override {
+    Outbox::Pace pace(Context& context, client::Client& client) override {
         const bool is_one = !has_lines && !has_nuls && !has_objects;
         if (is_one && common.group.empty() && common.priority == 0) return Outbox::Pace::single;
         const auto queue = client.queue(target);  // an error comes again with the first message
+        if (queue) settings = queue->attributes;
         const bool is_fifo = queue && queue->attributes.fifo;
         if (queue && !is_fifo && !queue->attributes.fair && !common.group.empty())
             context.err << "cmq: \"" << printable(target)
@@ -573,13 +580,35 @@ struct Import final : Send {
     Import() : Send("import", "Send messages that were saved by cmq export", "") {
         has_objects = true;
     }
+    std::set<std::string_view> warnings;  // given so far
+
+    /// Says how the message will differ from the exported one.
+    void adapt(Context& context, OutgoingMessage& message) override {
+        if (!message.was_exported) return;
+        const auto warn = [&](bool applies, std::string_view text) {
+            if (applies && warnings.insert(text).second)
+                context.err << "cmq: warning: from line " << message.line << " on, " << text
+                            << '\n';
+        };
+        auto& delay = message.options.delay;
+        warn(message.was_dead_letter,
+             "dead letters lose their origin; move them with cmq queue drain, not redrive");
+        warn(message.was_received, "messages that were received before count as new");
+        warn(delay.count() == 0 && settings.delay > 0,
+             "messages that were not delayed wait for the queue's delay");
+        // In a FIFO queue, only its own delay and a retry can have held a message back.
+        if (!settings.fifo || (settings.delay == 0 && !message.was_received)) return;
+        warn(delay.count() > 0, "the FIFO queue's delay replaces the remaining delays");
+        delay = {};
+    }
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Reads one JSON object per line from standard input, like cmq send --ndjson. Body, "
             "group, priority, tags, attributes and remaining delay are preserved; ids and "
             "timestamps are "
-            "new. If some messages fail, the rest are sent, the failed lines are listed, and the "
+            "new, and other differences are named on standard error. If some messages fail, the "
+            "rest are sent, the failed lines are listed, and the "
             "exit status is 10.");
         arguments.about(
             "Blank lines, a byte order mark, CRLF and UTF-16 are accepted. A body that is not "

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/webhook.h"
+#include "base/text.h"
 #include "cli/attributes.h"
 #include "cli/text.h"
 #include "cli/webhook.h"
@@ -104,6 +105,15 @@ void note_omission(Context& context, std::size_t depth, const std::string& text)
     context.out << std::string(depth, ' ') << "# " << text << '\n';
 }
 
+/// The recipe in man/scaling.md runs the command that ends this note.
+void note_pause(Context& context, std::size_t depth, const std::string& name, std::int64_t left) {
+    if (left == 0) return;
+    const auto length = left == broker::forever ? "" : "--for " + std::to_string(left) + "s ";
+    note_omission(context, depth,
+                  "a file cannot set a pause; run: cmq queue pause " + length +
+                      (name.starts_with('-') ? "-- " : "") + shell_word(name));
+}
+
 void note_omissions(Context& context, const std::string& name,
                     const client::SubscriptionDetails& details) {
     const auto note = [&](bool has, const std::string& what) {
@@ -120,6 +130,7 @@ void note_omissions(Context& context, const std::string& name,
     note(!details.attributes.confirmation.empty(), "the confirmation and envelopes" + of_sns);
     note(!details.attributes.redrive_queue.empty(), "a RedrivePolicy" + of_sns);
     note(!details.attributes.retry_delays.empty(), "the retries of a DeliveryPolicy" + of_sns);
+    note_pause(context, 6, name, details.attributes.pause);
 }
 
 void write_keys(Context& context, const broker::KeyList& list) {
@@ -163,6 +174,7 @@ Status write_all(Context& context, client::Client& client) {
     for (const auto& queue : queues) {
         const auto its = CMQ_TRY(client.queue(queue.name));
         warn_of_missing_target(context, its, queues);
+        note_pause(context, 2, queue.name, its.attributes.pause);
         write(out, 2, queue.name, in_full(its));
     }
     out << (topics.empty() ? "topics: {}\n" : "topics:\n");

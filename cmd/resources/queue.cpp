@@ -377,7 +377,7 @@ protected:
     struct Seen {
         std::uint64_t count = 0;
         std::uint64_t looked_at = 0;
-        std::uint64_t damaged = 0;
+        std::uint64_t damaged = 0, dead_letters = 0, received = 0;
         bool has_more = false;
         bool is_reader_gone = false;
         std::vector<std::string> missing{};  // of `ids`
@@ -416,6 +416,8 @@ protected:
             if (seen.is_reader_gone) return false;
             ++seen.count;
             if (message.phase == "damaged") ++seen.damaged;
+            if (message.origin) ++seen.dead_letters;
+            if (message.receives > 0) ++seen.received;
             progress.show(seen.count, share_of(seen.looked_at, extent.looked_at));
             return true;
         };
@@ -602,6 +604,20 @@ struct Export final : Looking {
         return queue_record(message, now);
     }
 
+    static void warn_of_losses(std::ostream& err, const client::QueueDetails& details,
+                               const Seen& seen) {
+        const auto warn = [&err](bool applies, const std::string& what) {
+            if (applies) err << "cmq: warning: an import will not restore " << what << '\n';
+        };
+        warn(details.attributes.pause > 0, "the pause; see cmq queue pause");
+        warn(seen.dead_letters > 0, "the origin of " + counted(seen.dead_letters, "dead letter") +
+                                        ", which cmq queue redrive needs");
+        warn(seen.received > 0,
+             "the receive count and any lease of " + counted(seen.received, "message"));
+        warn(details.undecided > 0, counted(details.undecided, "undecided transaction"));
+        warn(details.attributes.results, "the tickets and results of jobs");
+    }
+
     Status run(Context& context) override {
         auto client = CMQ_TRY(context.connect());
         const auto details = CMQ_TRY(explain(client, "export", queue, client.queue(queue)));
@@ -612,6 +628,7 @@ struct Export final : Looking {
         const auto seen =
             CMQ_TRY(look(context, client, form, {.looked_at = details.undeleted() + deleted}));
         CMQ_TRY(context.flush());
+        warn_of_losses(context.err, details, seen);
         if (seen.damaged == 0) return {};
         return fail(Code::partial, counted(seen.damaged, "message") +
                                        " written without a body, which no node can read: phase "

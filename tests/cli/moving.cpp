@@ -10,6 +10,7 @@
 
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
+#include "tests/support/text.h"
 
 using namespace cmq::support;
 using Json = nlohmann::json;
@@ -97,6 +98,51 @@ TEST_SUITE("cli") {
         CHECK(none.out.empty());
         CHECK(good(broker, {"import", "to"}, none.out).out == "imported 0 messages\n");
         CHECK(broker.cmq({"import", "to"}, "{\"body\":\"1\"}\n{}\n").status == 10);
+    }
+
+    TEST_CASE("a FIFO queue with a delay takes its own export, and a copy") {
+        const Broker broker;
+        for (const auto* queue : {"from", "to"})
+            good(broker, {"queue", "create", queue, "--fifo", "--delay", "10m"});
+        good(broker, {"send", "from", "--group", "g", "--lines"}, "a\na\nb\n");
+        const auto file = good(broker, {"export", "from"});
+        CHECK(file.err.empty());
+        CHECK(has(good(broker, {"import", "to"}, file.out).err, "delay replaces"));
+        CHECK(has(good(broker, {"queue", "copy", "from", "to"}).err, "delay replaces"));
+        CHECK(good(broker, {"queue", "peek", "to", "--phase", "delayed", "-o", "template={body}"})
+                  .out == "a\na\nb\na\na\nb\n");
+        CHECK(broker.cmq({"import", "to"}, R"({"body":"a","group":"g","delay":5})").status != 0);
+        good(broker, {"queue", "set", "to", "--delay", "0s"});
+        CHECK(broker.cmq({"import", "to"}, file.out).status != 0);
+        good(broker, {"import", "to"},
+             R"({"body":"retry","group":"g","phase":"delayed","receives":1,"delay":5})");
+    }
+
+    TEST_CASE("export and import name what they do not restore") {
+        const Broker broker;
+        good(broker, {"queue", "create", "dead"});
+        good(broker, {"queue", "create", "slow", "--delay", "1m", "--results", "on"});
+        good(broker, {"queue", "create", "work", "--dead-letter", "dead", "--max-receives", "1"});
+        good(broker, {"send", "work", "fails"});
+        broker.cmq({"receive", "work", "--count", "1", "--", "false"});
+        good(broker, {"receive", "dead", "--no-ack", "--wait", "20s"});
+        good(broker, {"send", "dead", "--transaction", "open"});
+        good(broker, {"queue", "pause", "dead"});
+        const auto file = good(broker, {"export", "dead"});
+        for (const auto* loss : {"pause", "origin of 1 dead", "lease of 1 message", "1 undecided"})
+            CHECK_MESSAGE(has(file.err, loss), file.err);
+        const auto said = good(broker, {"import", "slow"}, file.out + file.out).err;
+        for (const auto* loss : {"lose their origin", "count as new", "the queue's delay"})
+            CHECK_MESSAGE(has(said, loss), said);
+        CHECK(std::ranges::count(said, '\n') == 3);
+        CHECK(has(good(broker, {"export", "slow"}).err, "results of jobs"));
+
+        good(broker, {"topic", "create", "news"});
+        good(broker, {"subscribe", "news", "all"});
+        good(broker, {"queue", "pause", "--for", "3590s", "news.all"});
+        const auto seed = good(broker, {"apply", "--export"});
+        for (const auto* note : {"run: cmq queue pause dead\n", "pause --for 35", "s news.all\n"})
+            CHECK_MESSAGE((has(seed.out, note) && has(seed.err, note)), seed.err);
     }
 
     TEST_CASE("messages are copied or moved within a broker, in order") {

@@ -163,10 +163,13 @@ void run_emptying_recipe(const support::Shards& cluster) {
     REQUIRE(from != std::string::npos);
     const auto script =
         R"(cd "$1"; cmq() { "$0" "$@"; })" + page.substr(from, page.find("```", from) - from);
+    good(cluster.cmq({"queue", "pause", "orders"}));
     good(support::run(
         {"/bin/sh", "-ec", script, std::filesystem::absolute(support::cmq_binary()).string(),
          cluster.nodes().directory().string()},
         {.environment = cluster.nodes().environment()}));
+    CHECK(cluster.cmq({"queue", "show", "orders", "-o", "template={paused}"}).out == "true\n");
+    good(cluster.cmq({"queue", "resume", "orders"}));
 }
 
 }  // namespace

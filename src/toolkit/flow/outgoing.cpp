@@ -96,6 +96,9 @@ Status take_key(OutgoingMessage& message, const std::string& key, const nlohmann
                                                     {"dedup_id", &options.dedup_id},
                                                     {"group", &options.group},
                                                     {"routing_key", &options.routing_key}};
+    if (key == "phase") message.was_exported = true;
+    if (key == "receives") message.was_received = value.is_number() && value != 0;
+    if (key == "dead_letter_from") message.was_dead_letter = value.is_string();
     if (is_from_receive(key) || (value.is_null() && key != "body")) return {};
     if (key == "priority") return take_priority(message, value);
     if (key == "tags") return take_tags(message, value);

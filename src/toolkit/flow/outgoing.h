@@ -30,6 +30,7 @@ struct OutgoingMessage {
     std::string origin{};
     std::uint64_t line = 0;    // of the input; 0: it is not from a line
     bool was_decoded = false;  // its "body" was taken for Base64, because of its attribute
+    bool was_exported = false, was_received = false, was_dead_letter = false;  // as its line says
 };
 
 // Limits of a line of NDJSON, beside record_bytes_max.

@@ -299,7 +299,11 @@ Copying::Copying(Ends& ends, const Environment& environment, std::ostream& err)
       outbox_(ends.target, ends.as_target("copy messages to", environment.interrupt), ends.pace(),
               err, [this](auto messages, auto) {
                   for (const auto& message : messages) unstored_.erase(message.origin);
-              }) {}
+              }) {
+    if (ends.from.attributes.fifo && ends.to.attributes.fifo && ends.from.delayed > 0)
+        err << "cmq: warning: in a FIFO queue, the queue's delay replaces the remaining delay of "
+            << counted(ends.from.delayed, "message") << '\n';
+}
 
 Copying::Copied Copying::run(Place place) {
     const auto is_read = copy(place);
@@ -353,7 +357,8 @@ Result<bool> Copying::copy(Place& place) {
 OutgoingMessage Copying::copy_of(const client::PeekedMessage& message, Stamp now,
                                  std::uint64_t run) {
     auto made = outgoing(message);
-    made.options.delay = delay_left(message, now).value_or(std::chrono::seconds{0});
+    if (!ends_.from.attributes.fifo || !ends_.to.attributes.fifo)
+        made.options.delay = delay_left(message, now).value_or(std::chrono::seconds{0});
     // Messages may share an id, such as dead letters of one publish, but never a sequence number.
     made.origin = std::to_string(run) + ' ' + message.id + ' ' + std::to_string(message.sequence) +
                   ' ' + std::to_string(made.options.delay.count());
