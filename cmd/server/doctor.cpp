@@ -16,6 +16,7 @@
 #include "cli/print.h"
 #include "cli/text.h"
 #include "client/connection.h"
+#include "client/discovery.h"
 #include "cluster/join/identity.h"
 #include "cmd/commands.h"
 #include "config/contexts.h"
@@ -550,7 +551,7 @@ private:
                                 "commands need the address of a broker", "cmq config explain"});
             return;
         }
-        auto pages = check_endpoints(*endpoints, *options, findings);
+        auto pages = check_with_fallback(*endpoints, *options, findings);
         if (std::ranges::any_of(*endpoints, &client::Endpoint::secure) && !options->ca_file.empty())
             check_ca_file_expiry(options->ca_file, findings);
         if (pages.empty()) return;
@@ -562,6 +563,23 @@ private:
         const bool has_certificates = has_finding(findings, "certificate-ends");
         for (const auto& one : of_broker)
             if (!has_certificates || one.kind != "certificate-ends") findings.push_back(one);
+    }
+
+    /// Like any command, doctor turns to the discovered nodes if no endpoint answers.
+    static std::vector<Page> check_with_fallback(std::vector<client::Endpoint> endpoints,
+                                                 const client::Options& options,
+                                                 Findings& findings) {
+        auto earlier = findings;
+        auto pages = check_endpoints(endpoints, options, findings);
+        if (!pages.empty() || !options.discovery) return pages;
+        const auto configured = endpoints.size();
+        for (const auto& url : options.discovery->known().endpoints)
+            if (const auto other = client::parse_endpoint(url);
+                other && std::ranges::count(endpoints, url, &client::Endpoint::url) == 0)
+                endpoints.push_back(*other);
+        if (endpoints.size() == configured) return pages;
+        findings = std::move(earlier);
+        return check_endpoints(endpoints, options, findings);
     }
 
     /// Returns the broker's findings, and adds to `findings` what goes wrong with asking for them.
