@@ -123,8 +123,8 @@ void fields(auto& visit, Extends<ScheduleView> auto& schedule) {
     visit(6, "intervalSeconds", schedule.every);
     visit(7, "cronExpression", schedule.cron, Shown::free_text);
     visit(8, "timeZone", schedule.time_zone);
-    visit(9, "nextTime", schedule.next, Shown::seconds);
-    visit(10, "lastTime", schedule.last, Shown::seconds);
+    visit(9, "nextTime", schedule.next, Shown::seconds | Shown::required);
+    visit(10, "lastTime", schedule.last, Shown::seconds | Shown::required);
     visit(11, "sentMsgNum", schedule.runs);
     visit(12, "missedMsgNum", schedule.missed);
     visit(13, "failure", schedule.failure);
@@ -168,11 +168,11 @@ void subscription_fields(auto& visit, auto& queue, auto& view) {
         visit({18, Since{15}}, "oldSecretExpireTime", view.old_secret.expires, Shown::seconds);
     if (visit.has("failure", !view.failure.empty())) {
         visit(13, "failure", view.failure, Shown::free_text);
-        visit(14, "failingSince", view.failed_at, Shown::seconds);
+        visit(14, "failingSince", view.failed_at, Shown::seconds | Shown::required);
     }
     if (visit.has("nextAttemptTime", view.failed > 0)) {
         visit(16, "failedAttempts", view.failed);
-        visit(15, "nextAttemptTime", view.next_attempt, Shown::seconds);
+        visit(15, "nextAttemptTime", view.next_attempt, Shown::seconds | Shown::required);
     }
 }
 
@@ -354,8 +354,8 @@ void fields(auto& visit, Extends<ClusterView> auto& cluster) {
     visit.computed(cluster);  // its groups
     visit(6, "format_version", cluster.format);
     if (has_shards) {
-        visit({7, Since{13}}, "shards", cluster.shards);
-        visit({8, Since{13}}, "settings", cluster.settings);
+        visit({7, Since{13}}, "shards", cluster.shards, Shown::required);
+        visit({8, Since{13}}, "settings", cluster.settings, Shown::required);
     }
 }
 

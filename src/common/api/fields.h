@@ -41,9 +41,10 @@ struct Shown {
         digits = 1U << 3,     // The number is in a string.
         free_text = 1U << 4,  // The text may have control characters.
         any_bytes = 1U << 5,  // Likewise, and invalid UTF-8 is replaced.
+        required = 1U << 6,   // It is required although it has a Since, or is a std::optional.
         // The lists of nested structs ask for these with `within`.
-        brief = 1U << 6,
-        topics = 1U << 7,
+        brief = 1U << 7,
+        topics = 1U << 8,
     };
 };
 

@@ -279,7 +279,9 @@ public:
         const auto retention = topic.attributes.retention;
         keep(attributes_in(object_, broker::topic_table), topic.attributes);
         topic.attributes.retention = retention;
-        topic.by_routing_key = number(object_, "filterType") == 2;
+        std::int64_t filter = 0;
+        field("filterType", filter);
+        topic.by_routing_key = filter == 2;
         if (topic.by_routing_key) topic.filter = broker::FilterType::routing_key;
     }
     void computed(broker::SubscriptionAttributes& attributes, broker::QueueView&) {
@@ -287,7 +289,7 @@ public:
     }
     void computed(SubscriptionDetails& view, broker::SubscriptionAttributes&) {
         field("headersDigest", view.headers_digest, Shown::if_set);
-        field("headerNames", view.header_names, Shown::if_set);
+        if (!view.headers_digest.empty()) field("headerNames", view.header_names);
         field("basicAuthDigest", view.basic_auth_digest, Shown::if_set);
     }
     void computed(SubscriptionDetails& view) {
@@ -324,7 +326,8 @@ private:
         shown_ = shown;
         const auto* found = member(object_, name);
         if (found && !found->IsNull()) return found;
-        expect((shown & (Shown::added | Shown::if_set)) != 0, " is missing");
+        expect((shown & (Shown::added | Shown::if_set)) && !(shown & Shown::required),
+               " is missing");
         return nullptr;
     }
 
@@ -340,7 +343,7 @@ private:
         return value.value_or(0);
     }
     void read(const Json& from, bool& value) {
-        expect(from.IsBool() || (shown_ & Shown::if_set), " is not a boolean");
+        expect(from.IsBool(), " is not a boolean");
         value = from.IsTrue();
     }
     void read(const Json& from, Stamp& value) {

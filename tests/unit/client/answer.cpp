@@ -130,6 +130,25 @@ TEST_SUITE("unit/client") {
         }
     }
 
+    TEST_CASE("a topic or schedule that lacks any of its fields is an error") {
+        const auto needs_all = [](auto decode, const std::string& fields) {
+            const auto whole = R"({"code":0,"message":"",)" + fields + '}';
+            REQUIRE(decode(whole));
+            for (auto at = whole.find("\":"); at != whole.npos; at = whole.find("\":", at + 1)) {
+                const auto renamed = std::string(whole).insert(at, "_");
+                CHECK_FALSE_MESSAGE(decode(renamed), renamed);
+            }
+        };
+        needs_all(decode_topic_details,
+                  R"("topicName":"t","topicId":"1","msgCount":0,"maxMsgSize":1024,"createTime":1,
+                  "msgRetentionSeconds":60,"lastModifyTime":1,"filterType":2,
+                  "subscriptionCount":0)");
+        needs_all(decode_schedules,
+                  R"("scheduleList":[{"scheduleName":"s","queueName":"q","msgBody":"b",
+                  "intervalSeconds":1,"cronExpression":"","timeZone":"","nextTime":1,"lastTime":0,
+                  "sentMsgNum":0,"missedMsgNum":0,"failure":""}])");
+    }
+
     TEST_CASE("a removal that was held back is no failure") {
         const auto removal = [](const char* text) { return decode_removal(text); };
         CHECK(removal(R"({"code":0,"message":""})") == Removal::done);
