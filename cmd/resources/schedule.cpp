@@ -1,4 +1,5 @@
 // `cmq schedule ...` makes, lists and removes messages that recur.
+#include "api/errors.h"
 #include "api/limits.h"
 #include "base/text.h"
 #include "cli/errors.h"
@@ -57,13 +58,18 @@ struct ScheduleAdd final : Command {
             return fail(Code::invalid, "--time-zone is for --cron");
         if (schedule.body == "-")
             schedule.body = CMQ_TRY(read_all(context.in, broker::schedule_body_bytes_max));
+        if (schedule.body.size() > broker::schedule_body_bytes_max)
+            return fail(Code::invalid, "the body of a schedule may have at most " +
+                                           std::to_string(broker::schedule_body_bytes_max) +
+                                           " bytes");
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         if (const auto added = client.add_schedule(schedule); !added) {
             if (is_queue_missing(added.error()))
                 return explained(client, "send messages to", schedule.queue, added.error(),
                                  Advice::create);
-            return fail_in("could not add the schedule \"" + schedule.name + '"', added.error());
+            return fail_in("could not add the schedule \"" + schedule.name + '"',
+                           api::about(added.error(), Error::Subject::queue, schedule.queue));
         }
         const auto next = first_run(client);
         print(context.out,

@@ -197,6 +197,19 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("a schedule whose body is too large names the limit that it met") {
+        REQUIRE(broker().cmq({"queue", "create", "tiny", "--max-message-size", "1KiB"}).status ==
+                0);
+        for (const auto& [bytes, advice] :
+             {std::pair{16'384U, "cmq queue set tiny "}, {16'385U, "at most 16384 bytes"}}) {
+            const auto refused = broker().cmq({"schedule", "add", "big", std::string(bytes, 'x'),
+                                               "--to", "tiny", "--every", "1h"});
+            CHECK(refused.status == 2);
+            const bool has_advice = refused.err.find(advice) != std::string::npos;
+            CHECK_MESSAGE(has_advice, refused.err);
+        }
+    }
+
     TEST_CASE("a dedup id that is too long is refused with the limit, others are sent") {
         const Queue queue;
         const std::string line = R"({"body":"b","dedup_id":")" + std::string(129, 'x') + "\"}\n";
