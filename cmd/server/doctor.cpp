@@ -457,9 +457,11 @@ void add_restart_advice(const client::ClusterDetails& cluster, Finding& finding)
             finding.remedy = how_to_restart(node.endpoint, {}).value_or(finding.remedy);
 }
 
-/// Such a finding stays for a while after its cause is gone, and any client can cause one.
-bool is_about_the_past(const Finding& finding) {
-    return finding.kind == "messages-dropped" || finding.kind == "messages-refused";
+/// The first two stay for a while after their cause is gone, and any client can cause one. The
+/// others describe a cluster that serves, and that passes the checks of earlier releases.
+bool counts_only_if_strict(const Finding& finding) {
+    return finding.kind == "messages-dropped" || finding.kind == "messages-refused" ||
+           finding.kind == "settings-differ" || finding.kind == "seed-not-in-force";
 }
 
 const std::vector<Column> doctor_columns{
@@ -500,15 +502,15 @@ struct Doctor final : Command {
             "the cluster and all namespaces; any other key sees what it may inspect. It changes "
             "nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same list are "
             "also tested. The exit status is 1 if there is a problem, or if something could not be "
-            "checked; a suggestion is not a problem. Recent drops and refusals count only with "
-            "--strict.");
+            "checked; a suggestion is not a problem. Recent drops and refusals, settings that "
+            "differ between nodes, and skipped entries of a seed count only with --strict.");
         arguments.about(
             "If no broker responds, it reports what it can find out and what to try. --data checks "
             "the data directory, disk and ports of a stopped broker; to check the data itself, use "
             "cmq verify.");
         arguments.option("--idle", idle, "report messages that nobody has received for this long");
         arguments.flag("--strict", is_strict,
-                       "also exit with 1 if messages were recently dropped or refused");
+                       "exit with 1 for every warning, also for recent drops");
         arguments.option("--data", data, "check only this data directory").offers(Offer::directory);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(doctor_columns));
         arguments.connects(Schemes::http);
@@ -526,7 +528,7 @@ struct Doctor final : Command {
         }
         print(context.out, findings, form);
         const auto counts = [this](const Finding& one) {
-            return one.is_problem() && (is_strict || !is_about_the_past(one));
+            return one.is_problem() && (is_strict || !counts_only_if_strict(one));
         };
         context.status =
             std::ranges::any_of(findings, counts) ? exit_code::failed : exit_code::done;

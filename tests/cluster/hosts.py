@@ -207,6 +207,7 @@ def settings(first, second, third, fourth, fifth):
     first.await_voters(3)
     wait_until("two differences", lambda: differences().keys() == {"cluster.copies", "push.ca"})
     wait_until("their values", lambda: "in-sync on node 3" in differences().get("cluster.copies", ""))
+    first.run("cmq doctor --strict", 1)
 
     backup = first.home / first.run("cmq backup backups").strip()
     check_has(fourth.set_up(f"cmq restore {backup} --data new"), "without --with-settings: cluster.copies: majority")
