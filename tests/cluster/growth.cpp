@@ -225,7 +225,8 @@ TEST_SUITE("cluster") {
         nodes.await("no leader", [&] { return cluster.status().shards.back().leader == "0"; });
         check_refused(cluster.cmq({"queue", "show", "odrers"}), 12,
                       "shard 3 has lost its majority");
-        check_refused(cluster.cmq({"send", "odrers", "x"}), 12, "shard 3 has lost its majority");
+        check_refused(cluster.cmq_at(cluster.leader_of(1), {"send", "odrers", "x"}), 12,
+                      "shard 3 has lost its majority");
         good(cluster.cmq({"send", "orders", "still served"}));
     }
 
