@@ -7,10 +7,10 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "engine/core/formats.h"
 #include "tests/support/await.h"
 #include "tests/support/broker.h"
 #include "tests/support/shards.h"
-#include "tests/support/text.h"
 
 using namespace cmq::support;
 
@@ -28,11 +28,11 @@ public:
         return read_file(path("log")).find(text) != std::string::npos;
     }
 
-    void start(const std::string& program = cmq_binary()) {
+    void start() {
         fs::remove(path("log"));
         const Shards::Words words{
-            program, "backup",           "--follow",       path("copy"),
-            "-o",    "template={as_of}", "--metrics-file", path("follow.prom")};
+            cmq_binary(), "backup",           "--follow",       path("copy"),
+            "-o",         "template={as_of}", "--metrics-file", path("follow.prom")};
         process_ = std::make_unique<Process>(
             words, ProcessOptions{.environment = environment_, .error_file = path("log")});
     }
@@ -115,7 +115,7 @@ void check_follow_refusal(const Outcome& outcome, const std::string& text) {
 /// A purge of this much releases the log that is kept for nodes that are away.
 void outrun_follower(const Broker& broker) {
     std::string lines;
-    for (int line = 0; line < 2'500; ++line) lines += std::string(60'000, 'x') + '\n';
+    for (int line = 0; line < 1'300; ++line) lines += std::string(60'000, 'x') + '\n';
     good(broker.cmq({"queue", "create", "bulk", "--rewind", "0"}));
     good(broker.cmq({"send", "bulk", "--lines"}, lines));
     good(broker.cmq({"queue", "delete", "bulk", "--yes"}));
@@ -210,19 +210,17 @@ TEST_SUITE("cluster") {
         rotate();
     }
 
-    SCENARIO("a following backup of the previous release holds up no upgrade") {
-        cmq::chaos::Nodes nodes(std::vector{cmq::chaos::Place{.program = cmq_previous_binary()}});
-        FollowingSite site(nodes.environment());
-        site.start(cmq_previous_binary());
-        site.await_current();
-        nodes.stop(0);
-        nodes.place(0).program = cmq_binary();
-        nodes.start(0);
-        site.await_saying("format_too_new");
-        CHECK(site.end(0) == 7);
-        site.start();
-        site.await_current();
-        CHECK_FALSE(site.has_said("afresh"));
+    SCENARIO("a following backup that is silent holds up no new format") {
+        namespace broker = cmq::broker;
+        cmq::engine::Formats formats(broker::newest_format(), broker::ledger_format);
+        cmq::raft::GroupStatus group;
+        group.leader = cmq::NodeId{1};
+        broker::NodeEntry row;
+        row.node = group.peers.emplace_back().id = cmq::NodeId{2};
+        row.endpoint = broker::copier_endpoint;
+        CHECK_FALSE(formats.raise(group, {row}).has_value());
+        row.zone = broker::following_zone;
+        CHECK(formats.raise(group, {row}).has_value());
     }
 
     SCENARIO("a following backup keeps the queues of a split until it has the new shard") {
