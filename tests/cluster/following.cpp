@@ -84,7 +84,10 @@ public:
         auto environment = environment_;
         environment["CMQ_ENDPOINT"] =
             host + std::to_string(std::stoi(said.substr(said.find(host) + host.size())));
-        environment["CMQ_CA_FILE"] = files.at(0).parent_path() / "identity" / "ca.pem";
+        // A client that fails probes the lock beside its CA file, which can foil the node's start.
+        environment["CMQ_CA_FILE"] = path("ca.pem");
+        fs::copy_file(files.at(0).parent_path() / "identity" / "ca.pem", path("ca.pem"),
+                      fs::copy_options::overwrite_existing);
         std::string bodies;
         for (const auto& queue : queues) {
             Outcome seen;
