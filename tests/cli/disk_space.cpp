@@ -213,6 +213,31 @@ TEST_SUITE("cli") {
         good(cluster.command({"verify", nodes.data(2).string()}));
     }
 
+    SCENARIO("a follower that fetches more than its disk holds keeps room for a start") {
+        const SmallDisk first(128), second(128), third(48);  // The larger keep 32 MiB of log.
+        auto places = cmq::chaos::steady_places();
+        places[0].data = first.path() / "data";
+        places[1].data = second.path() / "data";
+        places[2].data = third.path() / "data";
+        cmq::chaos::Nodes nodes(places);
+        const OnCall person{{.environment = nodes.environment()}};
+        good(person.shell("cmq queue create q --rewind 0"));
+        nodes.stop(2);
+        good(person.shell("yes \"$(printf %50000d 1)\" | head -n 1200 | cmq send q --lines"));
+        nodes.start(2);
+        nodes.await("a full disk", [&] { return has(nodes.log(2), "disk_full"); });
+        for (int times = 0; times < 2; ++times) {  // Without a leader, it fetches from any node.
+            const auto leader = nodes.await_leader();
+            nodes.kill(leader);
+            nodes.kill(2);
+            nodes.start(2);
+            nodes.start(leader);
+        }
+        nodes.await("a purge", [&] { return person.shell("cmq queue purge q --yes").status == 0; });
+        nodes.await("free space", [&] { return free_megabytes(third) >= 16; });
+        nodes.await_in_sync();
+    }
+
     SCENARIO("doctor warns of a filling disk, and moves a shard that cannot split off it") {
         SmallDisk large(1'024), small(small_megabytes);
         auto places = cmq::chaos::steady_places(4);

@@ -71,12 +71,16 @@ void Bodies::fetch() {
     if (auto* wanted = std::get_if<BodiesWanted>(&*next)) {
         const auto from = who_has_them();
         // Without a leader, this node may be the only one that can be elected.
-        const auto needed = group_.options.disk_floor_bytes + missing_.writing() * bodies_bytes_max;
-        const bool lacks_room = group_.options.disk_floor_bytes > 0 && from == raft::leader(raft) &&
-                                group_.disk.usable_bytes() < needed;
-        if (from == raft::NodeId{} || lacks_room) return missing_.put_off(group_.now());
-        return group_.ask(from, std::move(*wanted),
-                          [this](const Result<BulkAnswer>& answer) { take_fetched(answer); });
+        const bool is_needed = from != raft::leader(raft);
+        if (from == raft::NodeId{} || !consensus_.has_room_for({}, is_needed))
+            return missing_.put_off(group_.now());
+        return group_.ask(
+            from, std::move(*wanted), [this, is_needed](const Result<BulkAnswer>& answer) {
+                const auto* found = answer ? std::get_if<BodiesFound>(&*answer) : nullptr;
+                if (found && !consensus_.has_room_for(found->entries, is_needed))
+                    return missing_.put_off(group_.now());
+                take_fetched(answer);
+            });
     }
     log::info("bodies_complete", {{"entry", std::get<MissingBodies::Complete>(*next).up_to.value},
                                   {"fetched", group_.figures.bodies_fetched}});

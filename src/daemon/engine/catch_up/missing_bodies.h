@@ -54,7 +54,6 @@ public:
     // Writes of these bodies, and of damaged ones that are repaired.
     void write_begins() { ++being_written_; }
     void written() { --being_written_; }
-    unsigned writing() const { return being_written_; }
 
 private:
     std::optional<Step> look(const broker::State& state);

@@ -81,13 +81,14 @@ void Consensus::write(raft::Output& output) {
 }
 
 void Consensus::write(WriteJob job) {
-    ++writing_;
+    auto& bytes = writing_.emplace_back(0);
+    for (const auto& body : job.commit.bodies) bytes += raft::weight_of(body);
     group_.ports.write(std::move(job));
 }
 
 void Consensus::write_ended() {
-    CMQ_CHECK(writing_ > 0);
-    --writing_;
+    CMQ_CHECK(!writing_.empty());
+    writing_.pop_front();
 }
 
 void Consensus::take(FromPeer event) {
@@ -112,18 +113,25 @@ void Consensus::take(FromPeer event) {
 /// may be used to catch up.
 bool Consensus::has_room_for(const raft::Append& append, const JournalNote& note) const {
     const auto last = raft_.log.last();
-    auto needed = group_.options.disk_floor_bytes;
-    if (needed == 0 || append.previous.value + append.entries.size() <= last.value) return true;
+    if (append.previous.value + append.entries.size() <= last.value) return true;
     if (std::min(note.format, group_.formats.in_force()) < broker::ledger_format) return true;
-    if (note.disk != DiskLevel::ample) {
-        if (append.commit <= last) return true;
-        needed /= 3;
-    }
-    const auto usable = group_.disk.usable_bytes();
-    if (usable >= needed + 2 * raft_.options.window_bytes) return true;  // whatever is unwritten
+    const bool is_needed = note.disk != DiskLevel::ample;
+    return (is_needed && append.commit <= last) || has_room_for(append.entries, is_needed);
+}
+
+/// The last third of the floor is for the next start. With nothing unwritten, only a node below the
+/// floor refuses, because only that one is known to be full and gets relief.
+bool Consensus::has_room_for(const std::vector<raft::Entry>& entries, bool is_needed) const {
+    const auto floor = group_.options.disk_floor_bytes, usable = group_.disk.usable_bytes();
+    if (floor == 0 || usable >= floor + 8 * raft_.options.window_bytes) return true;
+    std::uint64_t unwritten = 0, more = 0;
+    for (const auto bytes : writing_) unwritten += bytes;
+    const auto last = raft_.log.last();
     for (auto index = raft::next(raft_.durable); index <= last; index = raft::next(index))
-        if (const auto* entry = raft_.log.find(index)) needed += raft::weight_of(*entry);
-    return usable >= needed;
+        if (const auto* entry = raft_.log.find(index)) unwritten += raft::weight_of(*entry);
+    for (const auto& entry : entries) more += raft::weight_of(entry);
+    // Small segments may stay half empty.
+    return usable >= 2 * unwritten + (is_needed ? std::min(floor, floor / 3 + more) : floor);
 }
 
 DiskLevel Consensus::disk_level() const {

@@ -5,6 +5,7 @@
 //                                        └───────► apply what is committed
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <vector>
@@ -32,7 +33,10 @@ public:
     ShardLabel label() const { return label_of(raft_.configuration(), raft_.self); }
     /// Whether this node leads, and feeds `node` as an incoming one.
     bool feeds(raft::NodeId node) const;
-    unsigned writing() const { return writing_; }
+    unsigned writing() const { return static_cast<unsigned>(writing_.size()); }
+    /// Whether a follower may write these entries or bodies, after all that is not written yet.
+    /// is_needed  the others may depend on it, so it may use two thirds of the floor
+    bool has_room_for(const std::vector<raft::Entry>& entries, bool is_needed) const;
     /// Returns that of this node. A leader's is no better than that of the best majority it hears.
     DiskLevel disk_level() const;
     /// Returns the latest note of each node that is short of disk space.
@@ -65,8 +69,8 @@ private:
     GroupContext& group_;
     raft::State raft_;
     const Outcomes outcomes_;
-    unsigned writing_ = 0;      // write jobs not answered
-    Callbacks<bool> confirms_;  // requests that must know whether we still lead
+    std::deque<std::uint64_t> writing_;  // bytes of the bodies in each write job not answered
+    Callbacks<bool> confirms_;           // requests that must know whether we still lead
     std::map<raft::NodeId, JournalNote> low_disks_;
 };
 
