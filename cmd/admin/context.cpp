@@ -313,6 +313,10 @@ struct ContextShow final : Command {
         const auto all = CMQ_TRY(context.settings());
         const auto* endpoint = all.find(config::setting::endpoint);
         if (!endpoint) return fail(Code::not_found, "no context is in use; see: cmq context list");
+        if (const auto* ca = all.find(config::setting::ca_file);
+            ca && ca->origin == config::invitation_origin)
+            context.err << "cmq: warning: other programs cannot read this ca_file; to save the CA "
+                           "of CMQ_INVITE: cmq context add NAME, then cmq context show NAME\n";
         const bool is_context = endpoint->source == config::Source::context;
         config::NamedContext known{is_context ? all.value(config::setting::context) : "",
                                    endpoint->value,

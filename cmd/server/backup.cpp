@@ -724,6 +724,8 @@ struct Restore final : Command {
                 "--new-secrets and --partial make a new cluster, so they do not go with --shard");
         auto there = joining;
         there.copies = shard;
+        if (const auto warning = loopback_warning(joining); !warning.empty())
+            context.err << "cmq: warning: " << warning << '\n';
         const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
         if (!is_sure)
             CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +

@@ -5,6 +5,7 @@
 #include "api/limits.h"
 #include "cli/print.h"
 #include "client/connection.h"
+#include "client/discovery.h"
 #include "cmd/commands.h"
 #include "config/contexts.h"
 #include "launch/browser.h"
@@ -69,6 +70,15 @@ Result<client::Endpoint> find_console(const client::Options& options) {
         // A node that answers knows more about the reason than one that is down.
         if (!why_not || why_not->code == Code::unreachable) why_not = served.error();
     }
+    if (options.discovery && why_not && why_not->code != Code::not_found)
+        for (const auto known = options.discovery->known(); const auto& url : known.endpoints) {
+            auto endpoint = CMQ_TRY(client::parse_endpoint(url));
+            if (!check_serves_console(endpoint, options)) continue;
+            auto connection =
+                CMQ_TRY(client::Connection::open(endpoint, {.ca_file = options.ca_file}));
+            const auto nodes = client::advertised_nodes(connection, options.connect_time);
+            if (nodes && nodes->cluster == known.cluster) return endpoint;
+        }
     return tl::unexpected(why_not.value_or(
         Error{Code::invalid,
               "the console needs an https:// or http:// endpoint, and this context has "

@@ -104,9 +104,14 @@ struct Init final : Command {
     /// Returns the name that stands in for a wildcard address; empty if there is none.
     std::string advertised() const {
         if (no_advertise || !net::is_wildcard(listen)) return {};
-        for (const auto& name : names)
-            if (!name.starts_with('*') && !net::is_wildcard(name)) return name;
-        return {};
+        std::string loopback;
+        for (const auto& name : names) {
+            if (name.starts_with('*') || net::is_wildcard(name)) continue;
+            if (!is_on_this_machine(net::Endpoint{net::Scheme::https, name, port}.url()))
+                return name;
+            if (loopback.empty()) loopback = name;
+        }
+        return loopback;
     }
 
     void explain_peer_port(std::ostream& err) const {

@@ -214,16 +214,28 @@ Result<cluster::JoinAnswer> join_from_here(store::Files& files, Joining& joining
     const bool is_detected = !own.empty() && CMQ_TRY(use_address(files, joining, own));
     CMQ_TRY(check_configuration(files, joining));  // before the token is used up
     if (own.empty()) return join_cluster(files, joining);
-    if (is_detected)
-        err << "cmq: using " << own
-            << ", the address from which this machine reaches the cluster\n";
+    const auto notice =
+        "cmq: using " + own + ", the address from which this machine reaches the cluster\n";
+    if (is_detected) err << notice;
+    const bool has_file = CMQ_TRY(files.exists(joining.data / "cmq.yaml"));
     auto answer = join_if_reachable(files, joining);
+    const auto is_unreached = [&] { return !answer && answer.error().code == Code::forbidden; };
+    // --peer-address may name a tunnel to 127.0.0.1, so that was tried first.
+    if (is_unreached() && !is_detected && !joining.is_listen_given && !has_file) {
+        const auto loopback = std::exchange(joining.listen, own);
+        answer = join_if_reachable(files, joining);
+        if (answer)
+            err << notice;
+        else
+            joining.listen = loopback;
+    }
     log::set_level(log::Level::info);
     if (answer && answer->settings.empty())
         err << "cmq: warning: the cluster is too old to check that it can connect back\n";
-    if (answer || answer.error().code != Code::forbidden) return answer;
-    if (is_detected && !CMQ_TRY(files.exists(joining.data / "cmq.yaml"))) return answer;
-    err << "cmq: warning: " << printable(answer.error().message) << '\n';
+    if (!is_unreached() || (is_detected && !has_file)) return answer;
+    err << "cmq: warning: " << printable(answer.error().message)
+        << "; the node gets no data until it can be reached. Check listen and "
+           "cluster.peer_address in its cmq.yaml\n";
     return join_cluster(files, joining);
 }
 
@@ -360,6 +372,14 @@ Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& join
     auto answer = CMQ_TRY(cluster::decode_join_answer(body));
     CMQ_TRY(cluster::check(answer, key, token.fingerprint));
     return answer;
+}
+
+std::string loopback_warning(const Joining& joining) {
+    if (joining.listen != Joining().listen || !joining.peer_address.empty()) return {};
+    const auto own = address_towards(joining.addresses).value_or("");  // The join reports errors.
+    if (own.empty()) return {};
+    return "nodes on other machines cannot reach this one at " + joining.listen +
+           "; for them it needs --listen " + own;
 }
 
 void Joining::describe(Arguments& arguments) {

@@ -51,6 +51,10 @@ Result<cluster::JoinAnswer> join_cluster(store::Files& files, const Joining& joi
 Result<cluster::JoinAnswer> ask_to_join(store::Files& files, const Joining& joining,
                                         const std::string& key);
 
+/// For joins that detect no address. Empty unless the node would give 127.0.0.1 to a remote
+/// cluster.
+std::string loopback_warning(const Joining& joining);
+
 struct Configured {
     std::filesystem::path file;  // cmq.yaml
     Access access;

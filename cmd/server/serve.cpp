@@ -692,6 +692,8 @@ struct Serve final : Command {
         if (!listen.empty()) joining.listen = listen;
         joining.port = port;
         joining.zone = cluster.zone;
+        if (const auto warning = loopback_warning(joining); !warning.empty())
+            log::warn("joining_on_loopback", {{"detail", warning}});
         const auto id = CMQ_TRY(join_cluster(*files, joining)).node;
         log::info("joined", {{"node", id.value}});
         return {};

@@ -175,6 +175,13 @@ def addresses(first, second, third, fourth, fifth):
     assert [node["address"].split(":")[0] for node in first.nodes()] == [
         "cmq.example.org", second.address, third.address, "127.0.0.1"]
 
+    assert "warning" not in fifth.set_up(f"{fifth.join_line(first)} --port 7900 --peer-address {fifth.address}:7903")
+    check_has(fifth.config.read_text(), f'listen: "{fifth.address}"')
+    check_has(fifth.set_up("cmq init two --listen 0.0.0.0 --name localhost --name b.test"), "advertising b.test")
+    for command in "serve --dev --token wrong", "restore . --shard 1":
+        fourth.run(f"cmq {command} --data other --join https://cmq.example.org:7800", None)
+        check_has(fourth.err, f"needs --listen {fourth.address}")
+
 
 def settings(first, second, third, fourth, fifth):
     pushes = []
@@ -221,6 +228,9 @@ def settings(first, second, third, fourth, fifth):
     first.run("cmq topic create news; cmq subscribe news web --to http://10.0.0.254/")
     first.kill()
     first.await_voters(2)
+    check_has(first.run("cmq console"), f"https://{second.address}:7800/console/")
+    first.run("CMQ_INVITE=$(cmq key create --ttl 1h --invite) cmq context show")
+    check_has(first.err, "other programs cannot read this ca_file")
     first.run("cmq publish news hello")
     wait_until("a push of the new leader", lambda: pushes)
 
