@@ -214,25 +214,24 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("a follower that fetches more than its disk holds keeps room for a start") {
-        const SmallDisk first(128), second(128), third(48);  // The larger keep 32 MiB of log.
+        const SmallDisk first(128), third(48);
         auto places = cmq::chaos::steady_places();
         places[0].data = first.path() / "data";
-        places[1].data = second.path() / "data";
         places[2].data = third.path() / "data";
-        cmq::chaos::Nodes nodes(places);
+        cmq::chaos::Nodes nodes({places[0], places[1]});
         const OnCall person{{.environment = nodes.environment()}};
-        good(person.shell("cmq queue create q --rewind 0"));
-        nodes.stop(2);
-        good(person.shell("yes \"$(printf %50000d 1)\" | head -n 1200 | cmq send q --lines"));
-        nodes.start(2);
+        // The purge shortens the log, so that the third node needs a snapshot.
+        good(person.shell(
+            R"sh(send() { yes "$(printf %50000d 1)" | head -n $1 | cmq send q --lines; }
+            cmq queue create q --rewind 0 && send 150 && cmq queue purge q --yes && send 1050)sh"));
+        nodes.add(places[2]);
         nodes.await("a full disk", [&] { return has(nodes.log(2), "disk_full"); });
-        for (int times = 0; times < 2; ++times) {  // Without a leader, it fetches from any node.
-            const auto leader = nodes.await_leader();
-            nodes.kill(leader);
-            nodes.kill(2);
+        nodes.kill(0);  // Without a leader, it fetches from the second node.
+        for (int times = 0; times < 4; ++times) {
+            nodes.stop(2);
             nodes.start(2);
-            nodes.start(leader);
         }
+        nodes.start(0);
         nodes.await("a purge", [&] { return person.shell("cmq queue purge q --yes").status == 0; });
         nodes.await("free space", [&] { return free_megabytes(third) >= 16; });
         nodes.await_in_sync();
