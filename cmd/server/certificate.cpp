@@ -149,8 +149,10 @@ struct CertificateReissue final : Command {
         const auto authority = CMQ_TRY(read_authority_of(*files, broker));
         if (extends_ca) {
             context.out << CMQ_TRY(net::extend_authority(authority, SystemClock().wall()));
-            context.err << "cmq: make this the CA file of the clients, then replace the CA: cmq "
-                           "cluster rotate start\n";
+            context.err
+                << "cmq: make this the CA file of the clients, then replace the CA: cmq "
+                   "cluster rotate start\n"
+                   "cmq: that prints the old certificate, so append this one to its output\n";
             return {};
         }
         // The broker takes the same lock when it renews its certificate.
