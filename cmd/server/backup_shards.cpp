@@ -85,14 +85,6 @@ Result<std::vector<std::string>> restore_tokens(store::Files& files,
     return tokens;
 }
 
-Status check_has_secrets(store::Files& files, const std::filesystem::path& copy,
-                         const std::filesystem::path& secrets) {
-    if (!secrets.empty() || !CMQ_TRY(node::lacks_secrets(files, copy))) return {};
-    return fail(
-        Code::invalid,
-        copy.string() + " was made without secrets: give those of the cluster with --secrets FILE");
-}
-
 Result<cluster::JoinAnswer> ask_to_restore(store::Files& files, const std::filesystem::path& copy,
                                            Joining joining, const std::filesystem::path& secrets,
                                            const std::string& key) {
@@ -114,9 +106,16 @@ Result<cluster::JoinAnswer> ask_to_restore(store::Files& files, const std::files
 }
 
 /// Returns shard `joining.copies`, the shard that it split off, and so on. It changes nothing.
+/// errors  not_found, whatever keeps the cluster from answering: the shard has no backup.
 Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesystem::path& copy,
                                          Joining joining, const std::filesystem::path& secrets) {
     std::vector lineage{std::exchange(joining.copies, {})};
+    const auto no_backup = [&lineage](const std::string& why) {
+        return fail(Code::not_found, "there is no backup of " + shard_names(lineage) +
+                                         "; one from before its split needs " + why);
+    };
+    if (secrets.empty() && CMQ_TRY(node::lacks_secrets(files, copy)))
+        return no_backup("the secrets of the cluster: give --secrets FILE");
     // The request needs ports, which are recorded in a directory.
     joining.data =
         std::filesystem::temp_directory_path() / ("cmq-restore-" + std::to_string(random_number()));
@@ -124,12 +123,11 @@ Result<std::vector<ShardId>> ask_lineage(store::Files& files, const std::filesys
     const auto answer = ask_to_restore(files, copy, joining, secrets, net::make_key());
     std::error_code ignored;  // What is left lies in the temporary directory.
     std::filesystem::remove_all(joining.data, ignored);
-    if (!answer && answer.error().code != Code::not_found) return tl::unexpected(answer.error());
+    if (!answer && answer.error().code != Code::not_found)
+        return no_backup("an answer from the cluster: " + answer.error().message);
     const auto directory = answer ? answer->directory : std::nullopt;
     if (!directory || directory->head.format < broker::successor_format)
-        return fail(Code::not_found, "there is no backup of " + shard_names(lineage) +
-                                         "; one from before its split needs a cluster with shards "
-                                         "in which format 17 is in force");
+        return no_backup("a cluster with shards in which format 17 is in force");
     const auto& shards = directory->head.layout.shards;
     for (auto at = shards.rbegin(); at != shards.rend(); ++at)  // A parent has a lower number.
         if (at->first == lineage.back() && at->second.parent != ShardId{})
@@ -246,15 +244,16 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
     if (found.empty()) {
         const auto any = CMQ_TRY(read_manifest(files, latest)).folders.front();
         store::InspectingFiles inspecting(files);
-        CMQ_TRY(check_has_secrets(files, any, secrets));
         const auto lineage = CMQ_TRY(ask_lineage(inspecting, any, joining, secrets));
         found = CMQ_TRY(nearest_copy(files, directory, latest, lineage));
     }
     if (found.empty())
         return fail(Code::not_found,
                     directory.string() + " has no backup of " + shard_names({joining.copies}));
-    CMQ_TRY(check_has_secrets(files, found, secrets));
-    return found;
+    if (!secrets.empty() || !CMQ_TRY(node::lacks_secrets(files, found))) return found;
+    return fail(Code::invalid,
+                found.string() +
+                    " was made without secrets: give those of the cluster with --secrets FILE");
 }
 
 Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,

@@ -13,6 +13,7 @@
 #include "check/checker.h"
 #include "tests/chaos/load.h"
 #include "tests/support/await.h"
+#include "tests/support/broker.h"
 #include "tests/support/remedy.h"
 #include "tests/support/shards.h"
 
@@ -400,6 +401,20 @@ TEST_SUITE("cluster") {
         good(shards.cmq({"namespace", "show", "newer"}));
         good(shards.cmq({"namespace", "create", "newest"}));
         await_queues(shards, 1, 1);
+    }
+
+    SCENARIO("a shard without a backup is not found, even if the cluster cannot be asked") {
+        Broker broker;
+        const TemporaryDirectory place;
+        const std::string whole = place.path() / "whole", bare = place.path() / "bare";
+        auto named = good(broker.cmq({"backup", whole})).out;
+        named.pop_back();
+        good(broker.cmq({"backup", bare, "--without-secrets"}));
+        broker.stop();
+        for (const auto& backup : {whole, named, bare})
+            check_fails(broker.cmq({"restore", backup, "--shard", "2", "--join", broker.https(),
+                                    "--data", place.path() / "new", "--port=0", "--yes"}),
+                        3, backup == bare ? "--secrets FILE" : "cannot connect");
     }
 
     SCENARIO("a split that loses a node is backed up, and its shard restored from before it") {
