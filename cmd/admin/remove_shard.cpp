@@ -193,7 +193,8 @@ private:
         out << "Nodes that are removed, and keep their files: " << node_numbers_in(contents)
             << "\nNodes that are merely cut off go on serving old data; stop them first.\n";
         for (const auto& node : cluster.nodes)
-            if (node.shard == wish.shard.value && node.duty == "replica" && node.state != "down")
+            if (node.shard == wish.shard.value && node.duty == "replica" && node.state != "down" &&
+                !broker::is_backup_node(node))
                 out << "Node " << node.number
                     << " is running, and could continue the shard; see: cmq repair --alone\n";
     }

@@ -143,7 +143,7 @@ private:
     Status tolerate(Status status) {
         if (status) return status;
         const auto code = status.error().code;
-        if (!is_listed(broker::first_shard) || is_other_cluster_ || code == Code::io ||
+        if (!is_listed(broker::first_shard) || must_stop_ || code == Code::io ||
             code == Code::disk_full)
             return status;
         say("warning: " + status.error().message + "; trying again");
@@ -195,7 +195,7 @@ private:
         const auto name = identity.value_or(cluster::Identity{}).cluster;
         if (cluster_.empty()) cluster_ = name;
         if (cluster_ == name) return {};
-        is_other_cluster_ = true;
+        must_stop_ = true;
         return fail(Code::exists, directory_.string() +
                                       " has the copy of another cluster, or from before a restore; "
                                       "it is unchanged. Follow into a new directory");
@@ -313,7 +313,12 @@ private:
         say("copying " + shard_names({id}) +
             (shard.is_listed ? " afresh; the old copy stays until the new one is whole" : ""));
         shard.is_new = true;
-        return open(id, shard);
+        auto opened = open(id, shard);
+        if (opened) return {};
+        must_stop_ = true;  // Each further attempt would use up a node number.
+        if (const auto left = options_.leave(client, folder); !left)
+            say("warning: " + left.error().message);
+        return opened;
     }
 
     /// A leader that does not answer is asked again, and the lag grows meanwhile.
@@ -472,7 +477,7 @@ private:
     std::unique_ptr<store::Files> files_ = store::system_files();
     std::map<ShardId, FollowedShard> shards_;
     std::string cluster_, said_;
-    bool is_other_cluster_ = false;
+    bool must_stop_ = false;
 };
 
 }  // namespace

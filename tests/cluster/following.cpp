@@ -172,6 +172,9 @@ TEST_SUITE("cluster") {
         Broker broker;
         FollowingSite site(broker.environment());
         const auto copy = site.path("copy"), dated = site.path("dated");
+        const auto taken = broker.https().substr(broker.https().rfind(':') + 1);
+        check_follow_refusal(broker.cmq({"backup", "--follow", copy, "--port", taken}), "is taken");
+        CHECK(good(broker.cmq({"cluster", "status"})).out.find("follow") == std::string::npos);
         site.start();
         site.await_current();
         site.end(SIGKILL);
@@ -227,7 +230,7 @@ TEST_SUITE("cluster") {
     }
 
     SCENARIO("a following backup keeps the queues of a split until it has the new shard") {
-        const Shards shards(6);
+        Shards shards(6);
         FollowingSite site(shards.nodes().environment());
         const Shards::Words queues{"near", "far"};
         for (const auto& queue : queues) {
@@ -252,5 +255,13 @@ TEST_SUITE("cluster") {
         CHECK(site.restored(queues) == "near\n2\nfar\n2\n");
         for (const auto& node : shards.status().nodes)
             if (cmq::broker::is_backup_node(node)) CHECK(node.role == "learner");
+
+        site.start();
+        site.await_current();
+        for (cmq::chaos::Number node = 3; node < 6; ++node) shards.nodes().kill(node);
+        await("a loss for which the follower is not offered to cmq repair", [&] {
+            const auto plan = shards.cmq({"cluster", "remove-shard", "2", "--lost", "--dry-run"});
+            return plan.status == 0 && (plan.out + plan.err).find("--alone") == std::string::npos;
+        });
     }
 }
