@@ -94,8 +94,12 @@ TEST_SUITE("cli") {
         for (const auto count : {page, page + 1}) {
             while (names.size() < count) {
                 names.push_back('s' + std::to_string(names.size()));
-                REQUIRE(
-                    client.add_schedule({names.back(), "q", "x", std::chrono::hours{1}, {}, {}}));
+                cmq::client::Schedule hourly;
+                hourly.name = names.back();
+                hourly.queue = "q";
+                hourly.body = "x";
+                hourly.every = std::chrono::hours{1};
+                REQUIRE(client.add_schedule(hourly));
             }
             Words listed;
             for (const auto& one : schedules_of(broker)) listed.push_back(one.at("schedule"));
