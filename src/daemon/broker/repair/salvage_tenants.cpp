@@ -59,6 +59,10 @@ std::vector<std::string> salvage_tenants(RowMap& rows, const Core& core,
             tenants.remove_key(key.id);
     }
     in_use.insert(default_namespace);
+    // Other shards delete what they hold of a namespace that the directory no longer lists.
+    if (core.shards.keeps_directory())
+        for (const auto& [name, owner] : core.shards.owners())
+            in_use.insert(space_of(name.space, Kind::queue));
     for (const auto space : in_use) {
         if (tenants.find(space) || tenants.is_deleted(space)) continue;
         tenants.mention(space, core.store.time.wall(core.clock));

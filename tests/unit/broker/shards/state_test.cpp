@@ -601,6 +601,20 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    SCENARIO("a repair of the directory keeps a namespace that only another shard uses") {
+        TwoShards site;
+        const auto shop = site.create_namespace("shop", second).number;
+        site.first.flush();
+        auto damaged = site.first.rows;
+        damaged.drop(Table::name_space);
+        Evidence evidence;
+        evidence.has_body = [](LogIndex) { return true; };
+        const auto mended = mend(1, damaged, evidence, {});
+        REQUIRE(mended);
+        const auto loss = "the name and quotas of namespace " + std::to_string(shop.value);
+        CHECK(std::ranges::count(mended->forgotten, loss) == 1);
+    }
+
     SCENARIO("from format 17, a backup need not wait until a split is trimmed") {
         TwoQueues site;
         auto& first = site.first;
