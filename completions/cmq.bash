@@ -110,7 +110,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --name --zone --secrets --color --help -h'
+                _cmq_words '--listen --port --name --no-advertise --zone --secrets --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -120,7 +120,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--name --replace --color --help -h'
+                _cmq_words '--name --replace --extend-ca --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -1445,7 +1445,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--name --namespace --allow --role --expires --ttl --console --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--name --namespace --allow --role --expires --ttl --console --save-secret --invite --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1518,7 +1518,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--namespace --grace --save-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--namespace --grace --save-secret --invite --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_names key list
             fi;;
@@ -1680,11 +1680,12 @@ _cmq() {
                 --peer-address) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --set) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--token --data --listen --port --advertise --peer-address --zone --name --output -o --color --help -h'
+                _cmq_words '--token --data --listen --port --advertise --peer-address --zone --name --set --output -o --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1743,11 +1744,12 @@ _cmq() {
                 --peer-address) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --set) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--token --data --listen --port --advertise --peer-address --zone --name --output -o --color --help -h'
+                _cmq_words '--token --data --listen --port --advertise --peer-address --zone --name --set --output -o --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1862,7 +1864,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--replace --use --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--invite --replace --use --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1935,6 +1937,7 @@ _cmq() {
                 --listen) COMPREPLY=(); return;;
                 --port) COMPREPLY=(); return;;
                 --shard) COMPREPLY=(); return;;
+                --metrics-file) _cmq_files -f; return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1945,7 +1948,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--listen --port --without-secrets --partial --shard --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
+                _cmq_words '--listen --port --without-secrets --partial --shard --follow --metrics-file --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --color --help -h'
             else
                 _cmq_files -d
             fi;;
@@ -1962,11 +1965,12 @@ _cmq() {
                 --peer-address) COMPREPLY=(); return;;
                 --zone) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
+                --set) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'plain json template='; return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--data --to-time --secrets --new-secrets --shard --join --yes --partial --listen --port --advertise --peer-address --zone --name --output -o --color --help -h'
+                _cmq_words '--data --to-time --secrets --new-secrets --shard --join --yes --partial --listen --port --advertise --peer-address --zone --name --set --with-settings --output -o --color --help -h'
             else
                 _cmq_files -d
             fi;;
