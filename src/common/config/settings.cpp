@@ -147,8 +147,10 @@ Status fall_back_to_invitation(Layer& environment, const Surroundings& surroundi
     add(setting::endpoint, invitation->endpoints);
     add(setting::secret_id, invitation->secret_id);
     add(setting::secret_key, invitation->secret_key);
-    if (!invitation->authority.empty())
-        add(setting::ca_file, CMQ_TRY(file_in_memory(invitation->authority)));
+    if (!invitation->authority.empty()) {
+        const auto file = CMQ_TRY(file_in_memory(invitation->authority));
+        add(setting::ca_file, file);
+    }
     fall_back(environment, layer);
     return {};
 }

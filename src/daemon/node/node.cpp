@@ -304,14 +304,14 @@ Status Node::Parts::start_listeners() {
     chores.rotation = std::make_unique<Rotation>(Rotation::Ports{
         identity.node, secrets, *engine, *router, neighbours ? &neighbours->links() : nullptr,
         clock, [this] { return use_secrets(); }, [this] { return chores.directory(); }});
+    const auto post_after = [this](std::chrono::milliseconds pause, std::function<void()> task) {
+        loops->post_after(pause, std::move(task));
+    };
     service = std::make_unique<server::Service>(
         server::ServiceOptions{options.push.private_networks, options.dev,
                                [this](const server::OwnCall& call,
                                       const engine::Continuation& done) { on_own(call, done); },
-                               [this](std::chrono::milliseconds pause, std::function<void()> task) {
-                                   loops->post_after(pause, std::move(task));
-                               },
-                               std::bind_front(&KeyCalls::serve, key_calls()),
+                               post_after, std::bind_front(&KeyCalls::serve, key_calls()),
                                [this] { return chores.lacks_first_shard(); }},
         clock, *router, *api_figures);
     api = std::make_unique<server::HttpApi>(
@@ -331,10 +331,7 @@ Status Node::Parts::start_listeners() {
     amazon_api =
         std::make_unique<server::AmazonApi>(std::move(amazon_options), keyring, *service, *loops);
     check_backs = std::make_unique<server::CheckBacks>(
-        clock, *router, neighbours ? &neighbours->links() : nullptr,
-        [this](std::chrono::milliseconds pause, std::function<void()> task) {
-            loops->post_after(pause, std::move(task));
-        });
+        clock, *router, neighbours ? &neighbours->links() : nullptr, post_after);
     tcp_api =
         std::make_unique<server::TcpApi>(identity.cluster, keyring, *service, *api, *check_backs);
     join_api = std::make_unique<server::JoinApi>(
@@ -345,12 +342,9 @@ Status Node::Parts::start_listeners() {
     show_cluster(registry, identity.cluster, neighbours.get());
     show_process(registry, started, options.version);
     show_certificates(registry, clock, [this] { return certificate_ends(); });
-    pages = {std::bind_front(&Parts::ready, this),
-             options.dev,
-             options.version,
-             options.console,
-             identity.cluster,
-             [this] { return endpoints_in(neighbours.get(), {}); }};
+    const auto is_ready = std::bind_front(&Parts::ready, this);
+    const auto endpoints = [this] { return endpoints_in(neighbours.get(), {}); };
+    pages = {is_ready, options.dev, options.version, options.console, identity.cluster, endpoints};
     limit_connections();
     CMQ_TRY(open_listeners());
     if (neighbours) tell_where_we_are();
