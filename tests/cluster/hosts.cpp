@@ -14,10 +14,10 @@ namespace {
 
 void run_on_hosts(const std::string& name) {
     using namespace cmq::support;
-    const auto probe =
-        run(in_private_network({"unshare", "--mount", "sh", "-ec",
-                                "mount -t tmpfs none /run; ip netns add one; ip netns exec one "
-                                "true; ip link add type bridge; ip link add type veth"}));
+    const std::string script =
+        "mount -t tmpfs none /run; ip netns add one; ip netns exec one true; "
+        "ip link add type bridge; ip link add type veth";
+    const auto probe = run(in_private_network({"unshare", "--mount", "sh", "-ec", script}));
     need(probe.status == 0, "mount namespaces, bridges and veth devices");
     const TemporaryDirectory folder;
     const auto done =
