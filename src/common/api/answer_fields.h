@@ -486,7 +486,7 @@ void fields(auto& visit, Extends<NamespaceView> auto& view) {
     visit("delayedNum", view.usage.delayed, Shown::added);
     visit("quotaScope", view.quotas.scope);
     visit("suspended", view.quotas.suspended, Shown::if_set);
-    for (const auto& row : quota_rows) visit(row.name.data(), view.quotas.*row.limit);
+    for (const auto& row : quota_rows) visit(std::string(row.name).c_str(), view.quotas.*row.limit);
     visit({6, Since{13}}, "shardList", view.shards, Shown::if_set);
 }
 

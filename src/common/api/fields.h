@@ -67,6 +67,10 @@ struct JsonFieldVisitor {
     void operator()(const char* name, T&& value, unsigned shown = 0) {
         static_cast<Visitor*>(this)->field(name, std::forward<T>(value), shown);
     }
+
+private:
+    friend Visitor;
+    explicit JsonFieldVisitor(unsigned shown) : context(shown) {}
 };
 
 }  // namespace cmq::broker
