@@ -223,11 +223,13 @@ TEST_SUITE("cli") {
     }
 
     SCENARIO("lookalikes: --prune names a namespace that an empty section empties") {
-        good(applied("namespaces: {shop: {queues: {q: {messages: [x]}}}}"));
+        const Broker own;  // --prune would also name the teams of the other cases.
+        good(own.cmq({"apply", "-"}, "namespaces: {shop: {queues: {q: {messages: [x]}}}}"));
         const std::string seed = "namespaces:\n  shop:\n    schedules:\n";
-        check_warning(good(applied(seed)), "");
-        check_warning(applied("namespaces: {shop: {queues: {}}}", {"--prune", "--diff"}), "");
-        const auto pruned = good(applied(seed, {"--prune", "--yes"}));
+        check_warning(good(own.cmq({"apply", "-"}, seed)), "");
+        check_warning(
+            own.cmq({"apply", "-", "--prune", "--diff"}, "namespaces: {shop: {queues: {}}}"), "");
+        const auto pruned = good(own.cmq({"apply", "-", "--prune", "--yes"}, seed));
         check_warning(pruned, "leaves namespace \"shop\" empty");
         CHECK(has(pruned.out, "deleted shop/q"));
     }
