@@ -66,8 +66,7 @@ TEST_SUITE("cli") {
              export CMQ_SECRET_ID=$TEAM_SECRET_ID CMQ_SECRET_KEY=$TEAM_SECRET_KEY
              cmq receive jobs --count 1 --wait 3m -- cat) &
             team send jobs private --results; wait $!)sh");
-        CHECK(team.reads_until("jobs") ==
-              "peeked tailed exported received found news.all (schedules) jobs ");
+        CHECK(team.reads_until("jobs") == "peeked tailed exported received found news.all jobs ");
         CHECK_FALSE(has(team.shell("team audit -o json"), "private"));
     }
 

@@ -164,8 +164,6 @@ broker::Namespace namespace_of_call(const cluster::Call& call) {
 std::optional<std::string_view> source_of_messages(const cluster::Call& call,
                                                    const broker::Reply& reply) {
     using namespace broker;
-    if (const auto* list = std::get_if<ScheduleList>(&reply); list && !list->schedules.empty())
-        return "(schedules)";
     if (std::holds_alternative<Received>(reply))
         return demand_of(std::get<Command>(call.what)).target;
     const auto* watched = std::get_if<Watched>(&reply);
