@@ -75,7 +75,8 @@ def link_moved_files(tree):
     (tree / "src/console").mkdir(parents=True)  # for comparisons with what the binary embeds
     for file in (ROOT / "src/daemon/console").rglob("*.*"):
         (tree / "src/console" / file.name).symlink_to(file)
-    (tree / "src/daemon").symlink_to(ROOT / "src/daemon")
+    for folder in ("src/daemon", "src/packaging", "third_party"):
+        (tree / folder).symlink_to(ROOT / folder)
     if not (tree / "man/examples").exists():
         (tree / "man/examples").symlink_to("../tests/examples")
 
