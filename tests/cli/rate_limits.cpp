@@ -146,6 +146,39 @@ TEST_SUITE("cli") {
         site.cmq({"queue", "drain", "other", "q", "--rate", "1/h"});
     }
 
+    SCENARIO("--burst says how many deliveries a rate allows at once") {
+        Steered site;
+        site.cmq({"clock", "freeze"});
+        site.cmq({"queue", "create", "q", "--rate", "4", "--burst", "1"});
+        site.cmq({"topic", "create", "t"});
+        site.cmq({"subscribe", "t", "s", "--rate", "1/h", "--burst", "3"});
+        site.cmq({"send", "q", "--lines"}, numbered_lines(9));
+        site.cmq({"publish", "t", "--lines"}, numbered_lines(9));
+        CHECK(site.take("q") == "1\n");
+        CHECK(site.take("t.s") == "1\n2\n3\n");
+        site.cmq({"clock", "advance", "5h"});
+        CHECK(site.take("q") == "2\n");
+        CHECK(site.take("t.s") == "4\n5\n6\n");
+        site.cmq({"queue", "set", "q", "--burst", "0"});
+        CHECK(site.take("q") == "3\n4\n5\n");
+
+        site.cmq({"queue", "set", "q", "--burst", "2"});
+        site.broker.stop();
+        site.broker.restart();
+        CHECK(site.take("t.s").empty());
+        const auto exported = site.cmq({"apply", "--export"});
+        for (const std::string name : {"q", "t.s"}) {
+            const auto* noun = name == "q" ? "queue" : "subscription";
+            site.cmq({noun, "set", name, "--rate", "0"});
+            const auto refused = site.broker.cmq({noun, "set", name, "--burst", "2"});
+            CHECK(refused.status == 2);
+            CHECK_MESSAGE(has(refused.err, "--burst needs --rate"), refused.err);
+            CHECK(site.show(name, "{burst}") == "-\n");
+        }
+        site.cmq({"apply", "-"}, exported);
+        CHECK(site.show("q", "{burst}") + site.show("t.s", "{burst}") == "2\n3\n");
+    }
+
     SCENARIO("every kind of subscription keeps to its pause and its rate") {
         const Steered site;
         Process hook({python(), "tests/cli/hook.py"});

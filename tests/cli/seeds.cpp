@@ -94,7 +94,7 @@ TEST_SUITE("cli") {
         const auto header = own.home.write("header", "X-Key: 1\n").string();
         const std::string full = R"(
 queues:
-  failed: {retention: 1m, max_message_size: 1KiB, trace: on, rate: 5/s, max_in_flight: 2}
+  failed: {retention: 1m, max_message_size: 1KiB, trace: on, rate: 5/s, burst: 2, max_in_flight: 2}
   a.fifo: {dead_letter: failed, max_receives: 2, retry_delay: 1s..1m, delay: 5s}
   b: {dead_letter: failed, max_receives: 2, max_age: 1h, max_queries: 2}
 topics:

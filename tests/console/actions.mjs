@@ -390,9 +390,9 @@ const repairCases = [
     name: "limit a queue",
     at: "/queues/bank",
     press: "Edit",
-    fill: { "Maximum in flight": "5", "Maximum rate": "30/m" },
+    fill: { "Maximum in flight": "5", "Maximum rate": "30/m", "Maximum burst": "3" },
     confirm: "Save",
-    effect: [show("queue show bank", "{max_in_flight}"), "5"],
+    effect: [show("queue show bank", "{max_in_flight},{burst}"), "5,3"],
   },
   {
     name: "give a rate with another period",

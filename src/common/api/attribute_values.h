@@ -54,6 +54,7 @@ struct AttributeChanges {
     std::optional<bool> sqs_sizes{};
     std::optional<bool> results{};  // see Attributes. Since version 16
     std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};  // since version 16
+    std::optional<std::int64_t> burst{};                           // since version 17
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
@@ -84,6 +85,7 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> retention{};         // s. Since version 16
     std::optional<std::int64_t> rate{}, pause{};     // as in Attributes. Since version 16
     std::optional<std::string_view> retry_delays{};  // broker/catalog/retry.h. Since version 16
+    std::optional<std::int64_t> burst{};             // as in Attributes. Since version 17
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -117,6 +119,7 @@ struct Attributes {
     /// Seconds without deliveries, or `forever`. Answers have what is left of them; the state keeps
     /// the value that was last set, and goes by the queue's Throttle.
     std::int64_t pause = 0;
+    std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 
@@ -136,6 +139,7 @@ struct SubscriptionAttributes {
     std::int64_t retention = backlog_retention.usual;
     std::int64_t rate = 0, pause = 0;  // as in Attributes
     std::string retry_delays{};
+    std::int64_t burst = 0;  // as in Attributes
 };
 
 /// The former secret of a webhook, which signs its pushes beside the present one.

@@ -57,6 +57,14 @@ std::optional<Refusal> change_dead_letters(Attributes& attributes,
     return std::nullopt;
 }
 
+/// A burst needs a rate, and is removed with it. Clients see the reason as a parameter error.
+std::optional<Refusal> change_burst(auto& attributes, const auto& changes) {
+    if (attributes.rate > 0) return std::nullopt;
+    if (changes.burst > 0) return Refusal{Reason::dead_letters, "maxBurst needs maxMsgPerHour"};
+    attributes.burst = 0;
+    return std::nullopt;
+}
+
 std::optional<Refusal> change_labels(Attributes& attributes, const AttributeChanges& changes) {
     if (changes.labels.empty()) return std::nullopt;
     auto labels = attributes.labels ? *attributes.labels : Labels{};
@@ -136,6 +144,8 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
     attributes.max_retry_delay = std::max(attributes.max_retry_delay, attributes.retry_delay);
     if (auto refusal = change_dead_letters(attributes, changes))
         return tl::unexpected(std::move(*refusal));
+    if (auto refusal = change_burst(attributes, changes))
+        return tl::unexpected(std::move(*refusal));
     if (auto refusal = change_labels(attributes, changes))
         return tl::unexpected(std::move(*refusal));
     return attributes;
@@ -148,6 +158,8 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
         return tl::unexpected(std::move(*refusal));
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
+    if (auto refusal = change_burst(attributes, changes))
+        return tl::unexpected(std::move(*refusal));
     if (attributes.dead_letters.empty() && attributes.max_receives > 0)
         return tl::unexpected(Refusal{Reason::dead_letters, "deadLetterQueueName is missing"});
     if (!attributes.dead_letters.empty() && attributes.max_receives == 0)

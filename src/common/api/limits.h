@@ -41,7 +41,8 @@ inline constexpr Range max_age{300, finite_retention_max, 0};
 
 inline constexpr Range in_flight_limit{1, 1'000'000, 0};
 inline constexpr Range delivery_rate{1, 3'600'000'000, 0};  // messages an hour
-inline constexpr Range pause_length{1, forever, 0};         // s
+inline constexpr Range delivery_burst{1, 1'000'000, 0};
+inline constexpr Range pause_length{1, forever, 0};  // s
 
 // The narrower limits of the CMQ API. They hold for requests without `anyRange`, and for all
 // commands before format 12.

@@ -227,7 +227,10 @@ void fit_to_format(broker::SubscriptionChanges& changes, broker::FormatVersion f
 
 void fit_to_format(broker::Action& action, const auto& router) {
     const auto fit = [&router](auto* command) {
-        if (command) fit_to_format(command->attributes, router.format());
+        if (!command) return;
+        auto& changes = command->attributes;
+        if (router.format() < broker::successor_format && changes.burst == 0) changes.burst.reset();
+        fit_to_format(changes, router.format());
     };
     fit(std::get_if<broker::CreateQueue>(&action));
     fit(std::get_if<broker::SetQueueAttributes>(&action));

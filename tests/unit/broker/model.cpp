@@ -11,8 +11,9 @@ namespace {
 using std::chrono::seconds;
 
 constexpr std::int64_t message_cost = 3'600'000;
-std::int64_t burst_of(std::int64_t rate) {
-    return rate == 0 ? 0 : std::max(rate * 1'000, message_cost);
+std::int64_t burst_of(const Attributes& queue) {
+    if (queue.burst > 0) return queue.burst * message_cost;
+    return queue.rate == 0 ? 0 : std::max(queue.rate * 1'000, message_cost);
 }
 
 tl::unexpected<Refusal> refusal(Reason reason) { return tl::unexpected(Refusal{reason, {}}); }
@@ -147,8 +148,7 @@ std::size_t ModelQueue::ready() const {
 
 std::size_t ModelQueue::allowed() const {
     std::int64_t most = clock < paused_until ? 0 : INT64_MAX;
-    if (attributes.rate > 0)
-        most = std::min(most, (burst_of(attributes.rate) - spent) / message_cost);
+    if (attributes.rate > 0) most = std::min(most, (burst_of(attributes) - spent) / message_cost);
     if (attributes.max_in_flight > 0)
         most = std::min(most,
                         attributes.max_in_flight - static_cast<std::int64_t>(count(Phase::leased)));
@@ -551,7 +551,7 @@ Outcome Model::on(ModelQueue& queue, const SetQueueAttributes& command, Stamp no
     if (format_ >= ledger_format && std::ranges::any_of(queue.messages, is_cut_off))
         return refusal(Reason::delay_out_of_range);
     queue.attributes = *attributes;
-    queue.spent = std::min(queue.spent, burst_of(attributes->rate));
+    queue.spent = std::min(queue.spent, burst_of(*attributes));
     if (const auto length = command.attributes.pause) queue.paused_until = now + seconds(*length);
     if (!attributes->results) {
         queue.jobs.clear();

@@ -196,7 +196,7 @@ Outcome on(Core& core, const Context& context, const CreateQueue& command) {
     auto& queue = core.create(context.space, command.queue);
     core.set_attributes(queue, *attributes);
     queue.make_groups();
-    steer(core, queue, {}, command.attributes.pause);
+    steer(core, queue, AttributeChanges{.pause = command.attributes.pause});
     queue.created = context.now;
     queue.modified = context.now;
     core.adapt_undecided(queue, command.attributes);
@@ -224,7 +224,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     if (drops_rewindable) raise_rewind_floor(core.store, queue, queue.next);
     if (!attributes->results) end_tickets(core, queue);
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
-    steer(core, queue, command.attributes.rate, command.attributes.pause);
+    steer(core, queue, command.attributes);
     core.set_attributes(queue, *attributes);
     queue.modified = context.now;
     if (const auto* topic = core.topics.find(queue.id()))

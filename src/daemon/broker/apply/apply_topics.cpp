@@ -169,7 +169,7 @@ std::optional<Refusal> check(Core& core, Namespace space, const SubscriptionAttr
 /// Calls `adapt`, and lets the state know if the retention or the rule for dead letters changes.
 void adapt_in(Core& core, Queue& waiting, const Subscription& subscription,
               const SubscriptionChanges& changes) {
-    steer(core, waiting, changes.rate, changes.pause);
+    steer(core, waiting, changes);
     auto its = waiting.attributes;
     its.retention = changes.retention.value_or(its.retention);
     its.dead_letters = subscription.attributes.dead_letters;
@@ -342,6 +342,7 @@ void adapt(Queue& waiting, const Subscription& subscription) {
     waiting.attributes.dead_letters = subscription.attributes.dead_letters;
     waiting.attributes.max_receives = subscription.attributes.max_receives;
     waiting.attributes.rate = subscription.attributes.rate;
+    waiting.attributes.burst = subscription.attributes.burst;
     waiting.attributes.visibility_timeout = is_pushed ? push_timeout : visibility_timeout.usual;
 }
 
@@ -485,7 +486,7 @@ Outcome on(Core& core, const Context& context, const SetSubscription& command) {
         if (to || command.secret || named.headers || named.basic_auth || named.content_type)
             begin_anew(core, **found, subscription, context.now);
         adapt_in(core, **found, subscription, named);
-        if (protocol == Protocol::queue && (named.rate || named.pause))
+        if (protocol == Protocol::queue && (named.rate || named.burst || named.pause))
             move_now(core, subscription);
         core.wake(**found);
         follow_links(core, **found);

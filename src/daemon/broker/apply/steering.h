@@ -24,7 +24,7 @@ inline std::int64_t free_slots(const Queue& queue) {
 
 /// Returns how many messages `queue` may give out at `now`.
 inline std::int64_t allowance(const Queue& queue, Stamp now) {
-    return std::min(free_slots(queue), queue.throttle.permits(queue.attributes.rate, now));
+    return std::min(free_slots(queue), queue.throttle.permits(queue.attributes, now));
 }
 
 /// Returns whether a subscription may pass one more message on to `way`, which may be null. Those
@@ -43,7 +43,7 @@ inline Stamp next_forward(const Queue& waiting, Stamp now) {
 /// Brings the throttle up to date after `count` deliveries, and tells whoever waits for it.
 inline void update_throttle(Core& core, Queue& queue, std::int64_t count = 0) {
     core.store.flush.touch(queue);
-    queue.throttle.take(count, queue.attributes.rate, core.clock);
+    queue.throttle.take(count, queue.attributes, core.clock);
     if (count_under_way(core, queue) > 0) core.shards.outboxes.note_change();
     core.wake(queue);
     core.reschedule(queue);
@@ -53,13 +53,13 @@ inline void take_permits(Core& core, Queue& queue, std::int64_t count) {
     if (queue.attributes.rate > 0 && count > 0) update_throttle(core, queue, count);
 }
 
-/// Sets the rate and the pause that a command names. The queue must still have its old rate.
-inline void steer(Core& core, Queue& queue, std::optional<std::int64_t> rate,
-                  std::optional<std::int64_t> pause_for) {
-    if (!rate && !pause_for) return;
+/// Sets the rate, burst and pause that `changes` name. The queue must still have its old rate.
+void steer(Core& core, Queue& queue, const auto& changes) {
+    if (!changes.rate && !changes.burst && !changes.pause) return;
     update_throttle(core, queue);
-    queue.attributes.rate = rate.value_or(queue.attributes.rate);
-    if (pause_for)
+    queue.attributes.rate = changes.rate.value_or(queue.attributes.rate);
+    queue.attributes.burst = changes.burst.value_or(queue.attributes.burst);
+    if (const auto pause_for = changes.pause)
         queue.throttle.paused_until =
             *pause_for == forever ? never : core.clock + std::chrono::seconds(*pause_for);
     update_throttle(core, queue);

@@ -1,13 +1,14 @@
 // broker/queue/throttle.h: the pause of a queue, and the token bucket of its rate.
 //
-// The bucket holds the permits of one second, and at least one. It is replicated, so a new leader
-// allows no extra burst. Rates are messages an hour; 0 means that there is no limit.
+// The bucket holds Attributes::burst permits; by default those of one second, and at least one. It
+// is replicated, so a new leader allows no extra burst. Rates are messages an hour; 0 is no limit.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 
+#include "api/attribute_values.h"
 #include "api/limits.h"
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -24,19 +25,23 @@ struct Throttle {
     Stamp opens = Stamp::max();
 
     /// Returns how many messages may be delivered at `now`.
-    std::int64_t permits(std::int64_t rate, Stamp now) const {
+    std::int64_t permits(const Attributes& queue, Stamp now) const {
         if (now < paused_until) return 0;
-        return rate == 0 ? endless_permits : (capacity(rate) - used_by(rate, now)) / permit_parts;
+        if (queue.rate == 0) return endless_permits;
+        return (capacity(queue) - used_by(queue.rate, now)) / permit_parts;
     }
 
     /// Takes `count` permits, which may be none, and sets `opens`.
-    void take(std::int64_t count, std::int64_t rate, Stamp now) {
-        used = rate == 0 ? 0 : std::min(used_by(rate, now) + count * permit_parts, capacity(rate));
+    void take(std::int64_t count, const Attributes& queue, Stamp now) {
+        const auto rate = queue.rate, full = capacity(queue);
+        used = rate == 0 ? 0 : std::min(used_by(rate, now) + count * permit_parts, full);
         used_at = now;
         opens = paused_until;
-        if (const auto lack = used + permit_parts - capacity(rate); rate > 0 && lack > 0) {
+        if (const auto lack = used + permit_parts - full; rate > 0 && lack > 0) {
             const std::chrono::milliseconds refill{(lack + rate - 1) / rate};
-            opens = std::max(opens, now + std::max(refill, wait_min));
+            // A small bucket must not overflow during the wait.
+            const auto least = std::min(wait_min, std::chrono::milliseconds{full / rate / 2});
+            opens = std::max(opens, now + std::max(refill, least));
         }
         if (opens <= now) opens = Stamp::max();
     }
@@ -67,9 +72,12 @@ private:
     /// Each wait ends with a log entry, so a high rate gives out its permits in batches.
     static constexpr std::chrono::milliseconds wait_min{10};
 
-    static std::int64_t capacity(std::int64_t rate) { return std::max(rate * 1'000, permit_parts); }
+    static std::int64_t capacity(const Attributes& queue) {
+        if (queue.burst > 0) return queue.burst * permit_parts;
+        return std::max(queue.rate * 1'000, permit_parts);
+    }
     std::int64_t used_by(std::int64_t rate, Stamp now) const {
-        const auto passed = std::clamp<std::int64_t>((now - used_at).count(), 0, permit_parts);
+        const auto passed = std::clamp<std::int64_t>((now - used_at).count(), 0, used / rate + 1);
         return std::max<std::int64_t>(used - passed * rate, 0);
     }
 };

@@ -155,6 +155,7 @@ const dedupByContent = onOff(
 );
 const sqsSizes = onOff("sqsSizes", "--sqs-sizes", "Accept 1 MiB (SQS, SNS)");
 const maxRate = optional("maxMsgPerHour", "--rate", "Maximum rate", rate, "Such as 20/s or 5/h");
+const maxBurst = optional("maxBurst", "--burst", "Maximum burst", whole, "Needs a rate");
 const maxMessages = numeric(
   "maxMsgHeapNum",
   "--max-messages",
@@ -203,6 +204,7 @@ export const subscriptionSettings = (protocol) => [
   numeric("maxMsgHeapBytes", "--max-size", "Maximum backlog", size, "Likewise; 1MiB to 1024TiB"),
   retention,
   maxRate,
+  maxBurst,
   ...(isPushed(protocol) ? pushSettings : []),
   deadLetterLimits[0],
 ];
@@ -226,6 +228,7 @@ export const queueSettings = [
   maxMessages,
   optional("maxInFlight", "--max-in-flight", "Maximum in flight", whole, "1 to 1000000"),
   maxRate,
+  maxBurst,
   ...deadLetterLimits,
   deadLetterQueue,
   tracing,

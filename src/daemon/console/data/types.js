@@ -50,6 +50,7 @@
  * @property {number} [pauseSeconds]
  * @property {number} [maxInFlight]
  * @property {number} [maxMsgPerHour]
+ * @property {number} [maxBurst]
  * @property {boolean} fifo
  * @property {boolean} trace
  * @property {boolean} [priorities]

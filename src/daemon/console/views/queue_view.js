@@ -111,6 +111,7 @@ export function queueView(context, queueName) {
       const traits = [
         queue.maxInFlight ? `up to ${count(queue.maxInFlight)} in flight` : undefined,
         queue.maxMsgPerHour ? `up to ${count(queue.maxMsgPerHour)} an hour` : undefined,
+        queue.maxBurst ? `bursts of ${count(queue.maxBurst)}` : undefined,
         queue.fifo && "FIFO",
         queue.priorities && "priorities",
         queue.fair && "fair",
