@@ -184,6 +184,8 @@ private:
             return fail(Code::invalid, "--name takes up to 128 bytes of UTF-8");
         if (count && *count == 0) return fail(Code::invalid, "--count must be 1 or more");
         if (drains && wait) return fail(Code::invalid, "--drain does not wait; leave out --wait");
+        if (rules.is_output_exact && rules.output_to.empty())
+            return fail(Code::invalid, "--exact needs --output-to");
         if (program) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
         if (parallel > 1) return fail(Code::invalid, "--parallel is for the programs of --exec");
@@ -276,6 +278,8 @@ struct Receive final : Taking {
             .placeholder("QUEUE")
             .offers(Offer::queue)
             .never_empty();
+        arguments.flag("--exact", rules.is_output_exact,
+                       "with --output-to, keep the final newline of text");
     }
 
     static void describe_rules(Arguments& arguments) {

@@ -333,7 +333,7 @@ std::optional<ChildEnd> ChildProcess::wait_until(Steady until) {
         poll_until(limit);
         if (now() >= limit) break;
     }
-    return end_;
+    return ChildEnd{end_->how, end_->number, output_.pipe.is_open()};
 }
 
 std::optional<ChildEnd> ChildProcess::poll(int descriptor, Steady until) {

@@ -32,7 +32,8 @@ Result<pid_t> start_program(std::vector<std::string> words,
 struct ChildEnd {
     enum class How : std::uint8_t { exited, killed, unknown };
     How how = How::unknown;
-    int number = 0;  // exit status, or the signal
+    int number = 0;               // exit status, or the signal
+    bool is_output_open = false;  // a process that it left behind still has its output pipe
     bool is_good() const { return how == How::exited && number == 0; }
     int status() const;          // as shells give it: 128 + a signal
     std::string text() const;    // "exited with 3", "was killed by signal 9"

@@ -134,7 +134,8 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         .attributes = details_.attributes,
         .pause_max = lease(details_),
         .deadline = options_.broker.deadline.value_or(Steady::max()),
-        .log = log.get()};
+        .log = log.get(),
+        .label = options_.broker.signer.label.program};
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));
     Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_));
     ExecutionAccount account;

@@ -50,6 +50,67 @@ std::string body_of_output(std::string output) {
 
 }  // namespace
 
+void WorkerHealth::note_success() {
+    const std::lock_guard lock(mutex_);
+    jobs_.clear();
+    pause_ = {};
+    backs_off_until = Steady::min();
+    has_succeeded_ = true;
+}
+
+bool WorkerHealth::note_failure(const std::string& job, Steady now) {
+    constexpr std::chrono::milliseconds shortest{250}, longest{30'000};
+    const std::lock_guard lock(mutex_);
+    failed_at_ = now;
+    const bool was_suspect = is_suspect();
+    if (!was_suspect) jobs_.insert(job);
+    if (!is_suspect()) return false;
+    // Parallel jobs that fail together double the pause only once.
+    if (now >= backs_off_until.load()) pause_ = std::clamp(2 * pause_, shortest, longest);
+    backs_off_until = now + pause_;
+    return !was_suspect;
+}
+
+/// Retries come first in a queue, so the first two jobs could be lost before a third has failed.
+bool WorkerHealth::avoids_retry(std::uint64_t attempt, std::uint64_t attempts_max,
+                                Steady now) const {
+    const std::lock_guard lock(mutex_);
+    if (attempt < 2 || jobs_.empty()) return false;
+    if (!is_suspect() && (has_succeeded_ || attempt != attempts_max)) return false;
+    return now < failed_at_ + seconds{is_suspect() && !has_succeeded_ ? 300 : 30};
+}
+
+/// A job that has released its own message wants another run. A jump of the broker's clock makes a
+/// message older.
+std::vector<client::Message> RunningJobs::begin(const std::vector<client::Message>& messages,
+                                                Leases& leases) {
+    const std::lock_guard lock(mutex_);
+    std::vector<client::Message> fresh;
+    for (const auto& message : messages) {
+        leases.hold(message);
+        const auto expired = std::ranges::find_if(latest_, [&](const auto& entry) {
+            const auto& old = entry.second;
+            return old.id == message.id && old.copy == message.copy &&
+                   old.receives < message.receives &&
+                   (leases.state_of(old.handle) == Leases::State::lapsed ||
+                    old.enqueued - message.enqueued > seconds{1});
+        });
+        if (expired == latest_.end()) {
+            latest_[message.handle] = fresh.emplace_back(message);
+        } else {
+            leases.let_go(std::exchange(expired->second, message).handle);
+        }
+    }
+    return fresh;
+}
+
+client::Message RunningJobs::end(const client::Message& message) {
+    const std::lock_guard lock(mutex_);
+    auto entry = latest_.extract(message.handle);
+    if (!entry) return message;
+    return std::move(entry.mapped());
+}
+
 void ExecutionAccount::note_failure(const std::string& id) {
     const std::lock_guard lock(mutex_);
     failed_ids_.insert(id);
@@ -60,12 +121,17 @@ bool ExecutionAccount::forget_failure(const std::string& id) {
     return failed_ids_.erase(id) > 0;
 }
 
-Status Execution::take(const std::vector<client::Message>& messages, const LastDelete& last) {
-    CMQ_CHECK(messages.size() <= most());
-    if (messages.empty()) return {};
-    for (const auto& message : messages) leases_.hold(message);
+Status Execution::take(const std::vector<client::Message>& received, const LastDelete& last) {
+    CMQ_CHECK(received.size() <= most());
+    auto messages = account_.running.begin(received, leases_);
+    if (messages.size() < received.size())
+        environment_.progress.say(
+            "a job came again because its lease expired; it is still running, and is not started "
+            "twice");
+    if (messages.empty() || leave_to_others(messages)) return {};
     const auto started = environment_.scheduler.wall();
     auto run = run_job(options_.job, environment_, messages, warm_function());
+    for (auto& message : messages) message = account_.running.end(message);
     if (!run) {
         (void)give_back(client_, queue(), handles_of(messages), Returned::unseen, &leases_);
         return tl::unexpected(run.error());
@@ -86,9 +152,84 @@ Status Execution::take(const std::vector<client::Message>& messages, const LastD
             environment_.progress.say("message " + messages[at].id + ": " + failure->text +
                                       " (job " + job_name(messages[at]) + "; " +
                                       after_failure(messages[at], *run, *failure) + ')');
+    note_health(messages.front(), *run);
     CMQ_TRY(run->printed);
     CMQ_TRY(stored);
     return logged;
+}
+
+/// A batch counts as one job.
+void Execution::note_health(const client::Message& first, const JobRun& run) {
+    for (const auto& failure : run.failures)
+        if (!failure) return account_.health.note_success();
+    if (run.failures.front()->kind != JobFailure::Kind::counted) return;
+    if (account_.health.note_failure(identity_of(first), now()))
+        environment_.progress.say_news(
+            std::string("warning: three different jobs have failed in a row, so this worker may be "
+                        "broken") +
+            (retries() ? "; it backs off while other consumers are active" : ""));
+}
+
+/// Consumers stay listed after their end, and one that is between two jobs looks the same. So this
+/// watches for a moment those that were seen lately.
+Execution::Others Execution::other_consumers() const {
+    std::optional<Stamp> before;
+    for (int look = 0; look < 3; ++look) {
+        if (look > 0) environment_.scheduler.pause(std::chrono::milliseconds{100});
+        auto list = client_.admin().consumers(queue());
+        if (!list) return may_pass(list.error().code) ? Others::working : Others::none;
+        if (list->unattributed > 0) return Others::working;  // as after a change of leader
+        Stamp ours{}, theirs{};
+        auto found = Others::none;
+        // Workers in containers may share a label. Then we are taken for the one that holds least.
+        std::ranges::reverse(list->consumers);
+        for (const auto& one : list->consumers) {
+            const auto& program = one.label.program;
+            if (ours == Stamp{} && !program.empty() &&
+                options_.label.starts_with(program.substr(0, program.find(' ')))) {
+                ours = one.last_seen;
+                continue;
+            }
+            if (one.held > 0) return Others::working;
+            if (one.waiting > 0) found = Others::waiting;
+            theirs = std::max(theirs, one.last_seen);
+        }
+        if (found == Others::waiting || theirs == Stamp{} || theirs + seconds{2} < ours)
+            return found;
+        if (theirs > std::exchange(before, theirs).value_or(theirs)) return Others::working;
+    }
+    return Others::none;
+}
+
+/// A worker that backs off is not active, so workers that all fail do not wait for each other.
+bool Execution::backs_off() {
+    auto& health = account_.health;
+    if (!retries() || now() >= health.backs_off_until.load()) return false;
+    if (now() < health.others_work_until.load()) return true;
+    const auto others = other_consumers();
+    if (others == Others::none || (others == Others::waiting && options_.until == Until::empty))
+        return false;
+    health.others_work_until = now() + std::chrono::milliseconds{250};
+    return true;
+}
+
+/// Returns whether it has released `messages` without a run.
+bool Execution::leave_to_others(const std::vector<client::Message>& messages) {
+    auto& health = account_.health;
+    const auto is_avoided = [&](const client::Message& message) {
+        return health.avoids_retry(message.receives, attempts_max(message), now());
+    };
+    if (!retries() || std::ranges::none_of(messages, is_avoided) ||
+        other_consumers() == Others::none)
+        return false;
+    std::vector<std::string> handles;
+    handles.reserve(messages.size());
+    for (const auto& message : messages) handles.push_back(account_.running.end(message).handle);
+    (void)give_back(client_, queue(), handles, Returned::unseen, &leases_);
+    // The jitter keeps two workers from giving way to each other again and again.
+    health.others_work_until = now() + std::chrono::milliseconds{100 + xxh3(handles[0]) % 400};
+    health.backs_off_until = std::max<Steady>(health.backs_off_until, now() + seconds{1});
+    return true;
 }
 
 /// Returns null if each job starts a program.
@@ -121,7 +262,8 @@ Status Execution::store_output(const client::Message& message, JobRun& run) {
     const auto& target = options_.job.rules.output_to;
     auto& failure = run.failures.front();
     if (target.empty() || failure) return {};
-    const std::vector bodies{body_of_output(run.report.output)};
+    const std::vector bodies{
+        options_.job.rules.is_output_exact ? run.report.output : body_of_output(run.report.output)};
     if (bodies[0].empty()) return {};
     // A run that is repeated after a crash has the same id, unless its output differs.
     const auto dedup_id = hex_sha256(queue() + ' ' + identity_of(message) + ' ' +
@@ -185,7 +327,14 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
     if (deleted || deleted.error().code == Code::not_found) {
         const auto found = find(message);
         const bool was_in_time = lease != Leases::State::lapsed;
-        if (!found && (was_in_time || deleted)) return;
+        const bool is_dead = !found && is_dead_by_timeout(message);
+        if (!found && !is_dead && (was_in_time || deleted)) {
+            if (!deleted && message.output_bytes_max > 0)
+                environment_.progress.say("warning: the output of job " + job_name(message) +
+                                          " was not stored: during its run the job was deleted or "
+                                          "cancelled, or its last lease expired");
+            return;
+        }
         if (found && was_in_time && !was_taken_back(message, *found)) {
             // The program may have done that itself, so it is no failure.
             if (found->phase != "delayed")
@@ -196,6 +345,9 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
             return;
         }
         if (!found) outcome = "too late, so it may have been delivered again: ";
+        if (is_dead)
+            outcome = "too late, so it is a dead letter in " +
+                      in_quotes(options_.attributes.dead_letters) + ": ";
         outcome += "its lease was lost";
     } else {
         if (is_silence(deleted.error().code))
@@ -205,6 +357,24 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
     ++account_.undeleted;
     environment_.progress.say("message " + message.id + " was processed but " + outcome + " (job " +
                               job_name(message) + ')');
+}
+
+/// For a message that has left its queue. A worker's key need not have a right on the dead-letter
+/// queue.
+bool Execution::is_dead_by_timeout(const client::Message& message) const {
+    const auto& target = options_.attributes.dead_letters;
+    if (!is_spent(message) || target.empty()) return false;
+    const auto page = client_.find_messages(target, {&message.id, 1}, 0);
+    if (page)
+        for (const auto& letter : page->messages)
+            if (letter.id == message.id && letter.origin && letter.origin->queue == queue())
+                return letter.origin->reason == "timeout";
+    if (!page || page->next)
+        environment_.progress.say(
+            "warning: unless job " + job_name(message) +
+            " deleted its own message, its last lease expired and it is a dead letter in " +
+            in_quotes(target));
+    return false;
 }
 
 /// Whether the broker ended the lease in a way that no program does: without counting the receive,

@@ -19,6 +19,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -35,10 +36,50 @@
 
 namespace cmq::cmd {
 
+/// Decides from a worker's failures in a row whether the fault may be its own. Such a worker is
+/// always free, so it would use up the attempts of jobs that others could do. Any thread.
+class WorkerHealth {
+public:
+    void note_success();
+    /// Returns true for the failure that makes the worker suspect.
+    bool note_failure(const std::string& job, Steady now);
+    /// Whether a job that has failed before is better left to another consumer.
+    bool avoids_retry(std::uint64_t attempt, std::uint64_t attempts_max, Steady now) const;
+
+    std::atomic<Steady> backs_off_until = Steady::min();
+    std::atomic<Steady> others_work_until = Steady::min();  // saves requests during a back-off
+
+private:
+    bool is_suspect() const { return jobs_.size() == 3; }
+
+    mutable std::mutex mutex_;
+    std::set<std::string> jobs_;  // that failed since the last success
+    std::chrono::milliseconds pause_{0};
+    Steady failed_at_{};
+    bool has_succeeded_ = false;
+};
+
+/// The latest delivery of each job that a worker is running. Any thread.
+class RunningJobs {
+public:
+    /// Holds the leases of `messages`, and returns those to run. A job that is still running, and
+    /// has come again because its lease expired, goes on under the new lease.
+    std::vector<client::Message> begin(const std::vector<client::Message>& messages,
+                                       Leases& leases);
+    /// Returns the delivery to delete or release for one that `begin` has returned.
+    client::Message end(const client::Message& message);
+
+private:
+    std::mutex mutex_;
+    std::map<std::string, client::Message> latest_;  // by the handle with which the run began
+};
+
 /// Messages by outcome, of all programs that run at once.
 struct ExecutionAccount {
     std::atomic<std::uint64_t> taken = 0, failed = 0, undeleted = 0;
     std::atomic<std::uint64_t> dead = 0;  // failed messages that will not be tried again
+    WorkerHealth health;
+    RunningJobs running;
 
     /// With Until::empty a message that is tried again counts once, by its last run. These two keep
     /// the ids of the messages whose last run failed.
@@ -59,6 +100,7 @@ public:
         std::chrono::seconds pause_max{};  // after a failure, if the queue has no retry delay
         Steady deadline = Steady::max();   // from then on no request is repeated
         int log = -1;                      // the open JobRules::log
+        std::string label{};               // our program in the queue's list of consumers
     };
 
     /// All but the options outlive this.
@@ -73,7 +115,8 @@ public:
     std::uint32_t most() const override {
         return options_.job.rules.lambda.value_or(LambdaRules{}).batch_size;
     }
-    Status take(const std::vector<client::Message>& messages, const LastDelete& last) override;
+    Status take(const std::vector<client::Message>& received, const LastDelete& last) override;
+    bool backs_off() override;
     std::uint64_t taken() const override { return account_.taken; }
     void close() override { function_.reset(); }
     Status finish() override;
@@ -85,6 +128,10 @@ private:
     }
     const std::string& queue() const { return options_.job.queue; }
     Steady now() const { return environment_.scheduler.steady(); }
+    enum class Others : std::uint8_t { none, waiting, working };
+    Others other_consumers() const;
+    bool leave_to_others(const std::vector<client::Message>& messages);
+    void note_health(const client::Message& first, const JobRun& run);
     WarmFunction* warm_function();
     Status while_leased(const std::string& handle, const std::string& what,
                         const std::function<Status()>& request);
@@ -94,6 +141,7 @@ private:
     void count_run(const client::Message& message);
 
     void remove(const client::Message& message, const JobRun& run, const LastDelete& last);
+    bool is_dead_by_timeout(const client::Message& message) const;
     bool was_taken_back(const client::Message& message, const client::PeekedMessage& found) const;
     std::vector<client::PeekedMessage> head() const;
     std::optional<client::PeekedMessage> find(const client::Message& message) const;

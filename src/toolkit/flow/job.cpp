@@ -61,6 +61,10 @@ JobRun not_run(const std::string& reason) {
     return {{.status = status_not_run}, {JobFailure{reason, reason}}};
 }
 
+tl::unexpected<Error> stream_closed(const std::string& name) {
+    return fail(Code::io, "standard " + name + " is closed; nothing more is received");
+}
+
 /// For one run.
 class JobRunner {
 public:
@@ -92,9 +96,12 @@ private:
     WarmFunction* function_;
     OutputRelay output_, errors_;
     JobRun run_;
+    bool is_output_open_ = false;
 };
 
 Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
+    const bool is_printed = options_.rules.output_to.empty() && message.output_bytes_max == 0;
+    if (is_printed && is_broken_pipe(STDOUT_FILENO)) return stream_closed("output");
     auto body = options_.coding == Coding::base64 ? base64_decode(message.body)
                                                   : Result<std::string>(message.body);
     if (!body) return not_run(std::string(not_base64));
@@ -113,6 +120,10 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         return not_run(is_argument ? "the body is too long for an argument"
                                    : "the attributes are too long for the environment");
     CMQ_TRY(ran);
+    if (is_output_open_ && !is_printed)
+        environment_.progress.say(
+            "warning: job " + job_name(message) +
+            " left a process behind that has its standard output open; later output is not stored");
     return std::move(run_);
 }
 
@@ -132,6 +143,9 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
     CMQ_TRY(run(std::move(child), messages));
     if (run_.failures.front()) return std::move(run_);
     if (function_ != nullptr) response = *function_->answer();
+    if (messages.front().wants_report)
+        run_.report.output =
+            function_ != nullptr ? std::string_view(response) : lambda_response_in(response);
     const auto& program = options_.words[0];
     const auto failed = failed_items_in(response, event.ids, rules.runtime);
     for (std::size_t at = 0; at < messages.size(); ++at) {
@@ -174,6 +188,7 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             return true;
         };
     child.adopts_orphans = options_.rules.timeout.has_value();
+    const bool shares_output = !child.on_output, shares_errors = !child.on_errors;
     const auto begun = environment_.scheduler.steady();
     const auto ended = function_ != nullptr ? invoke(std::move(child)) : execute(child);
     run_.report.duration =
@@ -184,6 +199,12 @@ Status JobRunner::run(ChildOptions child, std::span<const client::Message> messa
             errors_.finish();
         });
     auto failure = CMQ_TRY(ended);
+    // A program that ignores SIGPIPE may exit with any status after a write has failed.
+    if (failure && shares_output && is_broken_pipe(STDOUT_FILENO))
+        run_.printed = stream_closed("output");
+    if (run_.report.status == 128 + SIGPIPE && shares_errors && is_broken_pipe(STDERR_FILENO))
+        run_.printed = stream_closed("error");
+    if (failure && !run_.printed) failure->kind = JobFailure::Kind::uncounted;
     // Standard error and the output of a Lambda handler are logs: no job fails for their loss.
     if (const auto& logged = errors_.status(); !logged)
         environment_.progress.say_news("cannot print a job's standard error: " +
@@ -225,6 +246,7 @@ std::optional<JobFailure> JobRunner::await(Child& child) {
             child.wait_until(std::min<Steady>(limit, clock.steady() + std::chrono::hours{1}));
         if (!end) continue;
         run_.report.status = end->status();
+        is_output_open_ = end->is_output_open;
         if (end->is_good()) return {};
         return failure_of(*end);
     }

@@ -35,8 +35,9 @@ struct JobRules {
     std::optional<LambdaRules> lambda{};  // nothing: a program gets the body of one message
     bool body_as_argument = false;
     Together together = Together::none;
-    std::string output_to{};      // a queue; empty: none
-    std::filesystem::path log{};  // empty: none
+    std::string output_to{};       // a queue; empty: none
+    std::filesystem::path log{};   // empty: none
+    bool is_output_exact = false;  // text for `output_to` keeps its final line end
 };
 
 struct JobOptions {
@@ -66,7 +67,7 @@ struct JobRun {
 };
 
 /// Takes several `messages` only with LambdaRules. With a Runtime, `function` runs the job; else it
-/// is null. errors  io, internal: the program cannot be started.
+/// is null. errors  io, internal: the program cannot be started, or nothing reads its output.
 Result<JobRun> run_job(const JobOptions& options, const Environment& environment,
                        std::span<const client::Message> messages, WarmFunction* function);
 

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -29,6 +30,13 @@ Status write_fully(int descriptor, std::string_view bytes) {
         if (count > 0) bytes.remove_prefix(static_cast<std::size_t>(count));
     }
     return {};
+}
+
+bool is_broken_pipe(int descriptor) {
+    pollfd watched{descriptor, 0, 0};
+    struct stat about {};
+    return ::poll(&watched, 1, 0) > 0 && ::fstat(descriptor, &about) == 0 &&
+           (S_ISFIFO(about.st_mode) || S_ISSOCK(about.st_mode));
 }
 
 void OutputRelay::add(std::string_view bytes) {

@@ -21,6 +21,9 @@ Status write_fully(int descriptor, std::string_view bytes);
 /// write_fully, or what a test puts in its place.
 using WriteOutput = std::function<decltype(write_fully)>;
 
+/// Whether `descriptor` is a pipe or a socket that its reader has closed.
+bool is_broken_pipe(int descriptor);
+
 /// Passes one stream of one job on to ours. Beyond 1 MiB, a piece waits in a temporary file.
 class OutputRelay {
 public:

@@ -50,9 +50,10 @@ void Leases::hold(const client::Message& message, Steady received) {
     const std::lock_guard lock(mutex_);
     if (message.receives == 1) {
         const auto length = length_of(message);
-        held_[message.handle] = {length, received, received + renewed_after(length)};
+        held_[message.handle] = {length, received, received + renewed_after(length),
+                                 scheduler_.wall()};
     } else {
-        held_[message.handle] = {usual_, received, received};
+        held_[message.handle] = {usual_, received, received, scheduler_.wall()};
     }
     if (held_[message.handle].due < wakes_at_) scheduler_.notify(changed_);
 }
@@ -68,7 +69,12 @@ Leases::State Leases::state_of(const std::string& handle) {
     if (found == held_.end()) return State::lapsed;
     const auto& lease = found->second;
     if (lease.is_settled) return State::ended_early;
-    return scheduler_.steady() - lease.renewed < lease.length ? State::held : State::lapsed;
+    return is_in_time(lease) ? State::held : State::lapsed;
+}
+
+bool Leases::is_in_time(const Lease& lease) const {
+    return scheduler_.steady() - lease.renewed < lease.length &&
+           scheduler_.wall() - lease.renewed_on_wall < lease.length;
 }
 
 void Leases::renew() {
@@ -95,9 +101,9 @@ void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& ha
     if (found == held_.end()) return;
     auto& lease = found->second;
     lease.due = asked + renewed_after(lease.length) / 4;
-    if (renewed) lease = {length, asked, asked + renewed_after(length)};
+    if (renewed) lease = {length, asked, asked + renewed_after(length), scheduler_.wall()};
     if (renewed || renewed.error().code != Code::not_found) return;
-    lease.is_settled = scheduler_.steady() - lease.renewed < lease.length;
+    lease.is_settled = is_in_time(lease);
     lease.due = Steady::max();
 }
 

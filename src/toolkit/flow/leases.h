@@ -44,9 +44,11 @@ private:
     struct Lease {
         std::chrono::seconds length;
         Steady renewed, due;
+        Stamp renewed_on_wall;    // the steady clock stands still while the machine sleeps
         bool is_settled = false;  // somebody else deleted or released the message
     };
 
+    bool is_in_time(const Lease& lease) const;
     void renew();
     void renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle);
 

@@ -197,6 +197,10 @@ Status Receiving::run(Sink& sink) {
     const auto most = batch_for(sink);
     starts_ahead_ = options_.target > most;
     while (!is_over()) {
+        if (check_time(sink) && sink.backs_off()) {
+            interrupt_.wait_for(pause_first);
+            continue;
+        }
         if (options_.ahead && std::exchange(starts_ahead_, false)) CMQ_TRY(run_ahead(sink, most));
         const auto wanted = is_over() ? 0 : options_.quota->take(most);
         if (wanted == 0) break;

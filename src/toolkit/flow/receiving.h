@@ -42,6 +42,8 @@ public:
     virtual Status take(const std::vector<client::Message>& messages, const LastDelete& last) = 0;
     /// Called before a request that may wait: nothing may need attention meanwhile.
     virtual void settle() {}
+    /// Whether it wants no message at the moment. It is asked again shortly.
+    virtual bool backs_off() { return false; }
     /// Messages taken so far, whatever their outcome.
     virtual std::uint64_t taken() const = 0;
     /// Those of them that stay in flight, perhaps until `finish`.

@@ -257,6 +257,8 @@ std::string SimulatedBroker::carry_out(std::string_view action,
     if (action == "GetQueueAttributes") return describe();
     if (action == "PeekMessage") return peek(parameters);
     if (action == "FindMessages") return peek({{"numOfMsg", "100"}});  // consumers pick theirs
+    if (action == "ListConsumers")
+        return done({{"consumerList", nlohmann::json::array()}, {"unattributedMsgNum", 0}});
     ++changes_;
     if (action == "BatchDeleteMessage") return remove(parameters);
     if (action == "ChangeMessageVisibility") return change_visibility(parameters);

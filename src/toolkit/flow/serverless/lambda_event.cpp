@@ -99,6 +99,11 @@ LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
     return event;
 }
 
+std::string_view lambda_response_in(std::string_view output) {
+    const auto text = output.substr(0, output.find_last_not_of(" \t\r\n") + 1);
+    return text.empty() ? text : output.substr(start_of_response(text).value_or(0));
+}
+
 Result<std::set<std::string>> failed_items_in(std::string_view output,
                                               std::span<const std::string> ids, Runtime runtime) {
     constexpr auto list = "batchItemFailures";

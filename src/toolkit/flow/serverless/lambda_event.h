@@ -42,6 +42,9 @@ struct LambdaEvent {
 LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
                             std::span<const client::Message> messages);
 
+/// Returns the response at the end of a program's `output`, without the log before it.
+std::string_view lambda_response_in(std::string_view output);
+
 /// Returns those of `ids` that the response at the end of a program's `output` lists as failed.
 /// With Runtime::none, lines before the response are taken for its log.
 /// errors  invalid: the whole batch has failed; the message continues "the response ...".
