@@ -345,6 +345,7 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
             return;
         }
         if (!found) outcome = "too late, so it may have been delivered again: ";
+        if (is_dead) ++account_.dead;
         if (is_dead)
             outcome = "too late, so it is a dead letter in " +
                       in_quotes(options_.attributes.dead_letters) + ": ";
