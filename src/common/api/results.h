@@ -26,6 +26,7 @@ struct JobRun {
     std::int64_t status = 0;
     std::int64_t duration = 0;  // ms
     bool is_cut = false;        // there was more output than a message holds
+    bool is_open = false;       // a process still had the output pipe open; since format 17
 };
 
 struct JobResult {

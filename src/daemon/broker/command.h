@@ -196,8 +196,9 @@ struct Report {
 /// Returns the traits of a delete or release, which has `format` unless it has a report.
 inline Traits acknowledging(std::string_view queue, FormatVersion format,
                             const std::optional<Report>& report) {
-    return Traits(report ? ledger_format : format, Repetition::no_effect, Issuer::client,
-                  Cost::free, report ? Effect::uses_ids : Effect::other, queue,
+    if (report) format = report->run.is_open ? successor_format : ledger_format;
+    return Traits(format, Repetition::no_effect, Issuer::client, Cost::free,
+                  report ? Effect::uses_ids : Effect::other, queue,
                   report ? Payload{&report->bodies, report->errors} : no_payload, Verb::receive);
 }
 struct DeleteMessages {

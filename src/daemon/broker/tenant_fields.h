@@ -178,6 +178,7 @@ auto members(MaybeConst<RetireShard> auto& v) { return std::tie(v.shard); }
 auto members(MaybeConst<DropShard> auto& v) { return std::tie(v.shard, v.is_lost); }
 auto members(MaybeConst<RemoveShard> auto& v) { return std::tie(v.shard, v.is_lost, v.is_dry_run); }
 auto members(MaybeConst<JobRun> auto& v) { return std::tie(v.status, v.duration, v.is_cut); }
+auto successor_members(MaybeConst<JobRun> auto& v) { return std::tie(v.is_open); }
 auto members(MaybeConst<JobResult> auto& v) {
     return std::tie(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason,
                     v.run);

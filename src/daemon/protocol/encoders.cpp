@@ -189,6 +189,7 @@ void write_result(JsonWriter& json, const broker::Peeked::Item& item, const brok
             .number("durationMilliseconds", run->duration)
             .text("outputBase64", base64_encode(output.text))
             .truth("outputCut", run->is_cut)
+            .truth("outputOpen", run->is_open)
             .text("stderr", to_utf8_lossy(output.properties));
     json.end_object();
 }

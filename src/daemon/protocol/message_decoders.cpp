@@ -71,6 +71,7 @@ Decoded<std::optional<broker::Report>> report_of(const Fields& fields) {
     broker::Report report{{*status}, {output}, errors};
     report.run.duration = CMQ_TRY(fields.number("durationMilliseconds")).value_or(0);
     report.run.is_cut = CMQ_TRY(truth(fields, "outputCut")).value_or(false);
+    report.run.is_open = CMQ_TRY(truth(fields, "outputOpen")).value_or(false);
     return report;
 }
 

@@ -453,6 +453,7 @@ Result<JobResult> job_result_of(const Json& fields) {
     const auto encoded = CMQ_TRY(free_text(fields, "outputBase64"));
     result.run.output = CMQ_TRY(base64_decode(encoded));
     result.run.is_cut = CMQ_TRY(truth(fields, "outputCut"));
+    if (has(fields, "outputOpen")) result.run.is_open = CMQ_TRY(truth(fields, "outputOpen"));
     result.run.errors = CMQ_TRY(free_text(fields, "stderr"));
     return result;
 }

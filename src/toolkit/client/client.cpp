@@ -49,6 +49,12 @@ void add_report(auth::Parameters& parameters, const std::optional<RunReport>& re
     if (!report->output.empty()) parameters.emplace_back("output", report->output);
     if (!report->errors.empty()) parameters.emplace_back("stderr", report->errors);
     if (report->is_cut) parameters.emplace_back("outputCut", "true");
+    if (report->is_open) parameters.emplace_back("outputOpen", "true");
+}
+
+/// A cluster that is being upgraded takes a report only without its last parameter, `outputOpen`.
+bool refuses_open_output(const Error& error, const std::optional<RunReport>& report) {
+    return report && report->is_open && api::is(error, broker::Reason::format_too_old);
 }
 
 auth::Parameters with_selected(std::string_view queue, std::span<const Selected> messages) {
@@ -183,15 +189,19 @@ Result<std::vector<NotDeleted>> Client::delete_messages(std::string_view queue,
                                                         std::span<const std::string> handles,
                                                         const NextMessages& next,
                                                         const std::optional<RunReport>& report) {
+    bool is_upgrading = false;
     const auto ask = [&](std::uint32_t wanted) -> Result<std::vector<NotDeleted>> {
         auto call = deleting(queue, handles);
         add_report(call.parameters, report);
+        if (is_upgrading) call.parameters.pop_back();
         if (wanted > 0) call.parameters.emplace_back("nextNumOfMsg", std::to_string(wanted));
         const auto answer = CMQ_TRY(session_->settle(call.action, call.parameters));
         if (wanted > 0) next.take(decode_next_messages(answer));
         return decode_deleted(answer);
     };
     auto failed = ask(next.count);
+    is_upgrading = !failed && refuses_open_output(failed.error(), report);
+    if (is_upgrading) failed = ask(0);
     const bool is_repeated = !failed && failed.error().code == Code::unknown_outcome;
     if (is_repeated) failed = ask(0);
     if (failed && is_repeated)
@@ -218,6 +228,10 @@ Status Client::release(std::string_view queue, std::string_view handle,
     if (failure.dead_letter) explained.emplace_back("deadLetter", "true");
     add_report(explained, failure.report);
     auto released = settle_release(*session_, explained);
+    if (!released && refuses_open_output(released.error(), failure.report)) {
+        explained.pop_back();
+        released = settle_release(*session_, explained);
+    }
     const bool is_too_new = !released && api::is(released.error(), broker::Reason::format_too_old);
     if (!is_too_new || failure.dead_letter || failure.reason.empty()) return released;
     return settle_release(*session_, parameters);

@@ -71,6 +71,7 @@ struct RunReport {
     std::string output{};  // any bytes: the start of its standard output
     bool is_cut = false;   // there was more than Message::output_bytes_max
     std::string errors{};  // any bytes: the last broker::stderr_bytes_max of its standard error
+    bool is_open = false;  // a process that it left behind still had its output pipe open
 };
 
 struct JobResult {

@@ -37,6 +37,7 @@ std::optional<client::RunReport> report_for(const client::Message& message, cons
     auto report = run.report;
     const auto most = message.output_bytes_max;
     report.is_cut = most > 0 && (report.is_cut || report.output.size() > most);
+    report.is_open = most > 0 && report.is_open;
     if (report.output.size() > most) report.output.resize(most);
     return report;
 }

@@ -96,7 +96,6 @@ private:
     WarmFunction* function_;
     OutputRelay output_, errors_;
     JobRun run_;
-    bool is_output_open_ = false;
 };
 
 Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
@@ -120,7 +119,7 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
         return not_run(is_argument ? "the body is too long for an argument"
                                    : "the attributes are too long for the environment");
     CMQ_TRY(ran);
-    if (is_output_open_ && !is_printed)
+    if (run_.report.is_open && !is_printed)
         environment_.progress.say(
             "warning: job " + job_name(message) +
             " left a process behind that has its standard output open; later output is not stored");
@@ -246,7 +245,7 @@ std::optional<JobFailure> JobRunner::await(Child& child) {
             child.wait_until(std::min<Steady>(limit, clock.steady() + std::chrono::hours{1}));
         if (!end) continue;
         run_.report.status = end->status();
-        is_output_open_ = end->is_output_open;
+        run_.report.is_open = end->is_output_open;
         if (end->is_good()) return {};
         return failure_of(*end);
     }

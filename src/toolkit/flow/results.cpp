@@ -29,6 +29,7 @@ Record result_record(const client::JobResult& result, Format format) {
              {{is_encoded ? "output_base64" : "output", ""},
               is_encoded ? base64_encode(run.output) : run.output},
              {{"output_cut", ""}, run.is_cut},
+             {{"output_open", ""}, run.is_open},
              {{"stderr", ""}, run.errors},
              {{"reason", ""}, or_none(result.reason)}}};
 }
@@ -149,6 +150,10 @@ Status ResultCollector::print_result(const client::JobResult& result) {
     }
     CMQ_TRY(context_.flush());
     ++printed_;
+    if (result.run.is_open)
+        progress_.say("warning: job " + std::to_string(result.job) + " (" +
+                      printable(result.body_start) +
+                      ") left its output pipe open, so later output is missing");
     const auto complaint = complaint_about(result);
     ++(complaint.empty() ? good_ : bad_);
     if (!complaint.empty())

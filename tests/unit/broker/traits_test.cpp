@@ -150,6 +150,8 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Send>([](auto& c) { c.ticket = "t"; }) == 16);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.report = Report{}; }) == 16);
+        CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==
+              17);
     }
 
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
