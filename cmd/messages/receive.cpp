@@ -75,6 +75,13 @@ struct Taking : Command {
         arguments.flag(
             "--arg", rules.body_as_argument,
             "pass the body as the last argument, or in place of each that is exactly {}");
+        arguments.flag("--replace", rules.placeholders.is_on,
+                       "like --arg, but also inside arguments, and with {.} (no extension), {/} "
+                       "(base name), {//} (directory), {/.}, {#} (job number) and {%} (slot)");
+        arguments
+            .option("--colsep", rules.placeholders.separator,
+                    "with --replace, split the body at this regular expression into {1}, {2}, ...")
+            .placeholder("REGEX");
         arguments.flag("--base64", is_base64, "decode bodies that were sent with --base64");
         arguments.flag("--null", has_nuls, "end each body with NUL instead of a newline");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson, Format::raw},
@@ -84,6 +91,8 @@ struct Taking : Command {
 
     Status take_messages(Context& context) {
         name_program();
+        CMQ_TRY(rules.placeholders.check(program_words()));
+        if (rules.placeholders.is_on) rules.body_as_argument = true;
         CMQ_TRY(check(context));
         auto form = CMQ_TRY(context.form());
         if (has_nuls && (form.format == Format::json || form.format == Format::ndjson))
@@ -132,14 +141,18 @@ private:
                                                                     : Together::none;
     }
 
+    std::vector<std::string> program_words() const {
+        auto all = words;
+        if (program) all.insert(all.begin(), *program);
+        return all;
+    }
+
     void warn_of_braces(const Context& context) const {
-        const auto inside = std::ranges::find_if(words, [](const std::string& word) {
-            return word != "{}" && word.find("{}") != std::string::npos;
-        });
-        if (rules.body_as_argument && inside != words.end())
-            context.err << "cmq: warning: {} is not replaced inside "
-                        << in_quotes(printable(shortened(*inside, 40)))
-                        << R"(; to build on the body, use: sh -c '... "$1" ...' sh {})" << '\n';
+        if (rules.lambda) return;  // {} is a handler's usual response
+        auto unfilled = program_words();
+        if (rules.body_as_argument) std::erase(unfilled, "{}");
+        for (const auto& warning : rules.placeholders.warnings(unfilled))
+            context.err << "cmq: warning: " << warning << '\n';
     }
 
     MessagePrinter printer(Context& context, Form form) const {
@@ -156,8 +169,7 @@ private:
         options.hides_for = hides_for;
         options.keeps = keeps;
         options.coding = is_base64 ? Coding::base64 : Coding::none;
-        options.program = words;
-        if (program) options.program.insert(options.program.begin(), *program);
+        options.program = program_words();
         options.parallel = parallel;
         options.rules = rules;
         options.broker = CMQ_TRY(context.client_options());
@@ -214,8 +226,9 @@ private:
             return fail(Code::invalid,
                         event_option() + " passes bodies as they are: leave out --base64");
         if (rules.lambda && (rules.body_as_argument || !rules.output_to.empty()))
-            return fail(Code::invalid,
-                        event_option() + " works on batches: leave out --arg and --output-to");
+            return fail(
+                Code::invalid,
+                event_option() + " works on batches: leave out --replace, --arg and --output-to");
         if (broker::subscription_in(rules.output_to))
             return fail(Code::invalid, "--output-to takes a queue, not a subscription");
         if (rules.timeout == milliseconds{0})
@@ -467,6 +480,7 @@ private:
     }
 
     Status check_named(const Context& context, const client::SubscribeOptions& options) const {
+        CMQ_TRY(rules.placeholders.check(words));
         if (program || has_nuls || is_base64 || !words.empty() || rules.body_as_argument ||
             context.has_given(config::setting::output))
             return fail(Code::invalid,

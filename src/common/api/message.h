@@ -93,6 +93,7 @@ struct Origin {
 struct ReportWanted {
     std::uint32_t output_bytes_max = 0;
     std::uint32_t attempts_max = 0;  // 0: the queue's dead-letter policy decides
+    std::uint64_t job = 0;           // its position under its ticket, from 1; 0: it has no ticket
 };
 
 struct Delivery {

@@ -136,7 +136,8 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
     if (delivery.salt != 0) json.count("msgSalt", delivery.salt);
     if (const auto& wanted = delivery.report)
         json.count("maxOutputSize", wanted->output_bytes_max)
-            .count("maxAttempts", wanted->attempts_max);
+            .count("maxAttempts", wanted->attempts_max)
+            .count("jobNumber", wanted->job);
 }
 
 /// Names the end of the present phase by what happens then.

@@ -223,6 +223,7 @@ Result<Message> message_of(const Json& fields) {
     if (!message.wants_report) return message;
     message.output_bytes_max = CMQ_TRY(count(fields, "maxOutputSize"));
     message.attempts_max = CMQ_TRY(count(fields, "maxAttempts"));
+    if (has(fields, "jobNumber")) message.job = CMQ_TRY(count(fields, "jobNumber"));
     return message;
 }
 

@@ -62,6 +62,7 @@ struct Message : KnownMessage {
     bool wants_report = false;           // its queue has results: settle it with a RunReport
     std::uint64_t output_bytes_max = 0;  // of that report; 0: no sender waits for the output
     std::uint64_t attempts_max = 0;      // then it fails for good; 0: its queue decides
+    std::uint64_t job = 0;               // its position under its ticket, from 1; 0: not known
 };
 
 /// What a worker tells of one run of a job.

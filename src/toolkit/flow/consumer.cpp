@@ -128,7 +128,7 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         if (!log.is_open())
             return fail(Code::io, "cannot open " + path.string() + ": " + std::strerror(errno));
     }
-    const Execution::Options execution{
+    Execution::Options execution{
         .job = {options_.queue, options_.program, options_.coding, options_.rules, start, write},
         .until = options_.until,
         .attributes = details_.attributes,
@@ -140,9 +140,11 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
     Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_));
     ExecutionAccount account;
     Sinks sinks;
-    for (auto& client : clients_)
+    for (auto& client : clients_) {
+        execution.job.slot = sinks.size() + 1;
         sinks.push_back(
             std::make_unique<Execution>(client, environment, leases, account, execution));
+    }
     const auto receiving = plan(environment.scheduler);
     const bool is_single = options_.until == Until::counted && options_.count == 1;
     if (is_single || !environment.progress.is_on()) return run(environment, receiving, sinks);

@@ -50,7 +50,14 @@ std::map<std::string, std::string> variables_of(const std::string& queue,
     return variables;
 }
 
-std::vector<std::string> with_argument(std::vector<std::string> words, const std::string& body) {
+Result<std::vector<std::string>> with_argument(const JobOptions& options,
+                                               const client::Message& message,
+                                               const std::string& body) {
+    auto words = options.words;
+    // A count of our own would give the same number to the jobs of two workers.
+    const auto number = message.job > 0 ? std::to_string(message.job) : message.id;
+    if (options.rules.placeholders.is_on)
+        return options.rules.placeholders.fill(words, {body, number, options.slot});
     const std::string placeholder = "{}";
     if (std::count(words.begin() + 1, words.end(), placeholder) == 0) words.push_back(placeholder);
     std::replace(words.begin() + 1, words.end(), placeholder, body);
@@ -109,7 +116,9 @@ Result<JobRun> JobRunner::run_for_body(const client::Message& message) {
     if (!is_argument) {
         child.input = *std::move(body);
     } else if (body->find('\0') == std::string::npos) {
-        child.words = with_argument(options_.words, *body);
+        auto words = with_argument(options_, message, *body);
+        if (!words) return not_run(words.error().message);
+        child.words = *std::move(words);
     } else {
         return not_run("the body has a NUL byte, so it cannot be an argument");
     }

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cli/placeholders.h"
 #include "client/messages.h"
 #include "flow/child.h"
 #include "flow/environment.h"
@@ -37,6 +38,7 @@ struct JobRules {
     Together together = Together::none;
     std::string output_to{};       // a queue; empty: none
     std::filesystem::path log{};   // empty: none
+    Placeholders placeholders{};   // for `body_as_argument`
     bool is_output_exact = false;  // text for `output_to` keeps its final line end
 };
 
@@ -47,6 +49,7 @@ struct JobOptions {
     JobRules rules{};
     StartChild start = start_child;
     WriteOutput write = write_fully;
+    std::uint64_t slot = 1;  // distinguishes the programs that run at once
 };
 
 struct JobFailure {

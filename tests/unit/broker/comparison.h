@@ -380,6 +380,8 @@ private:
     AttributeChanges some_steering() {
         const auto kind = random_.below(3);
         if (kind == 0) return {.max_in_flight = random_.pick({0, 0, 1, 7, 30})};
+        if (kind == 1 && state_->format() >= successor_format && random_.below(3) == 0)
+            return {.rate = 5'400, .burst = random_.pick({0, 1, 20})};
         if (kind == 1) return {.rate = random_.pick({0, 0, 700, 5'400, 72'000})};
         return {.pause = random_.pick<std::int64_t>({0, 0, 0, 1, 10, forever})};
     }

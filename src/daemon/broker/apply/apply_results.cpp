@@ -130,7 +130,8 @@ std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const 
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return ReportWanted{};
     return ReportWanted{static_cast<std::uint32_t>(queue.attributes.max_message_bytes),
-                        queue.attributes.dead_letters.empty() ? entry->result().attempts_max : 0};
+                        queue.attributes.dead_letters.empty() ? entry->result().attempts_max : 0,
+                        entry->place + 1};
 }
 
 std::optional<Refusal> admit_report(Core& core, const std::optional<Report>& report) {

@@ -251,6 +251,7 @@ public:
         put_members(delivery);
         if (version_ >= amazon_answers) out_.varint(delivery.copy).varint(delivery.salt);
         if (version_ >= ledger_answers) put(delivery.report);
+        if (version_ >= successor_answers && delivery.report) put(delivery.report->job);
     }
     void put(const broker::NodeEntry& entry) {
         put_each(first_members(entry));
@@ -397,6 +398,7 @@ public:
         get(delivery.copy);
         get(delivery.salt);
         if (version_ >= ledger_answers) get(delivery.report);
+        if (version_ >= successor_answers && delivery.report) get(delivery.report->job);
     }
     void get(broker::NodeEntry& entry) {
         get_each(first_members(entry));
