@@ -247,6 +247,16 @@ void fields(auto& visit, Extends<TicketCounts> auto& counts) {
     visit(2, "finishedJobNum", counts.finished);
     visit(3, "succeededJobNum", counts.succeeded);
     visit(4, "collectedJobNum", counts.collected);
+    visit({5, Since{16}}, "ticket", counts.name, Shown::if_set);
+    visit({6, Since{16}}, "owner", counts.owner, Shown::if_set);
+    visit({7, Since{16}}, "storedBytes", counts.bytes, Shown::if_set);
+    visit({8, Since{16}}, "ageSeconds", counts.age, Shown::if_set);
+    visit({9, Since{16}}, "inputEnded", counts.is_complete, Shown::if_set);
+}
+
+void fields(auto& visit, Extends<TicketList> auto& list) {
+    visit(1, "ticketList", list.tickets);
+    visit(2, "nextSequence", list.next);
 }
 
 void fields(auto& visit, Extends<Moved> auto& moved) {

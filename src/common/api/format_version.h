@@ -55,6 +55,7 @@
 //         messages in an outbox keep the rules of their time, and outlast their source
 //         moves of oversized messages; a FIFO queue postpones where the order is kept
 //         the audit log records that an operator read a team's messages
+//         named tickets, owners of tickets, redeliveries of jobs; the quota limits results
 //         the burst of a rate
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a

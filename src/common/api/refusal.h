@@ -98,11 +98,12 @@ enum class Reason : std::uint8_t {
     last_operator,      // no operator's key would be left
     ticket_missing,
     too_many_tickets,
-    cannot_remove,  // a shard; field: why
-    removal_waits,  // the same, but it will pass
+    cannot_remove,    // a shard; field: why
+    removal_waits,    // the same, but it will pass
+    ticket_conflict,  // field: why
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::removal_waits;
+inline constexpr auto last_reason = Reason::ticket_conflict;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;

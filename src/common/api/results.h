@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cmq::broker {
 
@@ -15,6 +16,15 @@ inline constexpr std::size_t ticket_digits = 32;
 constexpr bool is_ticket(std::string_view text) {
     return text.size() == ticket_digits &&
            text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+/// A named ticket keeps its inputs and results until it is deleted. Since version 17.
+inline constexpr std::size_t ticket_name_bytes_max = 64;
+constexpr bool is_ticket_name(std::string_view text) {
+    constexpr std::string_view allowed =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+    return text.size() <= ticket_name_bytes_max && text.find_first_not_of("_.-") == 0 &&
+           text.find_first_not_of(allowed) == std::string_view::npos && !is_ticket(text);
 }
 
 /// Values are stored, except `gone`: a job is gone if it is pending and its queue does not have it.
@@ -37,6 +47,11 @@ struct JobResult {
     std::uint32_t attempts = 0;
     std::string reason{};         // why the last attempt failed
     std::optional<JobRun> run{};  // nothing: no worker reported on the last attempt
+    // Since version 17:
+    std::uint64_t line = 0, digest = 0;  // of the input; only in a named ticket
+    std::uint32_t redeliveries_max = 0, redeliveries = 0;
+    bool is_cancelled = false;  // while it ran, so it gets no further attempt
+    bool lacks_output = false;  // the quota had no room for the output and errors of `run`
 };
 
 /// Of all jobs of a ticket.
@@ -45,6 +60,17 @@ struct TicketCounts {
     std::uint64_t finished = 0;   // may lack those that are gone
     std::uint64_t succeeded = 0;  // with all their output
     std::uint64_t collected = 0;
+    // Since version 17:
+    std::string name{};
+    std::string owner{};  // KeyDefinition::series of the key that made it; may be empty
+    std::uint64_t bytes = 0;
+    std::int64_t age = 0;      // s
+    bool is_complete = false;  // the input of a named ticket has ended
+};
+
+struct TicketList {
+    std::vector<TicketCounts> tickets{};
+    std::optional<std::uint64_t> next{};  // ask again from here; nothing: that was all
 };
 
 }  // namespace cmq::broker

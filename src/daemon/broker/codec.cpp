@@ -77,6 +77,7 @@ enum Tag : std::uint8_t {
     tag_note_usage = 97,
     tag_reset_queue = 98,
     tag_release_selected = 99,
+    tag_change_ticket = 100,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -309,6 +310,10 @@ struct PutFields {
         tag(tag_delete_results).text(command.queue).text(command.ticket);
         out.varint(command.through).u8(command.closes);
     }
+    void operator()(const ChangeTicket& command) const {
+        tag(tag_change_ticket).text(command.queue).text(command.ticket);
+        out.u8(static_cast<std::uint8_t>(command.operation)).varint(command.after);
+    }
     void operator()(const DeliverOutbox& command) const {
         FieldWriter{tag(tag_deliver_outbox).text(command.queue).varint(command.outbox)}.put(
             command.messages);
@@ -351,6 +356,8 @@ struct Put : PutFields {
         if (version >= jobs_format) out.zigzag(milliseconds_of(send.at));
         if (version >= ledger_format)
             put(out.text(send.ticket).varint(send.attempts), send.follows);
+        if (version >= successor_format)
+            put(out.varint(send.redeliveries).varint(send.first_job), send.lines);
     }
     void operator()(const Receive& receive) const {
         tag(tag_receive).text(receive.queue).varint(receive.count);
@@ -550,6 +557,11 @@ Result<Action> get_send(Decoder& in, FormatVersion version) {
         send.ticket = in.text();
         FieldReader{in}.get(send.attempts);
         send.follows = get_texts(in);
+    }
+    if (version >= successor_format) {
+        FieldReader{in}.get(send.redeliveries);
+        send.first_job = in.varint();
+        send.lines = get_handles(in);
     }
     return send;
 }
@@ -927,6 +939,9 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
             return get_selected(in, version, &RedriveSelected::targets);
         case tag_delete_results:
             return Action{DeleteResults{in.text(), in.text(), in.varint(), in.u8() != 0}};
+        case tag_change_ticket:
+            return Action{
+                ChangeTicket{in.text(), in.text(), TicketOperation{in.u8()}, in.varint()}};
         case tag_add_schedule:
             return get_add_schedule(in);
         case tag_remove_schedule:
@@ -1028,6 +1043,7 @@ Command with_bodies(Command command, std::size_t first, std::size_t count) {
         send->dedup_id = {};
         send->stream = {};
         send->follows.clear();
+        send->lines.clear();
     }
     if (auto* publish = std::get_if<Publish>(&command.action)) {
         publish->dedup_id = {};

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -147,6 +148,10 @@ struct Send {
     /// The dedupIds of sends of its group that it must not pass. Unless the queue has them all, it
     /// is refused with `follows_field`. Since version 16.
     std::vector<std::string_view> follows{};
+    // Since version 17:
+    std::uint32_t redeliveries = 0;  // so many deliveries without a report do not count as attempts
+    std::uint64_t first_job = 0;  // of a named ticket, from 1. Jobs that it has are only compared
+    std::vector<std::uint64_t> lines{};  // one for each body; none: the numbers of the jobs
 
     Traits traits() const {
         const bool is_for_sqs =
@@ -154,12 +159,15 @@ struct Send {
         const bool is_plain = stream.source.empty() && properties.empty();
         const bool is_for_jobs = at != Stamp{} || properties.priority != 0;
         const bool is_for_ledger = !ticket.empty() || attempts > 0 || !follows.empty();
-        const auto format = is_for_ledger ? ledger_format
-                            : is_for_jobs ? jobs_format
-                            : is_for_sqs  ? sqs_format
-                            : is_plain    ? oldest_format
-                                          : topic_format;
-        const auto repetition = dedup_id.empty() ? Repetition::harmful : Repetition::no_effect;
+        const bool is_for_batches = redeliveries > 0 || first_job > 0 || !lines.empty();
+        const auto format = is_for_batches  ? successor_format
+                            : is_for_ledger ? ledger_format
+                            : is_for_jobs   ? jobs_format
+                            : is_for_sqs    ? sqs_format
+                            : is_plain      ? oldest_format
+                                            : topic_format;
+        const auto repetition =
+            dedup_id.empty() && first_job == 0 ? Repetition::harmful : Repetition::no_effect;
         return Traits(format, repetition, Issuer::client, Cost::send, Effect::enqueues, queue,
                       {&bodies, block}, Verb::send);
     }
@@ -239,6 +247,23 @@ struct DeleteResults {
     Traits traits() const {
         return Traits(ledger_format, Repetition::no_effect, Issuer::client, Cost::free,
                       Effect::other, queue, no_payload, Verb::send);
+    }
+};
+enum class TicketOperation : std::uint8_t { end_input, retry, cancel, remove };
+inline constexpr auto ticket_operation_names =
+    std::to_array<std::string_view>({"endInput", "retry", "cancel", "delete"});
+/// Ours: acts on a bounded number of a ticket's jobs. The reply is Moved. Since version 17.
+struct ChangeTicket {
+    std::string_view queue{}, ticket{};
+    TicketOperation operation = TicketOperation::end_input;
+    std::uint64_t after = 0;  // it begins after this job, or the input ends there
+
+    Traits traits() const {
+        const bool retries = operation == TicketOperation::retry;
+        return Traits(successor_format, retries ? Repetition::harmful : Repetition::no_effect,
+                      Issuer::client, Cost::control, retries ? Effect::uses_ids : Effect::other,
+                      queue, no_payload,
+                      retries ? Needs(Verb::send) : Needs(Verb::send).or_else(Verb::manage));
     }
 };
 /// Ours: deletes a message that was never received, or gives a delayed one a new time.
@@ -619,7 +644,7 @@ using AnyAction =
           DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal, SetScale,
           ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
           EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox, ReleaseSelected, DeleteResults,
-          RetireShard, DropShard, NoteUsage>;
+          RetireShard, DropShard, NoteUsage, ChangeTicket>;
 struct Action : LargeVariant<AnyAction> {
     using LargeVariant::LargeVariant;
 };
@@ -739,6 +764,18 @@ struct MatchSubscriptions {
 struct GetResults {
     std::string_view queue{}, ticket{};
 };
+/// Ours: the same from any job on, also for a named ticket. There an item without a result is the
+/// input of the next item. Since version 17.
+struct ReadTicket {
+    std::string_view queue{}, ticket{};
+    std::uint64_t after = 0;
+    std::vector<std::uint64_t> jobs{};  // unless empty: those of these that have ended; from 1
+};
+/// Ours: a page of the tickets of a queue that the caller may see. Since version 17.
+struct ListTickets {
+    std::string_view queue{};
+    std::uint64_t from = 0;
+};
 /// Ours: what is busy and what waits, in all namespaces. Nodes forward it once `ledger_format` is
 /// in force.
 struct DescribeActivity {};
@@ -754,7 +791,7 @@ using AnyQuestion =
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
-                 ListConsumers, CollectFacts, GetTraffic, SumTraffic>;
+                 ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

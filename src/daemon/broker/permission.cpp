@@ -46,6 +46,9 @@ Demand demand_for(const PeekRewind& look) { return {Verb::inspect, look.queue}; 
 Demand demand_for(const Peek& look) { return {Verb::browse, look.queue}; }
 Demand demand_for(const FindMessages& find) { return {Verb::browse, find.queue}; }
 Demand demand_for(const GetResults& get) { return {Verb::send, get.queue}; }
+constexpr auto ticket_needs = Needs(Verb::send).or_else(Verb::manage);
+Demand demand_for(const ReadTicket& read) { return {ticket_needs, read.queue}; }
+Demand demand_for(const ListTickets& list) { return {ticket_needs, list.queue}; }
 Demand demand_for(const Watch& watch) { return {Verb::browse, watch.queue}; }
 Demand demand_for(const ListNodes&) { return {Role::cluster_operator}; }
 Demand demand_for(const ListNamespaces&) { return {any_key}; }

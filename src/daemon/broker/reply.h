@@ -124,8 +124,9 @@ struct Peeked {
         std::uint32_t salt = 0;                        // as in Delivery
     };
     std::vector<Item> items;
-    std::optional<std::uint64_t> next;     // ask again from here; nothing: that was all
-    std::optional<TicketCounts> ticket{};  // for GetResults
+    std::optional<std::uint64_t> next;       // ask again from here; nothing: that was all
+    std::optional<TicketCounts> ticket{};    // for GetResults
+    std::vector<std::uint64_t> lost_jobs{};  // for ReadTicket: a repair gave up their results
 };
 
 struct Watched {
@@ -148,7 +149,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory>;
+                 TrafficHistory, TicketList>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

@@ -64,6 +64,7 @@ void fields(auto& visit, Extends<Peeked> auto& page) {
     visit(1, page.items);
     visit(2, "nextSequence", page.next);
     visit({3, Since{15}}, page.ticket);
+    visit({4, Since{16}}, page.lost_jobs);
 }
 
 }  // namespace cmq::broker

@@ -183,6 +183,10 @@ auto members(MaybeConst<JobResult> auto& v) {
     return std::tie(v.sequence, v.body_start, v.attempts_max, v.outcome, v.attempts, v.reason,
                     v.run);
 }
+auto successor_members(MaybeConst<JobResult> auto& v) {
+    return std::tie(v.line, v.digest, v.redeliveries_max, v.redeliveries, v.is_cancelled,
+                    v.lacks_output);
+}
 
 // Fields that `ledger_format` has added to older structs. Unless all have their defaults, they
 // precede the others, after a number with which none of these structs can begin.

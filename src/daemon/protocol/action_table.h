@@ -64,7 +64,7 @@ Decoder start_rotation, finish_rotation, set_scale, plan_shard, match_subscripti
     diagnose, describe_activity;
 Decoder describe_node, get_traffic;
 Decoder cancel_split, remove_shard;
-Decoder list_consumers, get_results, delete_results;
+Decoder list_consumers, get_results, delete_results, read_ticket, list_tickets, change_ticket;
 }  // namespace decoders
 
 namespace encoders {
@@ -126,6 +126,9 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"ListTransactions", in::list_transactions, out::peeked},
     {"GetResults", in::get_results, out::results},
     {"DeleteResults", in::delete_results, out::nothing},
+    {"ReadTicket", in::read_ticket, out::results},
+    {"ListTickets", in::list_tickets, out::listed},
+    {"ChangeTicket", in::change_ticket, out::listed},
     {"CreateSchedule", in::create_schedule, out::nothing},
     {"DeleteSchedule", in::delete_schedule, out::nothing},
     {"ListSchedule", in::list_schedule, out::listed},

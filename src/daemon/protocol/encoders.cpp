@@ -172,7 +172,8 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
     json.end_object();
 }
 
-void write_result(JsonWriter& json, const broker::Peeked::Item& item, const broker::Body& output) {
+void write_result(JsonWriter& json, const broker::Peeked::Item& item, const broker::Body& output,
+                  const broker::Body* input) {
     auto result = *item.result;
     if (result.run && output.is_damaged()) {
         result.outcome = broker::JobOutcome::gone;
@@ -188,10 +189,12 @@ void write_result(JsonWriter& json, const broker::Peeked::Item& item, const brok
     if (const auto& run = result.run)
         json.number("exitStatus", run->status)
             .number("durationMilliseconds", run->duration)
-            .text("outputBase64", base64_encode(output.text))
+            .text("outputBase64", base64_encode(result.lacks_output ? "" : output.text))
             .truth("outputCut", run->is_cut)
             .truth("outputOpen", run->is_open)
-            .text("stderr", to_utf8_lossy(output.properties));
+            .text("stderr", to_utf8_lossy(result.lacks_output ? "" : output.properties));
+    if (result.line > 0) json.count("line", result.line);
+    if (input && !input->is_damaged()) json.text("inputBase64", base64_encode(input->text));
     json.end_object();
 }
 
@@ -391,8 +394,16 @@ void results(JsonWriter& json, const broker::Answer& answer, const EncodeOptions
     const auto& page = reply<broker::Peeked>(answer);
     JsonFields(json).write(page.ticket.value_or(broker::TicketCounts{}));
     json.count("throughJob", page.next.value_or(0)).begin_list("resultList");
-    for (std::size_t at = 0; at < page.items.size(); ++at)
-        write_result(json, page.items[at], answer.bodies[at]);
+    const broker::Body* input = nullptr;
+    for (std::size_t at = 0; at < page.items.size(); ++at) {
+        const auto& item = page.items[at];
+        if (item.result) write_result(json, item, answer.bodies[at], input);
+        input = item.result ? nullptr : &answer.bodies[at];
+    }
+    json.end_list();
+    if (page.lost_jobs.empty()) return;
+    json.begin_list("lostList");
+    for (const auto job : page.lost_jobs) json.begin_object().count("job", job).end_object();
     json.end_list();
 }
 

@@ -24,16 +24,26 @@ Decoded<std::int64_t> delay_of(const Fields& fields, broker::Range range) {
 /// Seconds until the producer of a transaction is first asked about it; 0: the queue's setting.
 constexpr broker::Range first_query{0, broker::query_interval.most, 0};
 
+Decoded<std::vector<std::uint64_t>> unsigned_list(const Fields& fields, const char* name) {
+    std::vector<std::uint64_t> numbers;
+    for (const auto text : CMQ_TRY(fields.list(name))) {
+        const auto number = parse_digits(text);
+        if (!number) return refuse(Row::wrong_type, name);
+        numbers.push_back(*number);
+    }
+    return numbers;
+}
+
+Decoded<std::uint64_t> unsigned_or_zero(const Fields& fields, const char* name) {
+    return static_cast<std::uint64_t>(CMQ_TRY(within(fields, name, {0, INT64_MAX, 0})).value_or(0));
+}
+
 /// Ours: where messages that another cluster pushes come from (broker/catalog/streams.h).
 Decoded<broker::Stream> stream_of(const Fields& fields) {
     broker::Stream stream{fields.find("streamId").value_or("")};
     if (stream.source.size() > broker::stream_source_bytes_max)
         return refuse(Row::out_of_range, "streamId");
-    for (const auto text : CMQ_TRY(fields.list("streamPosition"))) {
-        const auto position = parse_digits(text);
-        if (!position) return refuse(Row::wrong_type, "streamPosition");
-        stream.positions.push_back(*position);
-    }
+    stream.positions = CMQ_TRY(unsigned_list(fields, "streamPosition"));
     return stream;
 }
 
@@ -56,6 +66,11 @@ Decoded<std::string_view> ticket_of(const Fields& fields) {
     const auto ticket = CMQ_TRY(fields.required("ticket"));
     if (!broker::is_ticket(ticket)) return refuse(Row::out_of_range, "ticket");
     return ticket;
+}
+
+Decoded<std::string_view> any_ticket_of(const Fields& fields) {
+    const auto ticket = CMQ_TRY(fields.required("ticket"));
+    return broker::is_ticket_name(ticket) ? ticket : ticket_of(fields);
 }
 
 /// Ours: `output` and `stderr` may have any bytes.
@@ -91,7 +106,13 @@ Decoded<Call> send(const Fields& fields, broker::Namespace space, Bodies how_man
         space = space_of(space, broker::Kind::transaction);
     }
     if (fields.names("ticket")) {
-        send.ticket = CMQ_TRY(ticket_of(fields));
+        send.first_job = CMQ_TRY(unsigned_or_zero(fields, "firstJob"));
+        send.ticket = CMQ_TRY(send.first_job > 0 ? any_ticket_of(fields) : ticket_of(fields));
+        send.lines = CMQ_TRY(unsigned_list(fields, "jobLine"));
+        if (send.first_job == 0 && !send.lines.empty()) return refuse(Row::missing, "firstJob");
+        const auto redeliveries =
+            CMQ_TRY(within(fields, "maxRedeliveries", broker::job_redeliveries));
+        send.redeliveries = static_cast<std::uint32_t>(redeliveries.value_or(0));
         const auto attempts = CMQ_TRY(within(fields, "maxAttempts", broker::job_attempts));
         send.attempts = static_cast<std::uint32_t>(attempts.value_or(broker::job_attempts.usual));
     }
@@ -369,6 +390,33 @@ Decoded<Call> delete_results(const Fields& fields, broker::Namespace space) {
     command.ticket = CMQ_TRY(ticket_of(fields));
     command.through = static_cast<std::uint64_t>(CMQ_TRY(fields.number("throughJob")).value_or(0));
     command.closes = CMQ_TRY(truth(fields, "close")).value_or(false);
+    return call_of(space, broker::Action{command});
+}
+
+Decoded<Call> read_ticket(const Fields& fields, broker::Namespace space) {
+    broker::ReadTicket question{CMQ_TRY(queue_name(fields))};
+    question.ticket = CMQ_TRY(any_ticket_of(fields));
+    question.after = CMQ_TRY(unsigned_or_zero(fields, "afterJob"));
+    question.jobs = CMQ_TRY(unsigned_list(fields, "job"));
+    if (question.after > 0 && !question.jobs.empty()) return refuse(Row::out_of_range, "afterJob");
+    return call_of(space, broker::Question{std::move(question)});
+}
+
+Decoded<Call> list_tickets(const Fields& fields, broker::Namespace space) {
+    broker::ListTickets question{CMQ_TRY(queue_name(fields))};
+    question.from = CMQ_TRY(unsigned_or_zero(fields, "startSequence"));
+    return call_of(space, broker::Question{question});
+}
+
+Decoded<Call> change_ticket(const Fields& fields, broker::Namespace space) {
+    broker::ChangeTicket command{CMQ_TRY(queue_name(fields))};
+    command.ticket = CMQ_TRY(any_ticket_of(fields));
+    command.after = CMQ_TRY(unsigned_or_zero(fields, "afterJob"));
+    const auto& names = broker::ticket_operation_names;
+    const auto operation = CMQ_TRY(fields.required("operation"));
+    const auto* name = std::ranges::find(names, operation);
+    if (name == names.end()) return refuse(Row::out_of_range, "operation");
+    command.operation = static_cast<broker::TicketOperation>(name - names.begin());
     return call_of(space, broker::Action{command});
 }
 

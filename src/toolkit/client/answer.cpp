@@ -446,6 +446,11 @@ Result<JobResult> job_result_of(const Json& fields) {
     result.outcome = CMQ_TRY(text(fields, "outcome"));
     result.attempts = CMQ_TRY(count(fields, "attempts"));
     result.reason = CMQ_TRY(free_text(fields, "reason"));
+    if (has(fields, "line")) result.line = CMQ_TRY(count(fields, "line"));
+    if (has(fields, "inputBase64")) {
+        const auto input = CMQ_TRY(free_text(fields, "inputBase64"));
+        result.input = CMQ_TRY(base64_decode(input));
+    }
     result.has_run = has(fields, "exitStatus");
     if (!result.has_run) return result;
     result.run.status = CMQ_TRY(number(fields, "exitStatus"));
@@ -457,6 +462,11 @@ Result<JobResult> job_result_of(const Json& fields) {
     if (has(fields, "outputOpen")) result.run.is_open = CMQ_TRY(truth(fields, "outputOpen"));
     result.run.errors = CMQ_TRY(free_text(fields, "stderr"));
     return result;
+}
+
+Result<JobResult> lost_result_of(const Json& fields) {
+    const auto job = CMQ_TRY(count(fields, "job"));
+    return JobResult{.job = job, .outcome = "gone", .reason = "a repair of the broker has lost it"};
 }
 
 Result<std::string> message_id_of(const Json& fields) { return text(fields, "msgId"); }
@@ -628,7 +638,15 @@ Result<ResultPage> decode_results(std::string_view answer) {
     page.counts = CMQ_TRY(listed_in<broker::TicketCounts>(fields));
     page.through = CMQ_TRY(count(fields, "throughJob"));
     page.results = CMQ_TRY(all_of(fields, "resultList", job_result_of));
+    if (!has(fields, "lostList")) return page;
+    const auto lost = CMQ_TRY(all_of(fields, "lostList", lost_result_of));
+    page.results.insert(page.results.end(), lost.begin(), lost.end());
+    std::ranges::sort(page.results, {}, &JobResult::job);
     return page;
+}
+
+Result<broker::TicketList> decode_tickets(std::string_view answer) {
+    return listed_in<broker::TicketList>(CMQ_TRY(fields_of(answer)));
 }
 
 Result<Watched> decode_watched(std::string_view answer) {

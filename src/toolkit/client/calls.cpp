@@ -61,6 +61,11 @@ Result<Call> sending(std::string_view queue, std::span<const std::string> bodies
     if (options.in_transaction) parameters.emplace_back("transaction", "1");
     if (!options.ticket.empty()) parameters.emplace_back("ticket", options.ticket);
     add_given(parameters, "maxAttempts", options.attempts);
+    add_given(parameters, "maxRedeliveries", options.redeliveries);
+    if (options.first_job > 0)
+        parameters.emplace_back("firstJob", std::to_string(options.first_job));
+    for (std::size_t at = 0; at < options.lines.size(); ++at)
+        parameters.emplace_back("jobLine." + std::to_string(at), std::to_string(options.lines[at]));
     return putting("SendMessage", std::move(parameters), bodies, options);
 }
 

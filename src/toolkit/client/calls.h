@@ -34,7 +34,10 @@ struct SendOptions {
     std::int64_t priority = 0;    // 0 to 9; a queue with priorities delivers the highest first
     std::optional<Stamp> at{};    // when to deliver it, in place of `delay`
     std::string ticket{};         // under which their results wait; empty: they have none
-    std::optional<std::int64_t> attempts{};  // of each, with a ticket
+    std::optional<std::int64_t> attempts{};      // of each, with a ticket
+    std::optional<std::int64_t> redeliveries{};  // that report no run, and do not count as attempts
+    std::uint64_t first_job = 0;  // with a named ticket: the number of the first body, from 1
+    std::vector<std::uint64_t> lines{};  // of each body; none: the numbers of the jobs
     friend bool operator==(const SendOptions&, const SendOptions&) = default;
 };
 

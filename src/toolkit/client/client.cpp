@@ -386,6 +386,19 @@ Stamp Client::broker_time() const { return session_->broker_time(); }
 
 void Client::cancel() { session_->cancel(); }
 
+Result<std::vector<broker::TicketCounts>> Client::tickets(std::string_view queue) {
+    std::vector<broker::TicketCounts> all;
+    for (std::optional<std::uint64_t> from = 0; from;) {
+        auto parameters = of_queue(queue);
+        parameters.emplace_back("startSequence", std::to_string(*from));
+        const auto answer = CMQ_TRY(session_->call("ListTickets", parameters, Repeat::elsewhere));
+        const auto page = CMQ_TRY(decode_tickets(answer));
+        all.insert(all.end(), page.tickets.begin(), page.tickets.end());
+        from = page.next;
+    }
+    return all;
+}
+
 Ticket::Ticket(Client& client, std::string_view queue, std::string_view ticket)
     : session_(*client.session_), parameters_(of_queue(queue)) {
     parameters_.emplace_back("ticket", ticket);
@@ -400,6 +413,49 @@ Status Ticket::delete_results(std::uint64_t through_job) {
 }
 
 Status Ticket::close() { return delete_with("close", "true"); }
+
+Status Ticket::send(std::span<const std::string> bodies, SendOptions options) {
+    options.ticket = parameters_.back().second;
+    const auto call = CMQ_TRY(sending(parameters_.front().second, bodies, options));
+    return decode_done(CMQ_TRY(session_.call(call.action, call.parameters, Repeat::once)));
+}
+
+Status Ticket::end_input(std::uint64_t jobs) {
+    CMQ_TRY(change("endInput", jobs));
+    return {};
+}
+
+Result<std::uint64_t> Ticket::retry() { return change("retry"); }
+Result<std::uint64_t> Ticket::cancel() { return change("cancel"); }
+Result<std::uint64_t> Ticket::remove() { return change("delete"); }
+
+Result<std::uint64_t> Ticket::change(std::string_view operation, std::uint64_t after) {
+    const auto repeat = operation == "retry" ? Repeat::never : Repeat::once;
+    std::uint64_t count = 0;
+    for (std::optional next = after; next;) {
+        auto parameters = parameters_;
+        parameters.emplace_back("operation", operation);
+        parameters.emplace_back("afterJob", std::to_string(*next));
+        const auto answer = CMQ_TRY(session_.call("ChangeTicket", parameters, repeat));
+        const auto step = CMQ_TRY(decode_moved(answer));
+        count += step.count;
+        next = step.next;
+    }
+    return count;
+}
+
+Result<ResultPage> Ticket::results_after(std::uint64_t job) {
+    auto parameters = parameters_;
+    parameters.emplace_back("afterJob", std::to_string(job));
+    return decode_results(CMQ_TRY(session_.call("ReadTicket", parameters, Repeat::elsewhere)));
+}
+
+Result<ResultPage> Ticket::results_of(std::span<const std::uint64_t> jobs) {
+    auto parameters = parameters_;
+    for (std::size_t at = 0; at < jobs.size(); ++at)
+        parameters.emplace_back("job." + std::to_string(at), std::to_string(jobs[at]));
+    return decode_results(CMQ_TRY(session_.call("ReadTicket", parameters, Repeat::elsewhere)));
+}
 
 Status Ticket::delete_with(std::string name, std::string value) {
     auto parameters = parameters_;

@@ -182,6 +182,8 @@ public:
     /// errors  unavailable (11100): messages may have been missed.
     Result<Watched> watch(std::string_view queue, const WatchOptions& options);
     Status unwatch(std::string_view queue, const std::string& cursor);
+    /// Returns the tickets that the key may see, the oldest first.
+    Result<std::vector<broker::TicketCounts>> tickets(std::string_view queue);
 
     /// Opens a pipeline (client/pipeline.h) to the endpoint that worked last.
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;
@@ -207,13 +209,30 @@ public:
     /// `client` outlives this.
     Ticket(Client& client, std::string_view queue, std::string_view ticket);
 
+    // For an unnamed ticket.
     /// Returns the first undeleted results, up to the first job that has not ended.
     /// errors  not_found: the queue or the ticket.
     Result<ResultPage> results();
     Status delete_results(std::uint64_t through_job);
     Status close();  // unless it has undeleted results
 
+    // For a named ticket. errors  exists: the input differs from what the ticket has.
+    /// Stores those of the jobs from SendOptions::first_job on that the ticket lacks.
+    Status send(std::span<const std::string> bodies, SendOptions options);
+    Status end_input(std::uint64_t jobs);
+    /// Queues the jobs again that have ended without success. Returns how many.
+    Result<std::uint64_t> retry();
+
+    // For both kinds.
+    Result<ResultPage> results_after(std::uint64_t job);  // up to the first that has not ended
+    /// Returns the results of those `jobs` that have ended. The numbers must rise.
+    Result<ResultPage> results_of(std::span<const std::uint64_t> jobs);
+    /// Returns how many jobs it has cancelled. Running ones only get no further attempt.
+    Result<std::uint64_t> cancel();
+    Result<std::uint64_t> remove();  // with all its jobs
+
 private:
+    Result<std::uint64_t> change(std::string_view operation, std::uint64_t after = 0);
     Status delete_with(std::string name, std::string value);
 
     Session& session_;

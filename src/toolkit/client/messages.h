@@ -83,6 +83,11 @@ struct JobResult {
     std::string reason{};
     bool has_run = false;  // a worker has reported `run`
     RunReport run{};
+    std::optional<std::string> input{};  // only of a named ticket, as is `line`
+    std::uint64_t line = 0;
+
+    bool may_not_have_run() const { return outcome == "failed" && !has_run; }
+    bool ran_no_program() const { return outcome == "succeeded" && !has_run; }
 };
 struct ResultPage {
     broker::TicketCounts counts{};

@@ -223,6 +223,7 @@ Outcome on(Core& core, const Context& context, const SetQueueAttributes& command
     const bool drops_rewindable = queue.attributes.rewind > 0 && attributes->rewind == 0;
     if (drops_rewindable) raise_rewind_floor(core.store, queue, queue.next);
     if (!attributes->results) end_tickets(core, queue);
+    if (attributes->retention < queue.attributes.retention) recheck_tickets(core, queue);
     const bool keeps_more = attributes->rewind > queue.attributes.rewind;
     steer(core, queue, command.attributes);
     core.set_attributes(queue, *attributes);

@@ -45,12 +45,31 @@ struct Taken {
     bool is_cut_short = false;  // by the allowance, or the limit on dead letters of one command
 };
 
+Taken take_among(Core& core, Queue& queue, const std::vector<std::uint64_t>& sequences,
+                 const Receive& receive) {
+    Taken taken{.is_cut_short = true};
+    const auto rules = receive.sqs_rules ? LeaseRules::sqs : LeaseRules::cmq;
+    for (const auto sequence : sequences) {
+        if (taken.leased.size() == receive.count) break;
+        auto* held = queue.held.find(sequence);
+        if (held && queue.attributes.sqs_redrive && is_spent(queue, *held) &&
+            dead_letter(core, queue, *held, core.clock))
+            continue;
+        held = lease_chosen(core.store, queue, sequence, core.clock, rules);
+        if (held) taken.leased.push_back(held);
+    }
+    take_permits(core, queue, std::ssize(taken.leased));
+    return taken;
+}
+
 /// Leases messages for a receive, and moves the exhausted ones in their way to the dead-letter
 /// queue.
 Taken take_messages(Core& core, Queue& queue, Receive receive, Stamp now) {
     receive.count =
         static_cast<std::uint32_t>(std::min<std::int64_t>(receive.count, allowance(queue, now)));
     if (receive.count == 0) return {.is_cut_short = true};
+    if (const auto some = deliverable_beyond_quota(core, queue))
+        return take_among(core, queue, *some, receive);
     const bool is_sqs = receive.sqs_rules && core.format >= amazon_format;
     const auto allowed = std::max(core.due_budget, batch.most);
     DeadLettering dead_lettering{
@@ -90,7 +109,7 @@ bool outlasts_retention(const Core& core, const Queue& queue, const Held& held,
            expires_by(core, held, queue.attributes.retention, core.clock + wait);
 }
 
-void conclude_by_delete(Core& core, const Context& context, const Queue& queue, const Held& held,
+void conclude_by_delete(Core& core, const Context& context, Queue& queue, const Held& held,
                         const std::optional<Report>& report) {
     note_attempt(core, queue, held, {});
     if (report) note_report(core, context, queue, held, *report);

@@ -127,13 +127,6 @@ std::int64_t bury_aged(Core& core, Queue& queue, Stamp now, std::int64_t budget)
     return budget;
 }
 
-/// Returns the record of a message that is there, and makes one if it has none.
-Held& take_selected(Store& store, Queue& queue, const Selected& selected) {
-    const auto sequence = selected.sequence.value;
-    auto* held = queue.held.find(sequence);
-    return held ? *held : *take_ready(store, queue, sequence);
-}
-
 Namespace space_of_origin(const Queue& queue, const Origin& origin) {
     return space_of(queue.space, is_queue_name(origin.queue) ? Kind::queue : Kind::subscription);
 }
@@ -183,13 +176,6 @@ void redrive_to(Core& core, Queue& queue, Held& held, Queue& to,
                 const std::shared_ptr<const Origin>& origin) {
     core.track(queue, held.stored.id, Happening::redriven, "to ", destination_of(to));
     core.move(queue, held, to, core.clock, is_outbox(to) ? origin : nullptr);
-}
-
-/// A message of a FIFO queue is not moved while earlier ones of its group are left.
-bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence) {
-    return queue.attributes.fifo &&
-           (queue.swept.regroup_from != Group::none ||
-            !queue.groups->is_first(sequence, group_of(store, queue, sequence).group));
 }
 
 /// Whether `to` has room for the message at `sequence` of `from`.
@@ -251,15 +237,26 @@ bool is_selection(const std::vector<Selected>& messages) {
     return !messages.empty() && messages.size() <= selected_max;
 }
 
-/// Messages have left `queue` out of turn: they may have held up others, or filled it.
+}  // namespace
+
+Held& take_selected(Store& store, Queue& queue, const Selected& selected) {
+    const auto sequence = selected.sequence.value;
+    auto* held = queue.held.find(sequence);
+    return held ? *held : *take_ready(store, queue, sequence);
+}
+
+bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence) {
+    return queue.attributes.fifo &&
+           (queue.swept.regroup_from != Group::none ||
+            !queue.groups->is_first(sequence, group_of(store, queue, sequence).group));
+}
+
 void after_removal(Core& core, Queue& queue, bool was_full) {
     core.wake(queue);
     core.look_at_ages(queue);
     if (was_full && has_room(queue, 1)) core.feed(queue);
     core.reschedule(queue);
 }
-
-}  // namespace
 
 bool is_there(Store& store, Queue& queue, const Selected& selected) {
     const auto sequence = selected.sequence.value;

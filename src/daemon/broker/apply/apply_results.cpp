@@ -3,16 +3,33 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
 
 #include "api/limits.h"
+#include "api/quotas.h"
 #include "api/results.h"
+#include "base/hash.h"
 #include "base/result.h"
+#include "broker/apply/caller_rights.h"
+#include "broker/apply/quotas.h"
 
 namespace cmq::broker {
 namespace {
+
+constexpr std::uint64_t jobs_per_command = 1'024;
+
+std::string_view own_name_of(const Queue& ticket) {
+    return std::string_view(ticket.name).substr(ticket.name.find(ticket_separator) + 1);
+}
+
+bool keeps_inputs(const Queue& ticket) { return !is_ticket(own_name_of(ticket)); }
+
+std::uint64_t count_jobs(const Queue& ticket) {
+    return ticket.next / (keeps_inputs(ticket) ? 2 : 1);
+}
 
 std::string ticket_name(const Queue& queue, std::string_view ticket) {
     return queue.name + ticket_separator + std::string(ticket);
@@ -28,13 +45,59 @@ Queue* queue_of_ticket(Core& core, const Queue& ticket) {
                      std::string_view(ticket.name).substr(0, ticket.name.find(ticket_separator)));
 }
 
-Queue& make_ticket(Core& core, const Queue& queue, std::string_view name) {
+std::string ticket_owner_for(const Core& core, const Context& context) {
+    if (core.format < successor_format) return {};
+    const auto* row = core.tenants.find_key(context.key);
+    return row != nullptr ? row->key.series() : std::string(context.key);
+}
+
+bool may_name_ticket(const Core& core, const Context& context, const Queue& queue,
+                     const Queue& ticket) {
+    return ticket.jobs.owner == ticket_owner_for(core, context) ||
+           permits(rights_of(core, context), Verb::manage, queue.name);
+}
+
+/// Returns null if there is no such ticket. For an unnamed one, it suffices to know it.
+tl::expected<Queue*, Refusal> open_ticket(Core& core, const Context& context, const Queue& queue,
+                                          std::string_view name) {
+    auto* ticket = find_ticket(core, queue, name);
+    if (!ticket || !keeps_inputs(*ticket) || may_name_ticket(core, context, queue, *ticket))
+        return ticket;
+    return refuse(
+        Reason::not_permitted,
+        "the ticket belongs to another key, and this key lacks the right manage:" + queue.name);
+}
+
+tl::expected<void, Refusal> check_new_ticket(Core& core, const Queue& queue,
+                                             std::string_view name) {
+    const auto space = space_of(queue.space, Kind::transaction);
+    if (!queue.attributes.results)
+        return refuse(Reason::out_of_range, "ticket: the queue's attribute results is off");
+    if (core.names.contains(QueueName{space, ticket_name(queue, name)}))
+        return refuse(Reason::ticket_conflict, "the name of another ticket differs only in case");
+    const auto others = core.queues_of.find(space);
+    if (others == core.queues_of.end() || others->second.count < tickets_max) return {};
+    return refuse(Reason::too_many_tickets);
+}
+
+tl::unexpected<Refusal> refuse_position(std::uint64_t jobs) {
+    return refuse(Reason::ticket_conflict,
+                  "it has " + std::to_string(jobs) + (jobs == 1 ? " job" : " jobs"));
+}
+
+std::chrono::seconds ticket_retention(const Queue* queue, const Queue& ticket) {
+    return std::chrono::seconds(
+        queue != nullptr && keeps_inputs(ticket) ? queue->attributes.retention : result_retention);
+}
+
+Queue& make_ticket(Core& core, const Context& context, const Queue& queue, std::string_view name) {
     auto& ticket = core.create(space_of(queue.space, Kind::transaction), ticket_name(queue, name));
     auto attributes = usual_attributes();
     attributes.retention = forever;  // An entry must outlast its job; see expire_ticket.
     core.set_attributes(ticket, attributes);
     ticket.created = core.clock;
-    ticket.due.age = core.clock + std::chrono::seconds(result_retention);
+    ticket.jobs.owner = ticket_owner_for(core, context);
+    ticket.due.age = core.clock + ticket_retention(&queue, ticket);
     core.reschedule(ticket);
     return ticket;
 }
@@ -58,10 +121,47 @@ struct TicketEntry {
     Block& block;
 
     JobResult& result() const { return block.results.at(place - block.base()); }
+    Selected job() const { return {Sequence{result().sequence}, block.stored(place).id}; }
 };
 
 TicketEntry entry_at(Core& core, Queue& ticket, std::uint64_t place) {
     return {ticket, place, core.store.blocks.get(ticket.id(), place / block_messages)};
+}
+
+/// Nothing: it was collected, or a repair gave it up.
+std::optional<TicketEntry> find_entry(Core& core, Queue& ticket, std::uint64_t place) {
+    if (place >= ticket.next || !next_fresh(core.store, ticket, place, place + 1))
+        return std::nullopt;
+    return entry_at(core, ticket, place);
+}
+
+/// In this file, jobs count from 0.
+std::optional<TicketEntry> result_entry(Core& core, Queue& ticket, std::uint64_t job) {
+    return find_entry(core, ticket, keeps_inputs(ticket) ? 2 * job + 1 : job);
+}
+
+std::optional<TicketEntry> input_entry(Core& core, const TicketEntry& result) {
+    return keeps_inputs(result.ticket) ? find_entry(core, result.ticket, result.place - 1)
+                                       : std::nullopt;
+}
+
+bool is_unfinished(Core& core, Queue& queue, const TicketEntry& entry) {
+    return entry.result().outcome == JobOutcome::pending &&
+           is_there(core.store, queue, entry.job());
+}
+
+bool has_succeeded(const JobResult& result) {
+    return result.outcome == JobOutcome::succeeded && !result.run.value_or(JobRun{}).is_cut;
+}
+
+/// Returns the first unfinished job, or the job at which it stopped looking.
+std::uint64_t skip_finished(Core& core, Queue& queue, Queue& ticket) {
+    auto job = std::max(ticket.jobs.ended_prefix, ticket.floors.retention);
+    for (const auto end = std::min(count_jobs(ticket), job + jobs_per_command); job < end; ++job)
+        if (const auto entry = result_entry(core, ticket, job);
+            entry && is_unfinished(core, queue, *entry))
+            break;
+    return job;
 }
 
 std::optional<TicketEntry> pending_entry(Core& core, const Queue& queue, const Held& held) {
@@ -70,12 +170,12 @@ std::optional<TicketEntry> pending_entry(Core& core, const Queue& queue, const H
     const auto job =
         core.store.blocks.get(queue.id(), sequence / block_messages).admission(sequence);
     auto* ticket = core.find(job.ticket);
-    const auto place = sequence - job.ticket_offset;
-    if (!ticket || ticket->role != QueueRole::ticket ||
-        !is_there(core.store, *ticket, {Sequence{place}, held.stored.id}))
+    if (!ticket || ticket->role != QueueRole::ticket) return std::nullopt;
+    const auto entry = result_entry(core, *ticket, sequence - job.ticket_offset);
+    // A rewind can bring back a message that a retry has replaced.
+    if (!entry || entry->job().id != held.stored.id || entry->result().sequence != sequence ||
+        entry->result().outcome != JobOutcome::pending)
         return std::nullopt;
-    const auto entry = entry_at(core, *ticket, place);
-    if (entry.result().outcome != JobOutcome::pending) return std::nullopt;
     return entry;
 }
 
@@ -85,43 +185,220 @@ bool may_have_jobs(Core& core, Queue* queue, const Queue& ticket) {
            first_undeleted(core.store, *queue).value_or(UINT64_MAX) <= ticket.jobs.last;
 }
 
-}  // namespace
-
-std::optional<Refusal> check_jobs(Core& core, const Queue& queue, const Send& send) {
-    if (send.ticket.empty()) return std::nullopt;
-    if (!is_ticket(send.ticket)) return Refusal{Reason::out_of_range, "ticket"};
-    if (!job_attempts.holds(send.attempts)) return Refusal{Reason::out_of_range, "maxAttempts"};
-    if (kind_of(queue.space) != Kind::queue)
-        return Refusal{Reason::out_of_range, "ticket: a transaction has no result"};
-    if (!queue.attributes.results)
-        return Refusal{Reason::out_of_range, "ticket: the queue's attribute results is off"};
-    const auto others = core.queues_of.find(space_of(queue.space, Kind::transaction));
-    if (others != core.queues_of.end() && others->second.count >= tickets_max &&
-        !find_ticket(core, queue, send.ticket))
-        return Refusal{Reason::too_many_tickets, {}};
-    return std::nullopt;
+/// Returns the quota of bytes that limits the results of `queue`, if there is one.
+std::optional<std::int64_t> result_quota(const Core& core, const Queue& queue) {
+    if (!queue.attributes.results || core.format < successor_format) return std::nullopt;
+    return core.tenants.quotas_of(queue.space).stored_bytes;
 }
 
-Admission add_jobs(Core& core, const Queue& queue, const Send& send, const Arrival& jobs) {
+/// Appends the input and the result of jobs. Until a report comes, both have the same body.
+void append_named(Core& core, Queue& ticket, const Arrival& jobs) {
+    auto one = jobs;
+    one.count = 1;
+    for (std::uint32_t at = 0; at < jobs.count; ++at, ++one.first.id.value, ++one.first.body.slot) {
+        one.sizes = jobs.sizes.subspan(at, 1);
+        append(core.store, ticket, one);
+        append(core.store, ticket, {.first = one.first});
+    }
+}
+
+/// Returns whether the job had ended badly, and is queued again. Clients see its old id.
+tl::expected<bool, Refusal> retry_job(Core& core, Queue& queue, const TicketEntry& entry) {
+    auto& result = entry.result();
+    const auto input = input_entry(core, entry);
+    if (!input || has_succeeded(result) || is_unfinished(core, queue, entry)) return false;
+    const auto& [ticket, place, block] = *input;
+    const auto member = block.member(place);
+    const auto grouping = member ? member->grouping() : Grouping{};
+    const auto size = static_cast<std::uint32_t>(block.bytes_of(block.bit(place)));
+    if (!takes(queue, grouping)) return refuse(Reason::queue_full);
+    if (!quota_allows_bytes(core, queue.space, size))
+        return refuse(Reason::queue_full, std::string(quota_field));
+    renew_ticket(core, ticket);
+    const auto stored = block.stored(place);
+    replace_body(core.store, ticket, entry.place, stored.body, 0);
+    if (result.outcome != JobOutcome::pending && ticket.jobs.finished > 0) --ticket.jobs.finished;
+    ticket.jobs.last = queue.next;
+    ticket.jobs.ended_prefix = std::min(ticket.jobs.ended_prefix, place / 2);
+    result = {.sequence = queue.next,
+              .body_start = result.body_start,
+              .attempts_max = result.attempts_max,
+              .line = result.line,
+              .digest = result.digest,
+              .redeliveries_max = result.redeliveries_max};
+    auto admission = block.admission(place);
+    admission.ticket = ticket.id();
+    admission.ticket_offset = queue.next - place / 2;
+    const auto id = core.next_id(1);
+    core.track(queue, stored.id, Happening::arrived, "from ticket ", own_name_of(ticket));
+    put(core, queue,
+        {1,
+         {stored.body, id, core.clock},
+         id.value - stored.id.value,
+         grouping,
+         {},
+         0,
+         {&size, 1},
+         admission});
+    return true;
+}
+
+/// Returns whether the job has left its queue.
+bool cancel_job(Core& core, Queue& queue, const TicketEntry& entry, TicketOperation operation) {
+    if (!is_unfinished(core, queue, entry)) return false;
+    auto& held = take_selected(core.store, queue, entry.job());
+    if (held.phase == HeldPhase::leased && operation == TicketOperation::cancel) {
+        core.store.flush.touch(entry.block);
+        entry.result().is_cancelled = true;
+        return false;
+    }
+    const bool was_full = !has_room(queue, 1);
+    core.track(queue, held.stored.id, Happening::cancelled);
+    conclude_job(core, queue, held, JobOutcome::cancelled);
+    finish(core.store, queue, held, Ending::deleted);
+    after_removal(core, queue, was_full);
+    return true;
+}
+
+/// An empty input has no ticket yet.
+Outcome complete_ticket(Core& core, const Context& context, const Queue& queue, Queue* ticket,
+                        const ChangeTicket& command) {
+    if (!ticket) {
+        if (command.after > 0) return refuse(Reason::ticket_missing);
+        CMQ_TRY(check_new_ticket(core, queue, command.ticket));
+        ticket = &make_ticket(core, context, queue, command.ticket);
+    }
+    if (count_jobs(*ticket) != command.after) return refuse_position(count_jobs(*ticket));
+    renew_ticket(core, *ticket);
+    ticket->jobs.is_complete = true;
+    return Moved{};
+}
+
+TicketCounts describe_ticket(Core& core, Queue& queue, const Queue& ticket, Stamp now) {
+    const auto jobs = count_jobs(ticket);
+    const auto age = std::chrono::floor<std::chrono::seconds>(now - ticket.created);
+    return {jobs,
+            may_have_jobs(core, &queue, ticket) ? ticket.jobs.finished : jobs,
+            ticket.jobs.succeeded,
+            ticket.floors.retention,
+            std::string(own_name_of(ticket)),
+            ticket.jobs.owner,
+            ticket.stored_bytes(),
+            age.count(),
+            ticket.jobs.is_complete};
+}
+
+/// Collects results up to the size of an answer.
+struct ResultPageBuilder {
+    Core& core;
+    Queue &queue, &ticket;
+    Peeked page{};
+    std::uint64_t bytes = 0;
+
+    /// Returns false if the job has not ended, or the page is full.
+    bool add(std::uint64_t job) {
+        const auto entry = result_entry(core, ticket, job);
+        if (!entry) {
+            page.lost_jobs.push_back(job + 1);
+            return true;
+        }
+        if (bytes >= answer_bytes_max || is_unfinished(core, queue, *entry)) return false;
+        auto result = entry->result();
+        if (result.outcome == JobOutcome::pending) result.outcome = JobOutcome::gone;
+        if (result.outcome > JobOutcome::failed) {  // No attempt decided this.
+            result.reason.clear();
+            result.run.reset();
+        }
+        if (const auto input = input_entry(core, *entry)) add_body(job, *input);
+        add_body(job, *entry).result = std::make_shared<const JobResult>(std::move(result));
+        return true;
+    }
+    void add_in_order(std::uint64_t from) {
+        auto job = std::min(std::max(from, ticket.floors.retention), count_jobs(ticket));
+        const auto end = std::min(count_jobs(ticket), job + result_page_max);
+        while (job < end && add(job)) ++job;
+        page.next = job;
+    }
+    Peeked::Item& add_body(std::uint64_t job, const TicketEntry& entry) {
+        bytes += entry.block.bytes_of(entry.block.bit(entry.place));
+        const auto stored = entry.block.stored(entry.place);
+        auto& item = page.items.emplace_back();
+        item.sequence = Sequence{job};
+        item.id = stored.id;
+        item.body = stored.body;
+        return item;
+    }
+};
+
+}  // namespace
+
+tl::expected<std::size_t, Refusal> check_jobs(Core& core, const Context& context,
+                                              const Queue& queue, const Send& send) {
+    if (send.ticket.empty()) return 0;
+    const bool is_named = send.first_job > 0;
+    if (!(is_named ? is_ticket_name(send.ticket) : is_ticket(send.ticket)))
+        return refuse(Reason::out_of_range, "ticket");
+    if (!job_attempts.holds(send.attempts)) return refuse(Reason::out_of_range, "maxAttempts");
+    if (!job_redeliveries.holds(send.redeliveries))
+        return refuse(Reason::out_of_range, "maxRedeliveries");
+    if (kind_of(queue.space) != Kind::queue)
+        return refuse(Reason::out_of_range, "ticket: a transaction has no result");
+    auto* ticket = CMQ_TRY(open_ticket(core, context, queue, send.ticket));
+    if (!ticket || !queue.attributes.results) CMQ_TRY(check_new_ticket(core, queue, send.ticket));
+    if (!is_named) return 0;
+    if (!send.dedup_id.empty() || !send.stream.source.empty())
+        return refuse(Reason::out_of_range, "ticket: a named ticket takes no dedupId or streamId");
+    if (!send.lines.empty() && send.lines.size() != send.bodies.size())
+        return refuse(Reason::out_of_range, "jobLine");
+    const auto jobs = ticket != nullptr ? count_jobs(*ticket) : 0;
+    auto job = send.first_job - 1;
+    if (job > jobs) return refuse_position(jobs);
+    std::size_t known = 0;
+    for (; job < jobs && known < send.bodies.size(); ++job, ++known)
+        if (const auto entry = result_entry(core, *ticket, job);
+            entry && entry->result().digest != xxh3(send.bodies[known]))
+            return refuse(Reason::ticket_conflict,
+                          "job " + std::to_string(job + 1) + " differs from the stored one");
+    return known;
+}
+
+bool repeats_jobs(Core& core, Namespace space, const Send& send) {
+    const auto* queue = send.first_job > 0 ? core.find(space, send.queue) : nullptr;
+    const auto* ticket = queue != nullptr ? find_ticket(core, *queue, send.ticket) : nullptr;
+    return ticket != nullptr && send.first_job <= count_jobs(*ticket);
+}
+
+Admission add_jobs(Core& core, const Context& context, const Queue& queue, const Send& send,
+                   const Arrival& jobs) {
     CMQ_CHECK(queue.role == QueueRole::queue);
     CMQ_CHECK(queue.attributes.results);
     CMQ_CHECK(jobs.count <= send.bodies.size());
     auto* found = find_ticket(core, queue, send.ticket);
-    auto& ticket = found ? *found : make_ticket(core, queue, send.ticket);
+    auto& ticket = found ? *found : make_ticket(core, context, queue, send.ticket);
     auto admission = jobs.admission;
     admission.ticket = ticket.id();
-    admission.ticket_offset = queue.next - ticket.next;
+    auto job = count_jobs(ticket);
+    admission.ticket_offset = queue.next - job;
     renew_ticket(core, ticket);
-    auto place = ticket.next;
-    append(core.store, ticket, {.count = jobs.count, .first = jobs.first, .sizes = jobs.sizes});
-    for (const auto body : std::span(send.bodies).last(jobs.count)) {
-        const auto entry = entry_at(core, ticket, place++);
-        ticket.jobs.last = entry.place + admission.ticket_offset;
-        entry.block.results.resize(place - entry.block.base());
-        entry.result() = {ticket.jobs.last, std::string(body.substr(0, body_start_bytes)),
-                          send.attempts};
+    ticket.jobs.is_complete = false;
+    const bool is_named = keeps_inputs(ticket);
+    if (is_named)
+        append_named(core, ticket, jobs);
+    else
+        append(core.store, ticket, {.count = jobs.count, .first = jobs.first, .sizes = jobs.sizes});
+    for (auto at = send.bodies.size() - jobs.count; at < send.bodies.size(); ++at, ++job) {
+        const auto entry = entry_at(core, ticket, is_named ? 2 * job + 1 : job);
+        ticket.jobs.last = job + admission.ticket_offset;
+        entry.block.results.resize(entry.place + 1 - entry.block.base());
+        auto& result = entry.result();
+        result = {ticket.jobs.last, std::string(send.bodies[at].substr(0, body_start_bytes)),
+                  send.attempts};
+        result.redeliveries_max = send.redeliveries;
+        if (!is_named) continue;
+        result.line = send.lines.empty() ? job + 1 : send.lines[at];
+        result.digest = xxh3(send.bodies[at]);
     }
-    CMQ_CHECK(place == ticket.next);  // Each job has exactly one entry.
+    CMQ_CHECK(job == count_jobs(ticket));  // Each job has exactly one result.
     return admission;
 }
 
@@ -129,9 +406,12 @@ std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const 
     if (!queue.attributes.results) return std::nullopt;
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return ReportWanted{};
+    const auto& result = entry->result();
+    const auto most =
+        queue.attributes.dead_letters.empty() ? result.attempts_max + result.redeliveries : 0;
     return ReportWanted{static_cast<std::uint32_t>(queue.attributes.max_message_bytes),
-                        queue.attributes.dead_letters.empty() ? entry->result().attempts_max : 0,
-                        entry->place + 1};
+                        result.is_cancelled ? 1 : most,
+                        entry->place / (keeps_inputs(entry->ticket) ? 2 : 1) + 1};
 }
 
 std::optional<Refusal> admit_report(Core& core, const std::optional<Report>& report) {
@@ -156,13 +436,25 @@ void note_report(Core& core, const Context& context, const Queue& queue, const H
     CMQ_CHECK(report.bodies.size() == 1);  // See admit_report.
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return;
-    replace_body(core.store, entry->ticket, entry->place, {context.index, context.slot},
-                 static_cast<std::uint32_t>(report.bodies.front().size() + report.errors.size()));
-    entry->result().run = report.run;
+    const auto bytes =
+        static_cast<std::uint32_t>(report.bodies.front().size() + report.errors.size());
+    const auto quota = result_quota(core, queue);
+    core.store.flush.touch(entry->block);
+    auto& result = entry->result();
+    result.run = report.run;
+    result.lacks_output = quota && bytes > 0 &&
+                          charged_usage(core, queue.space).stored_bytes + bytes >
+                              2 * static_cast<std::uint64_t>(*quota);
+    if (result.lacks_output)
+        result.run->is_cut |= !report.bodies.front().empty();
+    else
+        replace_body(core.store, entry->ticket, entry->place, {context.index, context.slot}, bytes);
 }
 
-void conclude_job(Core& core, const Queue& queue, const Held& held, JobOutcome outcome) {
+void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome) {
     CMQ_CHECK(outcome != JobOutcome::pending);
+    const bool has_quota = result_quota(core, queue).has_value();
+    if (has_quota) core.wake(queue);  // See deliverable_beyond_quota.
     const auto entry = pending_entry(core, queue, held);
     if (!entry) return;
     core.store.flush.touch(entry->block);
@@ -171,11 +463,17 @@ void conclude_job(Core& core, const Queue& queue, const Held& held, JobOutcome o
     result.outcome = outcome;
     result.attempts = held.receives;
     ++entry->ticket.jobs.finished;
-    if (outcome == JobOutcome::succeeded && !result.run.value_or(JobRun{}).is_cut)
-        ++entry->ticket.jobs.succeeded;
+    if (has_succeeded(result)) ++entry->ticket.jobs.succeeded;
+    if (has_quota) entry->ticket.jobs.ended_prefix = skip_finished(core, queue, entry->ticket);
 }
 
 bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
+    if (const auto entry = pending_entry(core, queue, held);
+        entry && !entry->result().run &&
+        entry->result().redeliveries < entry->result().redeliveries_max) {
+        core.store.flush.touch(entry->block);
+        ++entry->result().redeliveries;
+    }
     const auto most = report_wanted(core, queue, held).value_or(ReportWanted{}).attempts_max;
     if (most == 0 || held.receives < most) return false;
     const bool was_full = !has_room(queue, 1);
@@ -186,12 +484,58 @@ bool fail_if_exhausted(Core& core, Queue& queue, Held& held) {
     return true;
 }
 
+std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue) {
+    if (!result_quota(core, queue) || quota_allows_bytes(core, queue.space, 0)) return std::nullopt;
+    const auto oldest = first_undeleted(core.store, queue);
+    if (!oldest || is_reordering(queue)) return std::nullopt;
+    std::set<std::uint64_t> firsts;
+    for (auto* ticket : tickets_of(core, queue)) {
+        if (ticket->jobs.finished >= count_jobs(*ticket) || ticket->jobs.last < *oldest) continue;
+        firsts.insert(*oldest);  // Whatever the tickets say, the queue must not stand still.
+        if (const auto entry = result_entry(core, *ticket, skip_finished(core, queue, *ticket));
+            entry && is_unfinished(core, queue, *entry))
+            firsts.insert(entry->result().sequence);
+    }
+    if (firsts.empty()) return std::nullopt;
+    std::vector<std::uint64_t> ready;
+    for (const auto sequence : firsts)
+        if (const auto* held = queue.held.find(sequence);
+            (!held || held->phase == HeldPhase::returned) &&
+            !waits_for_group(core.store, queue, sequence))
+            ready.push_back(sequence);
+    return ready;
+}
+
+std::vector<Queue*> tickets_of(Core& core, const Queue& queue) {
+    std::vector<Queue*> found;
+    if (!queue.attributes.results) return found;
+    const std::pair first(space_of(queue.space, Kind::transaction), ticket_name(queue, {}));
+    for (auto at = core.tickets.lower_bound(first); at != core.tickets.end(); ++at) {
+        if (at->second->space != first.first || !at->second->name.starts_with(first.second)) break;
+        found.push_back(at->second);
+    }
+    return found;
+}
+
+void recheck_tickets(Core& core, const Queue& queue) {
+    for (auto* ticket : tickets_of(core, queue)) {
+        if (!keeps_inputs(*ticket)) continue;
+        core.store.flush.touch(*ticket);
+        ticket->due.age = core.clock;
+        core.reschedule(*ticket);
+    }
+}
+
 void expire_ticket(Core& core, Queue& ticket, Stamp now) {
+    auto* queue = queue_of_ticket(core, ticket);
     const auto expiry = [&] {
-        return core.store.time.aged(ticket.modified, std::chrono::seconds(result_retention));
+        return core.store.time.aged(ticket.modified, ticket_retention(queue, ticket));
     };
-    if (expiry() <= now) {
-        auto* queue = queue_of_ticket(core, ticket);
+    if (expiry() <= now && keeps_inputs(ticket)) {
+        if (ticket.jobs.finished >= count_jobs(ticket) || !may_have_jobs(core, queue, ticket))
+            return end_ticket(core, ticket, Ending::deleted);
+        renew_ticket(core, ticket);
+    } else if (expiry() <= now) {
         if (ticket.jobs.finished >= ticket.next) {
             // The drops count with the queue, which outlives the ticket.
             if (queue)
@@ -219,7 +563,8 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command) {
     const auto queue = core.reach(context, command.queue);
     if (!queue) return tl::unexpected(queue.error());
     auto* ticket = find_ticket(core, **queue, command.ticket);
-    if (!ticket) return Done{};
+    if (!ticket || keeps_inputs(*ticket)) return Done{};
+    if (result_quota(core, **queue)) after_removal(core, **queue, false);
     renew_ticket(core, *ticket);
     raise_floor(core.store, *ticket, std::min(command.through, ticket->next), context.now,
                 Ending::deleted);
@@ -229,37 +574,82 @@ Outcome on(Core& core, const Context& context, const DeleteResults& command) {
     return Done{};
 }
 
+Outcome on(Core& core, const Context& context, const ChangeTicket& command) {
+    using enum TicketOperation;
+    auto& queue = *CMQ_TRY(core.reach(context, command.queue));
+    const auto operation = command.operation;
+    if (operation > remove) return refuse(Reason::out_of_range, "operation");
+    if (operation <= retry && !is_ticket_name(command.ticket))
+        return refuse(Reason::out_of_range, "ticket: only a named ticket keeps its inputs");
+    auto* ticket = CMQ_TRY(open_ticket(core, context, queue, command.ticket));
+    if (operation == end_input) return complete_ticket(core, context, queue, ticket, command);
+    if (!ticket) return refuse(Reason::ticket_missing);
+    const auto jobs = count_jobs(*ticket);
+    auto job = std::min(std::max(command.after, ticket->floors.retention), jobs);
+    Moved changed;
+    for (const auto end = std::min(jobs, job + jobs_per_command); job < end; ++job) {
+        const auto entry = result_entry(core, *ticket, job);
+        if (!entry) continue;
+        const auto is_changed = operation == retry ? retry_job(core, queue, *entry)
+                                                   : cancel_job(core, queue, *entry, operation);
+        if (!is_changed && changed.count == 0) return tl::unexpected(is_changed.error());
+        if (!is_changed) break;  // The next request gets the refusal.
+        changed.count += *is_changed ? 1 : 0;
+    }
+    if (job < jobs) {
+        changed.next = job;
+    } else if (operation == remove) {
+        end_ticket(core, *ticket, Ending::deleted);
+        sweep(core.store, *ticket, context.now, core.due_at_once());  // frees its bytes at once
+        after_removal(core, queue, false);
+    }
+    return changed;
+}
+
+Outcome on(Core& core, const Context& context, const ListTickets& question) {
+    auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
+    auto tickets = tickets_of(core, queue);
+    std::ranges::sort(tickets, {}, &Queue::id);
+    TicketList list;
+    for (const auto* ticket : tickets) {
+        if (ticket->id().value < question.from || !may_name_ticket(core, context, queue, *ticket))
+            continue;
+        if (list.tickets.size() == result_page_max) {
+            list.next = ticket->id().value;
+            break;
+        }
+        list.tickets.push_back(describe_ticket(core, queue, *ticket, context.now));
+    }
+    return list;
+}
+
+Outcome on(Core& core, const Context& context, const ReadTicket& question) {
+    auto& queue = *CMQ_TRY(core.look_up(context.space, question.queue));
+    auto* ticket = CMQ_TRY(open_ticket(core, context, queue, question.ticket));
+    if (!ticket) return refuse(Reason::ticket_missing);
+    if (question.jobs.size() > result_page_max ||
+        std::ranges::adjacent_find(question.jobs, std::greater_equal<>()) != question.jobs.end())
+        return refuse(Reason::out_of_range, "job");
+    ResultPageBuilder builder{core, queue, *ticket};
+    builder.page.ticket = describe_ticket(core, queue, *ticket, context.now);
+    if (question.jobs.empty()) builder.add_in_order(question.after);
+    for (const auto number : question.jobs)
+        if (number > ticket->floors.retention && number <= count_jobs(*ticket))
+            builder.add(number - 1);
+    return std::move(builder.page);
+}
+
 Outcome read_results(Core& core, Namespace space, const GetResults& question) {
     const auto queue = core.look_up(space, question.queue);
     if (!queue) return tl::unexpected(queue.error());
     auto* ticket = find_ticket(core, **queue, question.ticket);
-    if (!ticket) return refuse(Reason::ticket_missing);
-    auto place = ticket->floors.retention;
-    Peeked page;
-    page.ticket = {ticket->next, ticket->jobs.finished, ticket->jobs.succeeded, place};
-    const auto end = std::min(ticket->next, place + result_page_max);
-    for (std::uint64_t bytes = 0; place < end && bytes < answer_bytes_max; ++place) {
-        if (!next_fresh(core.store, *ticket, place, place + 1)) continue;  // A repair gave it up.
-        const auto entry = entry_at(core, *ticket, place);
-        const auto stored = entry.block.stored(place);
-        auto result = entry.result();
-        if (result.outcome == JobOutcome::pending) {
-            if (is_there(core.store, **queue, {Sequence{result.sequence}, stored.id})) break;
-            result.outcome = JobOutcome::gone;
-        }
-        if (result.outcome > JobOutcome::failed) {  // No attempt decided this.
-            result.reason.clear();
-            result.run.reset();
-        }
-        bytes += entry.block.bytes_of(entry.block.bit(place));
-        auto& item = page.items.emplace_back();
-        item.sequence = Sequence{place};
-        item.id = stored.id;
-        item.body = stored.body;
-        item.result = std::make_shared<const JobResult>(std::move(result));
-    }
-    page.next = place;
-    return page;
+    if (!ticket || keeps_inputs(*ticket)) return refuse(Reason::ticket_missing);
+    ResultPageBuilder builder{core, **queue, *ticket};
+    builder.page.ticket = {ticket->next, ticket->jobs.finished, ticket->jobs.succeeded,
+                           ticket->floors.retention};
+    builder.add_in_order(0);
+    builder.page.lost_jobs.clear();  // Its clients tell them from the numbers of the others.
+    return std::move(builder.page);
 }
 
 }  // namespace cmq::broker

@@ -9,20 +9,27 @@
 // An entry begins as a copy of the job. A worker's report replaces its body by the output, and the
 // command that ends the job sets its outcome, once. All functions here ignore a message that is not
 // a job with a pending entry.
+//
+// A named ticket has two entries for each job: its input, which never changes, and then its result.
+// Its floor does not rise. A retry queues the input again and makes the result pending again.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "broker/apply/core.h"
 
 namespace cmq::broker {
 
-/// Nothing: `send` has no ticket, or `queue` takes its jobs.
-std::optional<Refusal> check_jobs(Core& core, const Queue& queue, const Send& send);
+/// Refuses jobs that `queue` does not take. Returns how many of them a named ticket has already.
+tl::expected<std::size_t, Refusal> check_jobs(Core& core, const Context& context,
+                                              const Queue& queue, const Send& send);
+bool repeats_jobs(Core& core, Namespace space, const Send& send);
 /// Adds entries for `jobs`, which are about to be appended to `queue`. Returns their Admission.
-Admission add_jobs(Core& core, const Queue& queue, const Send& send, const Arrival& jobs);
+Admission add_jobs(Core& core, const Context& context, const Queue& queue, const Send& send,
+                   const Arrival& jobs);
 
 /// Returns what the worker that receives `held` must know; nothing: the queue has no results.
 std::optional<ReportWanted> report_wanted(Core& core, const Queue& queue, const Held& held);
@@ -35,17 +42,27 @@ void note_attempt(Core& core, const Queue& queue, const Held& held, std::string_
 void note_report(Core& core, const Context& context, const Queue& queue, const Held& held,
                  const Report& report);
 /// Call it before `held` leaves `queue`.
-void conclude_job(Core& core, const Queue& queue, const Held& held, JobOutcome outcome);
+void conclude_job(Core& core, Queue& queue, const Held& held, JobOutcome outcome);
 /// Ends a job whose last attempt has failed, unless there is a dead-letter queue to decide that.
 /// Returns whether it did.
 bool fail_if_exhausted(Core& core, Queue& queue, Held& held);
 
-/// Ends a ticket whose jobs have been over for result_retention, or plans when to look again.
+/// Returns the ready messages that may go out while the namespace is beyond its quota of bytes: the
+/// oldest one, and the first unfinished job of each ticket. Nothing: this rule does not apply.
+std::optional<std::vector<std::uint64_t>> deliverable_beyond_quota(Core& core, Queue& queue);
+
+std::vector<Queue*> tickets_of(Core& core, const Queue& queue);  // sorted by name
+/// Call it when the retention of `queue` becomes shorter.
+void recheck_tickets(Core& core, const Queue& queue);
+/// Ends a ticket whose jobs have been over for its retention, or plans when to look again.
 void expire_ticket(Core& core, Queue& ticket, Stamp now);
 /// Call it before `queue` is deleted, or stops having results.
 void end_tickets(Core& core, const Queue& queue);
 
 Outcome on(Core& core, const Context& context, const DeleteResults& command);
+Outcome on(Core& core, const Context& context, const ChangeTicket& command);
+Outcome on(Core& core, const Context& context, const ReadTicket& question);
+Outcome on(Core& core, const Context& context, const ListTickets& question);
 Outcome read_results(Core& core, Namespace space, const GetResults& question);
 
 }  // namespace cmq::broker

@@ -201,11 +201,12 @@ std::uint64_t size_of_send(const Send& send, std::size_t skipped) {
 }
 
 /// Nothing: there is room.
-std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, std::int64_t wait) {
-    if (!has_room(queue, send.bodies.size())) return Refusal{Reason::queue_full, {}};
-    if (wait > 0 && !quota_allows_delayed(core, queue.space, send.bodies.size()))
+std::optional<Refusal> check_room(Core& core, Queue& queue, const Send& send, std::int64_t wait,
+                                  std::size_t count) {
+    if (!has_room(queue, count)) return Refusal{Reason::queue_full, {}};
+    if (wait > 0 && !quota_allows_delayed(core, queue.space, count))
         return Refusal{Reason::too_many_held, std::string(quota_field)};
-    if (wait > 0 && !may_hold(core.store, queue.tally.delayed, send.bodies.size()))
+    if (wait > 0 && !may_hold(core.store, queue.tally.delayed, count))
         return Refusal{Reason::too_many_held, {}};
     if (!has_room_for_chain(queue, group_of(send.properties)))
         return Refusal{Reason::too_many_groups, "msgGroup"};
@@ -281,7 +282,7 @@ Sent store_bodies(Core& core, Queue& queue, const Context& context, const Send& 
     }
     if (kind_of(queue.space) == Kind::transaction)
         arrival.admission.producer = producer_of(core, context);
-    if (!send.ticket.empty()) arrival.admission = add_jobs(core, queue, send, arrival);
+    if (!send.ticket.empty()) arrival.admission = add_jobs(core, context, queue, send, arrival);
     put_later(core, queue, arrival, wait);
     return {first.id, count, false};
 }
@@ -659,7 +660,7 @@ std::uint64_t producer_of(const Core& core, const Context& context) {
 bool exceeds_quota(Core& core, const Command& command) {
     const auto space = command.space;
     if (const auto* send = std::get_if<Send>(&command.action))
-        return send->stream.source.empty() &&
+        return send->stream.source.empty() && !repeats_jobs(core, space, *send) &&
                !quota_allows_bytes(core, space, size_of_send(*send, 0)) &&
                is_new_and_valid(core, space, send->queue, *send, send->bodies, send->counted_bytes);
     const auto* publish = std::get_if<Publish>(&command.action);
@@ -693,13 +694,13 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     const auto wait = std::chrono::ceil<seconds>(hidden_for).count();
     if (auto refusal = check(core, queue, send, send.bodies, send.counted_bytes))
         return tl::unexpected(std::move(*refusal));
-    if (auto refusal = check_jobs(core, queue, send)) return tl::unexpected(std::move(*refusal));
+    const auto known_jobs = CMQ_TRY(check_jobs(core, context, queue, send));
     if (auto answer = sent_before(core, queue, send, context.now)) return *std::move(answer);
     if (!has_predecessors(queue, send, context.now))
         return refuse(Reason::out_of_range, std::string(follows_field));
-    const auto skipped = taken_before(core, queue, send.stream);
+    const auto skipped = known_jobs + taken_before(core, queue, send.stream);
     if (skipped == send.bodies.size()) return Sent{{}, 0, true};
-    if (auto refusal = check_room(core, queue, send, wait))
+    if (auto refusal = check_room(core, queue, send, wait, send.bodies.size() - known_jobs))
         return tl::unexpected(std::move(*refusal));
     if (!quota_allows_bytes(core, queue.space, size_of_send(send, skipped)))
         return refuse(Reason::queue_full, std::string(quota_field));

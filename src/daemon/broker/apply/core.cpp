@@ -231,6 +231,7 @@ void add_to_indexes(Core& core, Queue& queue) {
     if (!is_named_in_space(queue))
         return core.shards.outboxes.add(queue.space, queue.name, queue.id());
     core.names.emplace(QueueName{queue.space, queue.name}, &queue);
+    if (queue.role == QueueRole::ticket) core.tickets[{queue.space, queue.name}] = &queue;
     core.dead_letter_sources.add(queue);
     auto& siblings = core.queues_of[queue.space];
     ++siblings.count;
@@ -241,6 +242,7 @@ void remove_from_indexes(Core& core, const Queue& queue) {
     if (!is_named_in_space(queue)) return core.shards.outboxes.remove(queue.space, queue.name);
     core.shards.outboxes.note_change();  // It may leave an orphan.
     core.names.erase(QueueName{queue.space, queue.name});
+    core.tickets.erase({queue.space, queue.name});
     core.dead_letter_sources.remove(queue);
     auto& siblings = core.queues_of.at(queue.space);
     siblings.listing.reset();
@@ -386,6 +388,8 @@ std::uint64_t Core::ready(QueueId id) {
     if (queue == nullptr || queue->is_foreign) return 0;
     const auto allowed = static_cast<std::uint64_t>(allowance(*queue, clock));
     if (allowed == 0 || is_reordering(*queue)) return 0;
+    if (const auto some = deliverable_beyond_quota(*this, *queue))
+        return std::min<std::uint64_t>(allowed, some->size());
     if (queue->attributes.fifo)
         return queue->swept.regroup_from == Group::none
                    ? std::min<std::uint64_t>(allowed,

@@ -182,6 +182,7 @@ struct Core {
     std::map<std::uint64_t, Queue> queues;  // ended ones too, until they are cleared away
     std::unordered_map<QueueName, Queue*, QueueNameHash, SameQueueName> names;
     std::map<Namespace, NamespaceQueues> queues_of;
+    std::map<std::pair<Namespace, std::string>, Queue*> tickets;  // those in `names`, sorted
     DeadLetterSources dead_letter_sources;
     std::set<std::pair<Stamp, std::uint64_t>> due;
     std::vector<QueueId> woken;
@@ -271,6 +272,13 @@ bool is_reordering(Queue& queue);
 
 /// Whether the message is there and not deleted.
 bool is_there(Store& store, Queue& queue, const Selected& selected);
+
+/// Returns the record of a message that is there, and makes one if it has none.
+Held& take_selected(Store& store, Queue& queue, const Selected& selected);
+/// Messages have left `queue` out of turn: they may have held up others, or filled it.
+void after_removal(Core& core, Queue& queue, bool was_full);
+/// A message of a FIFO queue does not leave while earlier ones of its group are left.
+bool waits_for_group(Store& store, Queue& queue, std::uint64_t sequence);
 
 /// Keeps why `held` failed, cut to reason_bytes_max, for the case that it becomes a dead letter.
 /// Does nothing before `jobs_format`. Without a dead-letter queue, only a job's result keeps it.

@@ -34,6 +34,10 @@ void summarize_counters(const Queue& queue, Encoder& out) {
     if (queue.ledger) queue.ledger->encode(out);
     if (queue.role == QueueRole::ticket)
         out.varint(queue.jobs.finished).varint(queue.jobs.succeeded);
+    if (queue.jobs.needs_successor_format())
+        out.text(queue.jobs.owner)
+            .u8(queue.jobs.is_complete ? 1 : 0)
+            .varint(queue.jobs.ended_prefix);
 }
 
 }  // namespace

@@ -157,6 +157,8 @@ Outcome on(Core& core, Namespace space, Stamp now, const CountQueues& question,
              queue.attributes.dead_letters});
         answer.queues.back().is_paused = now < queue.throttle.paused_until;
         answer.queues.back().bytes = queue.stored_bytes();
+        for (const auto* ticket : tickets_of(core, queue))
+            *answer.queues.back().bytes += ticket->stored_bytes();
         answer.queues.back().drops = drops_of(core, queue, view, now);
         if (const auto* topic = core.topics.find(queue.id())) {
             answer.queues.back().sent = topic->published;
@@ -767,6 +769,8 @@ Outcome answer_for_key(Core& core, const Query& query, Stamp now, const Asked& q
     Outcome outcome;
     if constexpr (requires { on(core, query.space, now, question, *rights); }) {
         outcome = on(core, query.space, now, question, *rights);  // It is a list.
+    } else if constexpr (requires { on(core, Context{}, question); }) {
+        outcome = on(core, Context{query.space, now, {}, 0, query.key}, question);
     } else {
         outcome = on(core, query.space, now, question);
     }

@@ -16,6 +16,14 @@ bool continues(const Extent& last, const Extent& next) {
            last.copy == next.copy;
 }
 
+FormatVersion format_of_results(const std::vector<JobResult>& results) {
+    const auto is_plain = [plain = JobResult{}](const JobResult& result) {
+        return successor_members(result) == successor_members(plain) &&
+               !result.run.value_or(JobRun{}).is_open;
+    };
+    return std::ranges::all_of(results, is_plain) ? ledger_format : successor_format;
+}
+
 }  // namespace
 
 Masks Block::masks(const Rewinds& rewinds, Floors floors) const {
@@ -156,7 +164,7 @@ std::string Block::encoded() const {
     const bool is_new = says_more() || !sizes.empty() || has_copies || needs_ledger_format();
     const bool has_reasons = std::ranges::any_of(
         origins_, [](const auto& entry) { return !entry.second->reason.empty(); });
-    const auto version = needs_ledger_format()                     ? ledger_format
+    const auto version = needs_ledger_format()                     ? format_of_results(results)
                          : has_copies                              ? amazon_format
                          : has_reasons || members.has_priorities() ? jobs_format
                          : !sizes.empty()                          ? push_format
@@ -233,7 +241,8 @@ bool Block::decode(std::string_view bytes) {
                                    Admission::Publisher{in.u8()}, in.varint(), QueueId{in.varint()},
                                    in.varint()});
     if (version >= ledger_format.value) FieldReader{in}.get(results);
-    return can_read_row(version, needs_ledger_format() ? ledger_format : amazon_format) &&
+    return can_read_row(version,
+                        needs_ledger_format() ? format_of_results(results) : amazon_format) &&
            in.done() && admissions_.size() <= 64 && sizes.size() <= 64 && extents.size() <= 64 &&
            receives_.size() <= 64 && origins_.size() <= 64 && results.size() <= 64;
 }

@@ -219,6 +219,11 @@ Held* lease_next(Store& store, Queue& queue, Stamp now, LeaseRules rules) {
     return &lease(store, queue, *returned, returned->tally(), now, rules);
 }
 
+Held* lease_chosen(Store& store, Queue& queue, std::uint64_t sequence, Stamp now,
+                   LeaseRules rules) {
+    return is_at_cap(store, queue) ? nullptr : lease_at(store, queue, sequence, now, rules);
+}
+
 std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
                               DeadLettering& dead_lettering, Stamp now) {
     if (queue.attributes.fifo)

@@ -29,6 +29,9 @@ void hold_until(Store& store, Queue& queue, std::uint64_t sequence, Stored store
 /// message is ready, or no more may be held.
 Held* lease_next(Store& store, Queue& queue, Stamp now, LeaseRules rules = LeaseRules::cmq);
 
+/// Leases a ready message out of turn. Returns null if no more may be held.
+Held* lease_chosen(Store& store, Queue& queue, std::uint64_t sequence, Stamp now, LeaseRules rules);
+
 /// How a receive treats the exhausted messages of a queue that has Attributes::sqs_redrive.
 struct DeadLettering {
     /// Moves the message to the dead-letter queue. Returns false if that has no room; the message

@@ -54,11 +54,13 @@ void Queue::make_groups() {
 std::string Queue::encoded() const {
     std::string bytes;
     Encoder out(bytes);
-    const auto version = std::max(version_of(attributes), ledger               ? ledger_format
-                                                          : limit_needs_repair ? digest_format
-                                                          : is_new()           ? topic_format
-                                                          : dedup.first > 0    ? with_first_dedup
-                                                                               : oldest_format);
+    const auto version =
+        std::max(version_of(attributes), jobs.needs_successor_format() ? successor_format
+                                         : ledger                      ? ledger_format
+                                         : limit_needs_repair          ? digest_format
+                                         : is_new()                    ? topic_format
+                                         : dedup.first > 0             ? with_first_dedup
+                                                                       : oldest_format);
     out.u8(byte_of(version)).varint(space.value).text(name);
     encode_fixed(attributes, oldest_format, oldest_format, out);
     out.zigzag(milliseconds_of(created)).zigzag(milliseconds_of(modified)).u8(ended ? 1 : 0);
@@ -80,6 +82,8 @@ std::string Queue::encoded() const {
     if (version >= ledger_format) ledger.value_or(Ledger{}).encode(out);
     if (version >= ledger_format)
         out.varint(jobs.finished).varint(jobs.succeeded).varint(jobs.last);
+    if (version >= successor_format)
+        out.text(jobs.owner).u8(jobs.is_complete ? 1 : 0).varint(jobs.ended_prefix);
     return bytes;
 }
 
@@ -128,8 +132,13 @@ bool Queue::decode(std::string_view bytes) {
     if (version >= ledger_format.value) throttle.decode(in);
     if (version >= ledger_format.value && !ledger.emplace().decode(in)) return false;
     if (version >= ledger_format.value) jobs = {in.varint(), in.varint(), in.varint()};
+    if (version >= successor_format.value) {
+        jobs.owner = in.text();
+        jobs.is_complete = in.u8() != 0;
+        jobs.ended_prefix = in.varint();
+    }
     make_groups();
-    return can_read_row(version, std::max(ledger_format, queue_table.newest())) && in.done();
+    return can_read_row(version, std::max(successor_format, queue_table.newest())) && in.done();
 }
 
 }  // namespace cmq::broker

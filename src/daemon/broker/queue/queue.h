@@ -76,6 +76,14 @@ struct DedupIds {
 struct TicketJobs {
     std::uint64_t finished = 0, succeeded = 0;  // as in TicketCounts
     std::uint64_t last = 0;                     // the sequence of the latest one in its queue
+    // Since version 17:
+    std::string owner{};  // as in TicketCounts
+    bool is_complete = false;
+    std::uint64_t ended_prefix = 0;  // at least so many jobs at its start have ended
+
+    bool needs_successor_format() const {
+        return !owner.empty() || is_complete || ended_prefix > 0;
+    }
 };
 
 class Queue final : public Record {

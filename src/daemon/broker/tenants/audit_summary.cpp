@@ -203,6 +203,15 @@ struct Summarize {
         if (command.concludes) return std::nullopt;
         return of_moves("MoveMessages", command.queue, command.to);
     }
+    Summary operator()(const ChangeTicket& command) const {
+        if (command.operation == TicketOperation::end_input) return std::nullopt;
+        AuditDetail detail;
+        detail.text("operation",
+                    ticket_operation_names.at(static_cast<std::size_t>(command.operation)));
+        if (is_ticket_name(command.ticket))
+            detail.text("ticket", command.ticket);  // Others are secret.
+        return own("ChangeTicket", command.queue, detail.take());
+    }
     Summary operator()(const DeleteSelected& command) const {
         return of_moves("DeleteMessagesById", command.queue);
     }

@@ -39,6 +39,10 @@ auto members(is<broker::Peek> auto& q) {
 }
 auto members(is<broker::FindMessages> auto& q) { return std::tie(q.queue, q.ids, q.from); }
 auto members(is<broker::GetResults> auto& q) { return std::tie(q.queue, q.ticket); }
+auto members(is<broker::ReadTicket> auto& q) {
+    return std::tie(q.queue, q.ticket, q.after, q.jobs);
+}
+auto members(is<broker::ListTickets> auto& q) { return std::tie(q.queue, q.from); }
 auto members(is<broker::WatchCursor> auto& q) {
     return std::tie(q.term, q.watch, q.queue, q.complete_from, q.epoch, q.next);
 }

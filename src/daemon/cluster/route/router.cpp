@@ -62,6 +62,7 @@ broker::FormatVersion format_needed_by(const broker::Question& question) {
     if (is_any_of<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
     if (is_any_of<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question))
         return ledger_format;
+    if (is_any_of<ReadTicket, ListTickets>(question)) return successor_format;
     if (is_any_of<MatchSubscriptions>(question)) return shard_format;
     if (is_any_of<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
         return ledger_format;
@@ -396,8 +397,8 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
 namespace {
 
 /// The track needs the client of every command; the audit log and the checks of rights in apply
-/// need that of control commands and transactions. A key with limited rights is named even if this
-/// node has not yet learnt that `tenant_format` is in force.
+/// need that of control commands, jobs and transactions. A key with limited rights is named even if
+/// this node has not yet learnt that `tenant_format` is in force.
 bool names_caller(const engine::Engine& engine, const Call& call) {
     if (engine.keeps_track()) return true;
     const auto& command = std::get<broker::Command>(call.what);
@@ -406,6 +407,9 @@ bool names_caller(const engine::Engine& engine, const Call& call) {
                                 (broker::kind_of(command.space) == broker::Kind::transaction &&
                                  std::holds_alternative<broker::Send>(action));
     if (is_transaction) return call.client && engine.format() >= broker::ledger_format;
+    if (const auto* send = std::get_if<broker::Send>(&action); send && !send->ticket.empty())
+        return call.client &&
+               std::max(engine.format(), broker::version_of(action)) >= broker::successor_format;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
                             std::holds_alternative<broker::DeleteSelected>(action) ||
                             std::holds_alternative<broker::RecordCall>(action);

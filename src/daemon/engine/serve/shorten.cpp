@@ -28,6 +28,7 @@ std::vector<std::uint64_t> keep_first(broker::Received& received, std::size_t co
 void keep_first(broker::Peeked& peeked, std::size_t count) {
     peeked.next = peeked.items[count].sequence.value;
     peeked.items.resize(count);
+    std::erase_if(peeked.lost_jobs, [&](std::uint64_t job) { return job > peeked.next; });
 }
 
 std::vector<std::uint64_t> keep_first(broker::Answer& answer, std::size_t count) {
@@ -60,7 +61,12 @@ std::vector<broker::Delivery> take_damaged(broker::Answer& answer) {
 }
 
 std::vector<std::uint64_t> shorten(broker::Answer& answer) {
-    return keep_first(answer, count_that_fit(answer.bodies));
+    auto count = count_that_fit(answer.bodies);
+    // The input of a job stays with its result.
+    const auto* page = answer.outcome ? std::get_if<broker::Peeked>(&*answer.outcome) : nullptr;
+    if (page && page->ticket && count > 0 && !page->items[count - 1].result)
+        count = count == 1 ? 2 : count - 1;
+    return keep_first(answer, count);
 }
 
 }  // namespace cmq::engine
