@@ -1,7 +1,6 @@
 #include "cluster/join/identity.h"
 
 #include <sstream>
-#include <thread>
 
 #include "base/text.h"
 #include "cluster/join/lost_identity.h"
@@ -174,13 +173,7 @@ Status note_log(store::Files& files, const fs::path& data) {
 
 Result<DirectoryLock> DirectoryLock::take(store::Files& files, const fs::path& data, int process) {
     CMQ_TRY(files.make_directory(data));
-    // A client that asks whether the broker runs holds the lock for a moment (`holder`).
-    auto taken = try_take(files, data);
-    for (int retry = 0; retry < 25 && !taken && taken.error().code == Code::busy; ++retry) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(10));
-        taken = try_take(files, data);
-    }
-    auto lock = CMQ_TRY(std::move(taken));
+    auto lock = CMQ_TRY(try_take(files, data));
     CMQ_TRY(lock.file_->truncate(0));
     CMQ_TRY(lock.file_->write(0, std::to_string(process) + '\n' + net::host_name() + '\n'));
     return lock;
@@ -223,7 +216,7 @@ Result<std::optional<DirectoryLock::Holder>> DirectoryLock::holder(store::Files&
     auto file = CMQ_TRY(files.open(data / "lock", store::Open::create));
     auto holder = CMQ_TRY(read_holder(*file, data));
     if (holder.is_certain) return holder;
-    // Tried last: a broker that starts while we hold the lock has to wait.
+    // Tried last: a broker that starts while we hold the lock would find the directory in use.
     const auto locked = file->lock();
     if (locked) return std::nullopt;
     if (locked.error().code != Code::busy) return tl::unexpected(locked.error());
