@@ -307,6 +307,67 @@ def consumers_of_every_protocol_are_listed():
     assert 500 <= len(crowded["consumerList"]) <= 1000 and crowded["unattributedMsgNum"] == 0
 
 
+def send_jobs(key, bodies, first=1, **ticket):
+    return key.cmq("BatchSendMessage", firstJob=first, **ticket,
+                   **{f"msgBody__{at}": body for at, body in enumerate(bodies)})
+
+
+def tickets_belong_to_their_keys():
+    own, other, manager = key_with("send:batch"), key_with("send:batch"), key_with("manage:batch")
+    queue = {"queueName": "batch"}
+    ticket = {"ticket": "friday", **queue}
+    operator.must("CreateQueue", results="true", **queue)
+
+    def listed(key):
+        return [(one["ticket"], one["jobNum"]) for one in key.must("ListTickets", **queue)["ticketList"]]
+
+    assert [send_jobs(own, bodies, **ticket).error for bodies in ("ab", "abc", "a", "axcd")] == [None] * 3 + [11162]
+    assert send_jobs(own, "e", 5, **ticket).error == send_jobs(own, "a", ticket="Friday", **queue).error == 11162
+    assert own.cmq("ChangeTicket", operation="endInput", afterJob=2, **ticket).error == 11162
+    own.must("ChangeTicket", operation="endInput", afterJob=3, **ticket)
+    own.must("SendMessage", msgBody="m", ticket="a" * 32, **queue)
+    made = operator.must("RotateKey", keyId=own.id)
+    operator.must("DeleteKey", keyId=own.id)
+    own = Key(host, made["key"]["keyId"], made["secretKey"])
+    assert listed(own) == listed(manager) == [("friday", 3), ("a" * 32, 1)] and not listed(other)
+    refused(send_jobs(other, "abcd", **ticket), "manage:batch")
+    refused(other.cmq("ReadTicket", **ticket), "manage:batch")
+    refused(other.cmq("ChangeTicket", operation="delete", **ticket), "manage:batch")
+    other.must("ReadTicket", ticket="a" * 32, **queue)
+    assert manager.must("ChangeTicket", operation="cancel", **ticket)["movedMsgNum"] == 3
+    page = own.must("ReadTicket", job__0=2, job__1=9, **ticket)
+    assert page["inputEnded"] and [(one["line"], one["inputBase64"]) for one in page["resultList"]] == [(2, "Yg==")]
+
+
+def results_are_bounded_by_the_quota():
+    operator.must("CreateNamespace", namespaceName="small", maxBytes=10_000)
+    key, queue = key_from(operator, namespace="small", role="admin"), {"queueName": "jobs"}
+    key.must("CreateQueue", results="true", **queue)
+    send_jobs(key, "abcd", ticket="one", **queue)
+    send_jobs(key, "xyz", ticket="two", **queue)
+
+    def receive(expected, count=16):
+        jobs = key.must("BatchReceiveMessage", numOfMsg=count, **queue)["msgInfoList"]
+        assert "".join(job["msgBody"] for job in jobs) == expected, jobs
+        return jobs
+
+    def finish(job, size):
+        key.must("DeleteMessage", receiptHandle=job["receiptHandle"], exitStatus=0, output="o" * size, **queue)
+
+    finish(receive("a", 1)[0], 12_000)
+    second = receive("bx")[0]
+    assert key.cmq("ReceiveMessage", pollingWaitSeconds=0, **queue).error == 10200
+    assert send_jobs(key, "abcd", ticket="one", **queue).error is None
+    assert "quota" in send_jobs(key, "abcde", ticket="one", **queue).text
+    finish(second, 9_000)
+    finish(receive("c")[0], 3)
+    page = key.must("ReadTicket", ticket="one", **queue)
+    assert [(len(one["outputBase64"]), one["outputCut"]) for one in page["resultList"]] == [
+        (16_000, False), (0, True), (4, False)] and page["storedBytes"] == 12_007, page
+    key.must("ChangeTicket", ticket="one", operation="delete", **queue)
+    receive("yz")
+
+
 def operators_name_a_namespace():
     operator.must("CreateNamespace", namespaceName="shop", messagesPerSecond=1)
     there = {"queueName": "till", "namespace": "shop"}
@@ -334,6 +395,7 @@ for case in (subscriptions_need_both_ends, redrive_leaves_other_origins_alone, l
              a_hidden_url_is_never_stored,
              temporary_keys_make_nothing_that_lasts, only_senders_are_asked_about_transactions,
              keys_revoke_their_temporary_keys, keys_are_rotated_at_their_quota, the_audit_log_leaves_nothing_out,
+             tickets_belong_to_their_keys, results_are_bounded_by_the_quota,
              consumers_of_every_protocol_are_listed, operators_name_a_namespace):
     print(case.__name__, flush=True)
     case()

@@ -111,6 +111,14 @@ public:
         return differs(steps);
     }
 
+    /// The same with named tickets, whose jobs are retried, cancelled and deleted.
+    std::string differs_with_named_tickets(int steps) {
+        has_results_ = is_named_ = true;
+        differs(steps);
+        compare_usage();
+        if (collected_ < 100) note("hardly a job was retried", Tick{});
+        return difference_;
+    }
     /// The same with jobs, whose results are collected now and then.
     std::string differs_with_results(int steps) {
         has_results_ = true;
@@ -239,10 +247,32 @@ private:
         }
     }
 
+    std::uint64_t count_of(const char* name, std::uint64_t ModelQueue::*counter) {
+        const auto found = model_.queues().find(name);
+        return found == model_.queues().end() ? 0 : found->second.*counter;
+    }
+
+    void change_ticket(const char* name) {
+        using enum TicketOperation;
+        const auto before = count_of(name, &ModelQueue::next);
+        run(ChangeTicket{name, "friday",
+                         random_.pick({retry, retry, retry, cancel, cancel, remove})});
+        collected_ += count_of(name, &ModelQueue::next) - before;
+    }
+
+    /// Most sends continue the ticket; the others repeat its start, or leave a gap.
+    void name_ticket(Send& command, std::uint64_t jobs) {
+        command.ticket = "friday";
+        command.redeliveries = random_.pick({0U, 0U, 2U});
+        command.first_job = jobs + (random_.below(16) == 0 ? 2 : 1);
+        if (jobs >= command.bodies.size() && random_.below(8) == 0) command.first_job = 1;
+    }
+
     void on_jobs(const char* name) {
         const auto kind = random_.below(8);
         if (kind == 0)
             return void(run(SetQueueAttributes{name, {.results = random_.below(8) != 0}}));
+        if (kind <= 2 && is_named_) return change_ticket(name);
         if (kind == 1) {
             const auto page = state_->ask(Query{Namespace{1}, GetResults{name, ticket}}, now_);
             const auto taken = page ? std::get<Peeked>(*page) : Peeked{};
@@ -360,6 +390,7 @@ private:
         if (has_results_ && random_.below(4) != 0) {
             command.ticket = ticket;
             command.attempts = random_.pick({1U, 2U, 3U});
+            if (is_named_) name_ticket(command, count_of(name, &ModelQueue::jobs_sent));
         }
         run(command);
     }
@@ -375,6 +406,7 @@ private:
         if (random_.below(3) == 0) changes.visibility_timeout = random_.pick({1, 5, 30, 100});
         changes.any_range = has_more_ && changes.retention == 660 && index_ % 2 == 0;
         if (changes.any_range) changes.retention = forever;
+        if (is_named_) changes.retention.reset();  // The model's tickets do not expire.
         return changes;
     }
     AttributeChanges some_steering() {
@@ -463,9 +495,10 @@ private:
         compare("ready", std::to_string(state_->ready(queue.id)), std::to_string(queue.ready()),
                 action);
         compare_ledger(found->second, action);
+        const auto results =
+            is_named_ ? Question{ReadTicket{name, "friday"}} : Question{GetResults{name, ticket}};
         if (has_results_)
-            compare("results",
-                    describe(state_->ask(Query{Namespace{1}, GetResults{name, ticket}}, now_)),
+            compare("results", describe(state_->ask(Query{Namespace{1}, results}, now_)),
                     describe(found->second.results()), action);
         for (const auto& job : queue.jobs)
             if (!state_->live(job.body.index)) note("a result is not live", action);
@@ -624,7 +657,7 @@ private:
     bool is_steered_ = false;
     bool has_more_ = false;  // than version 2 knows
     bool has_quota_ = false;
-    bool has_results_ = false;
+    bool has_results_ = false, is_named_ = false;
     std::size_t collected_ = 0;
     int over_quota_ = 0;  // refused sends
     Stamp run_due_{};     // of the schedule

@@ -162,6 +162,29 @@ std::vector<std::uint64_t> all_of_them() {
 }  // namespace
 
 TEST_SUITE("unit/broker") {
+    SCENARIO("a named ticket that has lost a block names the lost jobs, and retries the others") {
+        Damaged damaged;
+        auto& broker = damaged.broker;
+        broker.apply(RaiseFormat{latest_format, {}});
+        broker.set({.results = true});
+        Send send{"q", 0, {}, std::vector<std::string_view>(16, "job")};
+        send.ticket = "friday";
+        send.attempts = 1;
+        for (send.first_job = 1; send.first_job < 48; send.first_job += 16)
+            REQUIRE(broker.apply(send));
+        broker.apply(ChangeTicket{"q", "friday", TicketOperation::cancel});
+        broker.flush();
+        for (const auto table : DamagedRows::tables) damaged.rows.write(broker.rows.scan(table));
+        damaged.lose(Table::block, broker.rows.count(Table::block) - 2);
+        damaged.mended();
+        broker.state = std::make_unique<State>(7, damaged.rows);
+        REQUIRE(broker.state->load());
+        const auto page = broker.state->ask({broker.space, ReadTicket{"q", "friday"}}, broker.now);
+        CHECK(std::get<Peeked>(page.value()).lost_jobs.size() == 32);
+        const auto retried = broker.apply(ChangeTicket{"q", "friday", TicketOperation::retry});
+        CHECK(std::get<Moved>(retried.value()).count == 16);
+    }
+
     SCENARIO("whichever row is lost, all messages are there, in order and under their ids") {
         for (const auto table : {Table::state, Table::queue, Table::block, Table::stripe})
             for (std::uint64_t row = 0; row < Damaged().rows.scan(table).size(); ++row) {

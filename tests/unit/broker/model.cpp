@@ -204,15 +204,18 @@ void ModelQueue::conclude(const ModelMessage& message, JobOutcome outcome) {
 Outcome ModelQueue::results() const {
     if (jobs_sent == 0) return refusal(Reason::ticket_missing);
     Peeked page;
+    std::uint64_t count = 0;
     for (auto job : jobs) {
         auto& result = job.result;
         const bool is_pending = result.outcome == JobOutcome::pending;
-        if (page.items.size() == result_page_max ||
+        if (count++ == result_page_max ||
             (is_pending &&
              std::ranges::count(messages, result.sequence, &ModelMessage::sequence) > 0))
             break;
         if (is_pending) result.outcome = JobOutcome::gone;
         if (is_pending || result.outcome == JobOutcome::cancelled) result.run.reset();
+        if (job.input)
+            page.items.push_back({Sequence{job.place}, job.id, job.input->body, {}, {}, {}});
         page.items.push_back({Sequence{job.place}, job.id, job.body, {}, {}, {}});
         page.items.back().result = std::make_shared<const JobResult>(result);
     }
@@ -221,8 +224,12 @@ Outcome ModelQueue::results() const {
 
 void ModelQueue::come_back(ModelMessage& message, Stamp at, std::optional<std::int64_t> wait,
                            bool has_lapsed) {
-    if (const auto* job = pending(message);
-        job && attributes.dead_letters.empty() && message.receives >= job->result.attempts_max) {
+    auto* job = pending(message);
+    if (job && !job->result.run && job->result.redeliveries < job->result.redeliveries_max)
+        ++job->result.redeliveries;
+    if (job && (job->result.is_cancelled ||
+                (attributes.dead_letters.empty() &&
+                 message.receives >= job->result.attempts_max + job->result.redeliveries))) {
         conclude(message, JobOutcome::failed);
         message.phase = Phase::done;
         message.until = at;
@@ -477,6 +484,7 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     auto& queue = found->second;
     pass(queue, now);
     if (const auto* cancel = std::get_if<CancelMessage>(&action)) return on(queue, *cancel, now);
+    if (const auto* jobs = std::get_if<ChangeTicket>(&action)) return on(queue, *jobs, now);
     if (const auto* move = std::get_if<MoveMessages>(&action)) return on(queue, *move, now);
     if (const auto* some = std::get_if<DeleteSelected>(&action)) return on(queue, *some, now);
     if (const auto* some = std::get_if<ReleaseSelected>(&action)) return on(queue, *some, now);
@@ -513,7 +521,7 @@ std::uint64_t Model::stored_bytes() const {
     for (const auto& [name, queue] : queues_)
         for (const auto& message : queue.messages) bytes += message.bytes;
     for (const auto& [name, queue] : queues_)
-        for (const auto& job : queue.jobs) bytes += job.bytes;
+        for (const auto& job : queue.jobs) bytes += job.bytes + (job.input ? job.input->bytes : 0);
     return bytes;
 }
 
@@ -567,6 +575,9 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
     if (format_ >= content_format && send.delay >= queue.attributes.retention)
         return refusal(Reason::delay_out_of_range);
     if (!send.ticket.empty() && !queue.attributes.results) return refusal(Reason::out_of_range);
+    if (send.first_job > queue.jobs_sent + 1) return refusal(Reason::ticket_conflict);
+    if (send.first_job > 0 && send.first_job + send.bodies.size() <= queue.jobs_sent + 1)
+        return Sent{{}, 0, true};
     const std::string dedup_id(send.dedup_id);
     auto content = std::to_string(send.delay);
     for (const auto body : send.bodies) content += '/' + std::string(body);
@@ -604,6 +615,10 @@ Outcome Model::on(ModelQueue& queue, const Send& send, Stamp now, LogIndex index
                               message.body,
                               message.bytes,
                               {message.sequence, {}, send.attempts}});
+        queue.jobs.back().result.redeliveries_max = send.redeliveries;
+        if (send.first_job == 0) continue;
+        queue.jobs.back().input = message;
+        queue.jobs.back().bytes = 0;
     }
     if (format_ < FormatVersion{2}) content.clear();
     if (!dedup_id.empty()) queue.dedup[dedup_id] = {sent, now + seconds(dedup_seconds), content};
@@ -778,6 +793,41 @@ Outcome Model::on(ModelQueue& queue, const MoveMessages& command, Stamp now) {
         at = queue.messages.erase(at);
     }
     return Moved{moved, 0, {}, {}};
+}
+
+Outcome Model::on(ModelQueue& queue, const ChangeTicket& command, Stamp now) {
+    using Phase = ModelMessage::Phase;
+    if (queue.jobs_sent == 0) return refusal(Reason::ticket_missing);
+    Moved changed;
+    for (auto& job : queue.jobs) {
+        auto& result = job.result;
+        const auto message =
+            std::ranges::find(queue.messages, result.sequence, &ModelMessage::sequence);
+        const bool waits = result.outcome == JobOutcome::pending && message != queue.messages.end();
+        if (command.operation == TicketOperation::retry) {
+            if (waits || result.outcome == JobOutcome::succeeded) continue;
+            result = {.sequence = queue.next,
+                      .attempts_max = result.attempts_max,
+                      .redeliveries_max = result.redeliveries_max};
+            job.body = job.input->body;
+            job.bytes = 0;
+            queue.add_moved(*job.input, {}, now);
+            ++next_message_;
+            ++changed.count;
+        } else if (waits && message->phase == Phase::leased &&
+                   command.operation == TicketOperation::cancel) {
+            result.is_cancelled = true;
+        } else if (waits) {
+            queue.conclude(*message, JobOutcome::cancelled);
+            queue.messages.erase(message);
+            ++queue.ledger[Ending::deleted];
+            ++changed.count;
+        }
+    }
+    if (command.operation != TicketOperation::remove) return changed;
+    queue.jobs.clear();
+    queue.jobs_sent = 0;
+    return changed;
 }
 
 Outcome Model::on(ModelQueue& queue, const DeleteSelected& command, Stamp now) {

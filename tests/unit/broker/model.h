@@ -54,6 +54,7 @@ struct ModelJob {
     BodyAt body{};
     std::uint64_t bytes = 0;
     JobResult result{};
+    std::optional<ModelMessage> input{};  // only in a named ticket
 };
 
 struct ModelQueue {
@@ -130,6 +131,7 @@ private:
     void bury(ModelQueue& queue, std::vector<ModelMessage> dead, Stamp now);
     void bury(ModelQueue& queue, const ModelMessage& message, Stamp now);  // and removes it
     Outcome on(ModelQueue& queue, const CancelMessage& command, Stamp now);
+    Outcome on(ModelQueue& queue, const ChangeTicket& command, Stamp now);
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
     Outcome on(ModelQueue& queue, const DeleteSelected& command, Stamp now);
     Outcome on(ModelQueue& queue, const ReleaseSelected& command, Stamp now);

@@ -43,6 +43,8 @@ TEST_SUITE("unit/broker") {
             const auto clients = seed == 7 ? Clients::with_sqs : Clients::cmq;
             CHECK(Comparison(seed, Planted::none, Order::plain, clients)
                       .differs_with_results(2'000) == "");
+            CHECK(Comparison(seed, Planted::none, seed == 5 ? Order::ranked : Order::plain, clients)
+                      .differs_with_named_tickets(2'000) == "");
         }
     }
 

@@ -47,6 +47,23 @@ TEST_SUITE("unit/broker") {
         }
     }
 
+    TEST_CASE("a named ticket expires with the retention of its queue, also a shortened one") {
+        Broker broker;
+        broker.apply(RaiseFormat{latest_format, {}});
+        broker.create({.results = true});
+        REQUIRE(broker.apply(ChangeTicket{"q", "friday"}));
+        const auto exists_after = [&](std::chrono::seconds time) {
+            broker.now += time;
+            broker.settle();
+            return broker.state->ask({broker.space, ReadTicket{"q", "friday"}}, broker.now)
+                .has_value();
+        };
+        CHECK(exists_after(48h));
+        REQUIRE(broker.set({.retention = 49 * 3'600}));
+        CHECK(exists_after(59min));
+        CHECK_FALSE(exists_after(2min));
+    }
+
     TEST_CASE("old messages count as load again when they are received") {
         Broker broker;
         broker.create({.retention = 3'600});

@@ -109,6 +109,7 @@ TEST_SUITE("unit/broker") {
                                      PauseShard, DeliverOutbox, ConfirmOutbox>());
         CHECK(since(16) ==
               places_of<ReleaseSelected, DeleteResults, RetireShard, DropShard, NoteUsage>());
+        CHECK(since(17) == places_of<ChangeTicket>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -148,6 +149,8 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<SetNamespace>([](auto& c) { c.quotas.suspended = false; }) == 16);
         CHECK(version_with<Send>([](auto& c) { c.follows.push_back("id"); }) == 16);
         CHECK(version_with<Send>([](auto& c) { c.ticket = "t"; }) == 16);
+        CHECK(version_with<Send>([](auto& c) { c.first_job = 1; }) == 17);
+        CHECK(version_with<Send>([](auto& c) { c.redeliveries = 1; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==
@@ -157,9 +160,10 @@ TEST_SUITE("unit/broker") {
     TEST_CASE("traits: only receives and commands that name what they change can be repeated") {
         CHECK(having(&Traits::repetition, Repetition::harmless) ==
               places_of<Receive, DeclareKeys, DeliverOutbox>());
-        CHECK(having(&Traits::repetition, Repetition::no_effect) ==
-              places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions,
-                        AdvanceRotation, Reseal, PauseShard, DeleteResults, RetireShard>());
+        CHECK(
+            having(&Traits::repetition, Repetition::no_effect) ==
+            places_of<DeleteMessages, ChangeVisibility, Unreceive, EndTransactions, AdvanceRotation,
+                      Reseal, PauseShard, DeleteResults, RetireShard, ChangeTicket>());
         CHECK(Send{"q", 0, "id", {}}.traits().repetition == Repetition::no_effect);
         CHECK(Publish{"t", "id", {}, {}}.traits().repetition == Repetition::no_effect);
     }
