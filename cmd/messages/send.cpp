@@ -46,16 +46,6 @@ Result<std::string> read_file(const fs::path& file, Deadline deadline) {
 
 Record send_record(const std::string& id) { return {{{{"id", "ID"}, id}}}; }
 
-/// The other keys that `send` declares are those of results.
-Status check_has_only_id(const Template& pattern) {
-    Status checked;
-    pattern.fill([&checked](const std::string& key, Template::Shape) {
-        if (key != "id") checked = fail(Code::invalid, "{" + key + "} goes with --results");
-        return std::string();
-    });
-    return checked;
-}
-
 /// Prints the ids of stored messages as soon as they are known.
 class StoredIds {
 public:
@@ -147,6 +137,7 @@ struct Putting : Command {
     client::SendOptions common;  // of all; a line of --ndjson may have its own
     bool has_lines = false, has_nuls = false, has_objects = false, is_base64 = false;
     bool is_exact = false;
+    ResultOptions result_options;
 
     virtual Outbox::Target to() const = 0;
     /// errors  not_found: there is no such target.
@@ -198,11 +189,14 @@ struct Putting : Command {
 
     Status run(Context& context) override {
         CMQ_TRY(check(context));
+        if (body == "-0")
+            context.err << "cmq: warning: \"-0\" is sent as the body, and the input is not read; "
+                           "for input that is separated by NUL, use --null\n";
         add_trace();
         CMQ_TRY(split_types(common.attributes));
         auto form = CMQ_TRY(context.form());
         if (!common.ticket.empty()) return put_jobs(context, std::move(form));
-        CMQ_TRY(check_has_only_id(form.pattern));
+        CMQ_TRY(check_template_keys(form.pattern, {"id"}, "goes with --results"));
         StoredIds ids(context.out, std::move(form));
         const auto sent = CMQ_TRY(put(context, context.progress_beside_results(),
                                       [&ids](auto, auto stored) { ids.print(stored); }));
@@ -251,11 +245,23 @@ private:
 
     /// If sending fails half-way, it still waits for the jobs that were sent.
     Status put_jobs(Context& context, Form form) {
+        CMQ_TRY(result_options.check(form, common.ticket));
         auto client = CMQ_TRY(connect(context));
         CMQ_TRY(find(client));
+        const bool is_named = !broker::is_ticket(common.ticket);
+        // A broker of an earlier release fails here, before it has any job.
+        if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered)
+            CMQ_TRY(explain(client, "send to", target, client.tickets(target)));
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_json = form.format == Format::json;
-        ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket);
+        ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,
+                                result_options);
+        if (is_named) {
+            pace(context, client);  // for its warnings
+            if (!file && body.value_or("-") == "-") say_reading(context);
+            BatchSender batch(results);
+            return batch.finish(put_named(context, batch, results));
+        }
         auto outbox =
             open_outbox(context, client, [&results](auto, auto ids) { results.note_sent(ids); });
         results_ = &results;
@@ -263,6 +269,7 @@ private:
                         ? put_stream(context, client, Progress::Where::nowhere, outbox, interrupt)
                         : put_single(context, outbox);
         results_ = nullptr;
+        if (!sent) sent.error() = with_quota_advice(context, client, target, sent.error());
         if (outbox.sent() == 0) {
             if (is_json) context.out << "{\"version\":1,\"results\":[]}\n";
             if (!outbox.unknown().empty()) results.say_how_to_resume();
@@ -364,9 +371,7 @@ private:
         RecordReader records(context.in, kind_of_records(), deadline_);
         const auto read = send_stream(context, client, where, records, outbox, interrupt);
         const auto sent = outbox.finish();
-        if (const auto skipped = records.lines_of_blanks(); skipped > 0)
-            context.err << "cmq: skipped " << counted(skipped, "line") << " of blanks"
-                        << (has_lines ? "; --exact sends such lines\n" : "\n");
+        say_skipped(context, records);
         if (!read && outbox.sent() > 0)
             context.err << "cmq: stopped; what follows message " << printable(outbox.reached())
                         << " was not sent\n";
@@ -399,7 +404,11 @@ private:
                     return fail(Code::invalid, name_of_input(context.in) + ", line " +
                                                    std::to_string(records.line()) + ": " +
                                                    begun.error().message);
-            CMQ_TRY(add_record(context, outbox, std::move(**record), position(number, records)));
+            auto message = message_of(context, std::move(**record), position(number, records));
+            if (message)
+                CMQ_TRY(outbox.add(*std::move(message)));
+            else
+                outbox.note_failure(position(number, records), message.error());
             if (!records.has_more_now()) CMQ_TRY(outbox.send_waiting());
             if (progress.is_due()) progress.show(outbox.sent(), records.share());
             if (results_)
@@ -421,22 +430,50 @@ private:
         return OutgoingMessage{std::move(record), common};
     }
 
-    Status add_record(Context& context, Outbox& outbox, std::string record,
-                      OutgoingMessage message) {
-        auto parsed = parse_record(std::move(record));
-        if (!parsed) {
-            outbox.note_failure(message, parsed.error());
-            return {};
-        }
-        if (parsed->was_decoded && !std::exchange(has_warned_of_base64_, true))
+    /// Fills in the body and options of `message`.
+    Result<OutgoingMessage> message_of(Context& context, std::string record,
+                                       OutgoingMessage message) {
+        auto parsed = CMQ_TRY(parse_record(std::move(record)));
+        if (parsed.was_decoded && !std::exchange(has_warned_of_base64_, true))
             context.err << "cmq: warning: from line " << message.line
                         << " on, bodies with cmq.encoding=base64 are decoded, and lose that "
                            "attribute; to keep both, add \"version\":1 to each line\n";
-        parsed->line = message.line;
-        adapt(context, *parsed);
-        message.body = is_base64 ? base64_encode(parsed->body) : std::move(parsed->body);
-        message.options = std::move(parsed->options);
-        return outbox.add(std::move(message));
+        parsed.line = message.line;
+        adapt(context, parsed);
+        message.body = is_base64 ? base64_encode(parsed.body) : std::move(parsed.body);
+        message.options = std::move(parsed.options);
+        return message;
+    }
+
+    Status put_named(Context& context, BatchSender& batch, ResultCollector& results) {
+        if (!is_stream()) {
+            auto text = CMQ_TRY(read_single(context));
+            return batch.add({is_base64 ? base64_encode(text) : std::move(text), common});
+        }
+        RecordReader records(context.in, kind_of_records(), deadline_);
+        for (std::uint64_t number = 1;; ++number) {
+            auto record = CMQ_TRY(records.next());
+            if (!record) break;
+            if (has_objects && number == 1) CMQ_TRY(check_ndjson_start(*record));
+            auto job = message_of(context, std::move(*record), position(number, records));
+            if (!job)
+                return fail_in(has_nuls ? "job " + std::to_string(number)
+                                        : "line " + std::to_string(records.line()),
+                               job.error());
+            CMQ_TRY(batch.add(*std::move(job)));
+            if (!records.has_more_now()) CMQ_TRY(batch.flush());
+            if (!records.is_ended())
+                CMQ_TRY(
+                    results.collect([&] { return records.has_more_now() || records.is_ended(); }));
+        }
+        say_skipped(context, records);
+        return {};
+    }
+
+    void say_skipped(const Context& context, const RecordReader& records) const {
+        if (const auto skipped = records.lines_of_blanks(); skipped > 0)
+            context.err << "cmq: skipped " << counted(skipped, "line") << " of blanks"
+                        << (has_lines ? "; --exact sends such lines\n" : "\n");
     }
 };
 
@@ -490,6 +527,24 @@ struct Send : Putting {
                     "queue; 3 by default",
                     count_within(broker::job_attempts))
             .goes_with("--results");
+        arguments
+            .option("--redeliveries", common.redeliveries,
+                    "deliveries of a job that do not count as attempts if no worker reports a run, "
+                    "as when a worker or broker dies; 0 by default",
+                    count_within(broker::job_redeliveries))
+            .goes_with("--results");
+        arguments
+            .option("--ticket", common.ticket,
+                    "name the batch, and keep its inputs and results; repeating the command sends "
+                    "only the missing jobs; see cmq-jobs(7)")
+            .placeholder("NAME")
+            .never_empty()
+            .goes_with("--results");
+        arguments
+            .flag("--detach", result_options.is_detached,
+                  "only send the jobs; cmq results prints their results")
+            .goes_with("--ticket");
+        result_options.describe(arguments, "--results");
         arguments.example("echo hello | cmq send orders", "send standard input as one message");
         arguments.example("seq 100 | cmq send orders --lines --delay 5s",
                           "send 100 messages, to be delivered in five seconds");
@@ -520,17 +575,25 @@ struct Send : Putting {
             return fail(Code::invalid, "results are off for " + in_quotes(target) +
                                            "; enable them: cmq queue set " + target +
                                            " --results on");
-        if (common.attempts && !queue.attributes.dead_letters.empty())
+        if ((common.attempts || common.redeliveries) && !queue.attributes.dead_letters.empty())
             return fail(Code::invalid, in_quotes(target) +
                                            " has a dead-letter queue, so its --max-receives "
-                                           "applies; leave out --attempts");
+                                           "applies; leave out " +
+                                           (common.attempts ? "--attempts" : "--redeliveries"));
         return {};
     }
 
     Status run(Context& context) override {
         if (wants_results && common.in_transaction)
             return fail(Code::invalid, "give --results or --transaction, not both");
-        if (wants_results) common.ticket = hex_encode(random_bytes(broker::ticket_digits / 2));
+        if (!common.ticket.empty() && !broker::is_ticket_name(common.ticket))
+            return fail(Code::invalid,
+                        "--ticket: a name has up to 64 letters, digits, '_', '.' and '-', begins "
+                        "with a letter or digit, and is not 32 hexadecimal digits");
+        if (!common.ticket.empty() && !common.dedup_id.empty())
+            return fail(Code::invalid, "give --ticket or --dedup-id, not both");
+        if (wants_results && common.ticket.empty())
+            common.ticket = hex_encode(random_bytes(broker::ticket_digits / 2));
         return Putting::run(context);
     }
 
@@ -538,36 +601,6 @@ struct Send : Putting {
         return {target, "send to", [this](auto bodies, const auto& options) {
                     return client::sending(target, bodies, options);
                 }};
-    }
-};
-
-struct Results final : Command {
-    Results() : Command("results", "Collect the results that cmq send --results has left") {}
-    std::string queue, ticket;
-
-    void describe(Arguments& arguments) override {
-        arguments.about(
-            "Waits for the remaining jobs of a ticket, and prints their results as `cmq send "
-            "--results` does. The exit status covers all jobs of the ticket: 0 if all succeeded, 1 "
-            "if none did, otherwise 10.");
-        arguments.queue(queue);
-        arguments.required("ticket", ticket, "the ticket that the interrupted sender printed");
-        arguments.output({Format::plain, Format::json, Format::ndjson}, result_keys());
-        arguments.connects_to_namespace();
-        arguments.example(R"sh(cmq results convert "$(cat ticket)" >> report.txt)sh",
-                          "complete the output of an interrupted sender");
-    }
-
-    Status run(Context& context) override {
-        if (!broker::is_ticket(ticket))
-            return fail(Code::invalid, "TICKET must be 32 hexadecimal digits, as cmq send printed");
-        auto form = CMQ_TRY(context.form());
-        auto options = CMQ_TRY(context.client_options());
-        options.patience = stream_patience;
-        auto client = CMQ_TRY(client::Client::open(std::move(options)));
-        CMQ_TRY(explain(client, "collect results from", queue, client.queue(queue)));
-        const Interrupt interrupt([&client] { client.cancel(); });
-        return ResultCollector(context, std::move(form), client, interrupt, queue, ticket).finish();
     }
 };
 
@@ -720,8 +753,6 @@ MadeCommand make_publish() { return std::make_unique<Publish>(); }
 MadeCommand make_topic_match() { return std::make_unique<TopicMatch>(); }
 
 MadeCommand make_import() { return std::make_unique<Import>(); }
-
-MadeCommand make_results() { return std::make_unique<Results>(); }
 
 MadeCommand make_send() { return std::make_unique<Send>(); }
 

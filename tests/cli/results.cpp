@@ -30,7 +30,7 @@ std::unique_ptr<Process> start_sender(const std::string& queue, const std::strin
     options.insert(options.begin(), {"send", queue, "--lines", "--results"});
     auto sender = on.start_cmq(options);
     sender->type(lines);
-    const auto all = std::to_string(count(lines, "\n")) + '\n';
+    const auto all = std::to_string(count(lines, "\n") - count(lines, "\n\n")) + '\n';
     await("the jobs", [&] {
         return on.cmq({"queue", "show", queue, "-o", "template={ready}"}).out == all;
     });
@@ -55,6 +55,15 @@ std::string interrupt(Process& sender) {
 std::string first_of(const std::string& queue, const std::string& key) {
     const auto peeked = good({"queue", "peek", queue, "--phase", "ready", "-o", "json"}).out;
     return nlohmann::json::parse(peeked)["messages"][0][key].get<std::string>();
+}
+
+/// Returns the output of a command that must end with `status`, and say `part`.
+std::string failing(const Words& words, int status, const std::string& part,
+                    const std::string& input = {}) {
+    const auto ended = broker().cmq(words, input);
+    CHECK_MESSAGE(ended.status == status, ended.err);
+    CHECK_MESSAGE(has(ended.err, part), ended.err);
+    return ended.out;
 }
 
 }  // namespace
@@ -172,5 +181,149 @@ TEST_SUITE("cli") {
             return has(own.cmq({"queue", "show", "slow", "-o", "json"}).out, "uncollected_result");
         });
         CHECK(own.cmq({"results", "slow", forgotten}).status == 3);
+    }
+
+    TEST_CASE("repeating a named batch sends what is missing, and other input is refused") {
+        create("named");
+        const Words send{"send", "named", "--lines", "--results", "--ticket=friday"};
+        start_sender("named", "echo a\n\necho b\n", {"--ticket=friday"})->signal(SIGKILL);
+        work("named");
+        CHECK(failing({"results", "named", "friday"}, 10, "incomplete") == "a\nb\n");
+        CHECK(failing(send, 7, "job 2", "echo a\necho other\n").empty());
+        failing(send, 7, "job", "echo a\n");
+        failing(send, 2, "line 4", "echo a\n\necho b\n\xff\necho d\n");
+        const auto worker = broker().start_cmq({"receive", "named", "--wait=5m", "--", "sh"});
+        CHECK(good(send, "echo a\n\necho b\necho c\n").out == "a\nb\nc\n");
+        CHECK(good({"results", "named", "friday", "-o", "template={job} {line} {input}"}).out ==
+              "1 1 echo a\n2 3 echo b\n3 4 echo c\n");
+        good({"results", "named", "friday", "--delete"});
+        failing({"results", "named", "friday"}, 3, "ticket");
+        CHECK(good(send).out.empty());
+    }
+
+    TEST_CASE("a detached batch is listed, cancelled and retried, over several pages") {
+        create("kept");
+        const auto all = numbered_lines(600);
+        CHECK(good({"send", "kept", "--lines", "--results", "--ticket=t", "--detach"}, all)
+                  .out.empty());
+        const Words list{"results", "kept", "-o", "template={ticket} {done} {failed} {waiting}"};
+        good({"receive", "kept"});
+        CHECK(good(list).out == "t 1 0 599\n");
+        CHECK(good({"results", "kept", "t", "--cancel"}).out == "cancelled 599 jobs\n");
+        CHECK(good(list).out == "t 1 599 0\n");
+        good({"results", "kept", "t", "--retry", "--detach"});
+        CHECK(good({"receive", "kept", "--drain"}).out == all.substr(2));
+        CHECK(good({"results", "kept", "t", "-o", "template={input}"}).out == all);
+        const auto report = good({"results", "kept", "t", "--unordered", "-o", "template={job}"});
+        CHECK(report.out == all);
+        CHECK(has(report.err, "600 jobs taken by a consumer that ran no program"));
+    }
+
+    TEST_CASE("--unordered and --halt do not wait for an earlier job") {
+        create("halting");
+        for (Words options : {Words{}, Words{"--ticket=t"}}) {
+            options.insert(options.end(), {"--unordered", "--halt=2", "--attempts=1", "-o",
+                                           "template={job} {outcome}"});
+            const auto sender = start_sender("halting", "true\nfalse\nfalse\ntrue\n", options);
+            const auto held =
+                good({"receive", "halting", "--no-ack", "-o", "template={handle}"}).out;
+            for (const auto* line : {"2 failed", "3 failed"}) {
+                broker().cmq({"receive", "halting", "--", "sh"});
+                CHECK(sender->read_line() == line);
+            }
+            CHECK(sender->read_line() == "4 cancelled");
+            good({"delete", "halting", held.substr(0, held.size() - 1)});
+            const auto ended = sender->finish();
+            CHECK(ended.out == "1 succeeded\n");
+            CHECK(ended.status == 10);
+            CHECK_MESSAGE(has(ended.err, "halted after 2 failures"), ended.err);
+        }
+    }
+
+    TEST_CASE("an unnamed ticket is listed, and the command to resume keeps its options") {
+        create("resumed");
+        good({"context", "add", "other"});
+        const auto sender =
+            start_sender("resumed", "a\n", {"--context=other", "-o", "template={job}"});
+        sender->signal(SIGINT);
+        const auto said = sender->finish().err;
+        const auto ticket = good({"results", "resumed"}).out.substr(0, 32);
+        CHECK_MESSAGE(has(said, ticket + " --context other -o 'template={job}'\n"), said);
+        failing({"results", "resumed", ticket, "--retry"}, 2, "named ticket");
+        good({"results", "resumed", ticket, "--delete"});
+        CHECK(broker().cmq({"receive", "resumed"}).status == 4);
+    }
+
+    TEST_CASE("options that do not fit a batch are refused, and -0 gets a warning") {
+        create("unfit");
+        failing({"send", "unfit", "x", "--halt=1"}, 2, "--results");
+        failing({"send", "unfit", "x", "--results", "--detach"}, 2, "--ticket");
+        failing({"send", "unfit", "x", "--results", "--ticket=a b"}, 2, "64 letters");
+        failing({"send", "unfit", "x", "--results", "-o", "template={line}"}, 2, "named ticket");
+        failing({"results", "unfit", ""}, 2, "TICKET");
+        failing({"results", "unfit", "--delete"}, 2, "TICKET");
+        failing({"results", "unfit", "t", "--retry", "--delete"}, 2, "only one");
+        failing({"results", "unfit", "-o", "template={job}"}, 2, "{job}");
+        CHECK(has(good({"send", "unfit", "-0"}).err, "--null"));
+        CHECK(good({"receive", "unfit", "--drain"}).out == "-0\n");
+    }
+
+    TEST_CASE("a job without a report may not have run, and --redeliveries gives it another try") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "lost", "--results", "on"}));
+        for (const std::string spare : {"0", "1"}) {
+            const auto sender = start_sender("lost", "true\n",
+                                             {"--attempts=1", "--redeliveries", spare, "-o",
+                                              "template={outcome} {may_not_have_run:json}"},
+                                             own);
+            good(own.cmq({"receive", "lost", "--no-ack"}));
+            good(own.cmq({"clock", "advance", "1m"}));
+            work("lost", own);
+            const auto ended = sender->finish();
+            CHECK(ended.out == (spare == "0" ? "failed true\n" : "succeeded false\n"));
+            CHECK(has(ended.err, "may not have run") == (spare == "0"));
+        }
+    }
+
+    TEST_CASE("a sender without progress says why, and a named one waits for room") {
+        good({"queue", "create", "crowded", "--max-messages=1"});
+        good({"send", "crowded", "x"});
+        create("blocked", {"--dead-letter=crowded", "--max-receives=1"});
+        create("small", {"--max-messages=2"});
+        create("paused");
+        good({"queue", "pause", "paused"});
+        auto options = broker().options();
+        const auto log = broker().directory() / "stalls";
+        options.error_file = log;
+        const Process blocked({cmq_binary(), "send", "blocked", "x", "--results"}, options);
+        const Process paused({cmq_binary(), "send", "paused", "x", "--results"}, options);
+        Process small({cmq_binary(), "send", "small", "--lines", "--results", "--ticket=t"},
+                      options);
+        small.type(numbered_lines(20));
+        broker().cmq({"receive", "blocked", "--wait=5m", "--", "false"});
+        for (const auto* cause : {"waiting for room", "no worker is receiving from \"small\"",
+                                  "is paused", "\"crowded\" is full"})
+            await(cause, [&] { return has(read_file(log), cause); });
+        const auto worker =
+            broker().start_cmq({"receive", "small", "--follow", "--arg", "--", "echo"});
+        CHECK(good(small.finish()).out == numbered_lines(20));
+    }
+
+    TEST_CASE("kept results show as bytes, and a sender that they block names --delete") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "big", "--results=on", "--rewind=0s"}));
+        const auto worker = own.start_cmq({"receive", "big", "--follow", "--", "sh"});
+        const auto size =
+            good(own.cmq({"send", "big", "seq 9999", "--results", "--ticket=old"})).out.size();
+        CHECK(std::stoull(own.cmq({"queue", "list", "-o", "template={bytes}"}).out) >= size);
+        CHECK(std::stoull(own.cmq({"results", "big", "-o", "template={bytes}"}).out) >= size);
+        good(own.cmq({"namespace", "set", "1", "--max-bytes", "10KiB"}));
+        for (const auto* option : {"--ticket=new", "--attempts=1"}) {
+            const auto refused = own.cmq({"send", "big", "true", "--results", option});
+            CHECK(refused.status == 8);
+            CHECK_MESSAGE(has(refused.err, "cmq results big TICKET --delete"), refused.err);
+        }
+        good(own.cmq({"results", "big", "old", "--delete"}));
+        good(own.cmq({"send", "big", "true", "--results", "--ticket=new"}));
     }
 }

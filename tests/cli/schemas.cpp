@@ -235,6 +235,11 @@ void use_results(Session& cmq) {
         const auto said = run({cmq_binary(), "send", "jobs", "--results", "pwd"}, full).err;
         cmq(said.substr(said.find("results jobs "), 45) + form);
     }
+    cmq.all_forms("send jobs --results --ticket named pwd");
+    cmq("send jobs --results --ticket binary --exact", "# \xff");
+    cmq.all_forms("results jobs");
+    cmq.all_forms("results jobs named --cancel");
+    cmq("results jobs named --delete");
 }
 
 void use_schedules(Session& cmq) {

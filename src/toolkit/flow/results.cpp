@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/errors.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
@@ -12,6 +13,7 @@ namespace cmq::cmd {
 namespace {
 
 constexpr std::chrono::milliseconds result_pause_min{20}, result_pause_max{500};
+constexpr std::chrono::seconds stall_time{5};
 constexpr int result_tries = 3;  // The client has waited for a broker before each of them fails.
 
 Record result_record(const client::JobResult& result, Format format) {
@@ -19,19 +21,27 @@ Record result_record(const client::JobResult& result, Format format) {
     const auto known = [&result](Value value) {
         return result.has_run ? std::move(value) : Value{};
     };
-    const bool is_encoded = format != Format::pattern && !is_utf8(run.output);
-    return {{{{"job", ""}, result.job},
-             {{"id", ""}, result.id},
-             {{"outcome", ""}, result.outcome},
-             {{"status", ""}, known(run.status)},
-             {{"attempts", ""}, result.attempts},
-             {{"duration_ms", ""}, known(std::int64_t{run.duration.count()})},
-             {{is_encoded ? "output_base64" : "output", ""},
-              is_encoded ? base64_encode(run.output) : run.output},
-             {{"output_cut", ""}, run.is_cut},
-             {{"output_open", ""}, run.is_open},
-             {{"stderr", ""}, run.errors},
-             {{"reason", ""}, or_none(result.reason)}}};
+    const auto bytes = [format](const std::string& key, const std::string& text) {
+        const bool is_encoded = format != Format::pattern && !is_utf8(text);
+        return std::pair<Column, Value>{{is_encoded ? key + "_base64" : key, ""},
+                                        is_encoded ? base64_encode(text) : text};
+    };
+    Record record{{{{"job", ""}, result.job},
+                   {{"id", ""}, result.id},
+                   {{"outcome", ""}, result.outcome},
+                   {{"status", ""}, known(run.status)},
+                   {{"attempts", ""}, result.attempts},
+                   {{"duration_ms", ""}, known(std::int64_t{run.duration.count()})},
+                   bytes("output", run.output),
+                   {{"output_cut", ""}, run.is_cut},
+                   {{"output_open", ""}, run.is_open},
+                   {{"stderr", ""}, run.errors},
+                   {{"reason", ""}, or_none(result.reason)},
+                   {{"may_not_have_run", ""}, result.may_not_have_run()}}};
+    if (result.input)
+        record.fields.insert(record.fields.end(),
+                             {bytes("input", *result.input), {{"line", ""}, result.line}});
+    return record;
 }
 
 /// Returns what went wrong with a job; empty: nothing.
@@ -49,25 +59,113 @@ std::string complaint_about(const client::JobResult& result) {
                (result.reason.empty() ? "it was purged or has expired" : result.reason);
     auto text = "failed after " + counted(result.attempts, "attempt");
     if (!result.reason.empty()) text += ": " + result.reason;
+    if (result.may_not_have_run())
+        text += "; it may not have run, as no worker reported on its last delivery";
     if (const auto errors = trimmed(result.run.errors); !errors.empty())
         text.append("\n").append(errors);
     return text;
 }
 
+/// Returns the options with which another command reaches the same broker and namespace.
+std::string broker_options_of(const Context& context) {
+    auto text = context.namespace_option();
+    const auto settings = context.settings();
+    if (!settings) return text;  // The command has reported that when it connected.
+    for (std::string name : {"context", "endpoint", "ca_file", "secret_id", "secret_key_file"}) {
+        if (!context.has_given(name)) continue;
+        const auto value = settings->value(name);
+        std::ranges::replace(name, '_', '-');
+        text += " --" + name + ' ' + shell_word(value);
+    }
+    return text;
+}
+
+/// Returns why the queue delivers nothing; empty if no cause shows, or the key may not see it.
+std::string cause_of_stall(client::Client& client, const std::string& name) {
+    const auto queue = client.queue(name);
+    if (!queue) return {};
+    if (queue->attributes.pause != 0) return "the queue is paused; see: cmq queue resume --help";
+    if (const auto& target = queue->attributes.dead_letters; !target.empty())
+        if (const auto dead = client.queue(target);
+            dead && std::cmp_greater_equal(dead->undeleted(), dead->attributes.max_messages))
+            return "the dead-letter queue " + in_quotes(target) +
+                   " is full, and jobs that have used up their attempts wait for it";
+    if (queue->ready == 0 || queue->in_flight > 0) return {};
+    const auto list = client.admin().consumers(name);
+    const auto is_receiving = [](const auto& one) { return one.waiting + one.held > 0; };
+    if (!list || std::ranges::any_of(list->consumers, is_receiving)) return {};
+    return "no worker is receiving from " + in_quotes(name);
+}
+
+bool lacks_room(const Error& error) {
+    return api::is(error, broker::Reason::queue_full) || error.cause == Error::Cause::other_quota ||
+           error.cause == Error::Cause::delayed_quota;
+}
+
 }  // namespace
 
-std::vector<std::string> result_keys() { return keys_of(result_record({}, Format::pattern)); }
+std::vector<std::string> result_keys() {
+    return keys_of(result_record({.input = ""}, Format::pattern));
+}
+
+Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason) {
+    Status checked;
+    pattern.fill([&](const std::string& key, Template::Shape) {
+        if (std::ranges::count(keys, key) == 0)
+            checked = fail(Code::invalid, "{" + key + "} " + reason);
+        return std::string();
+    });
+    return checked;
+}
+
+Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
+                        Error error) {
+    if (error.cause != Error::Cause::other_quota) return error;
+    if (const auto tickets = client.tickets(queue); tickets && !tickets->empty())
+        error.message += ". Kept results count towards the quota; delete them with: cmq results " +
+                         queue + " TICKET --delete" + broker_options_of(context);
+    return error;
+}
+
+void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
+    constexpr broker::Range failures{1, 1'000'000'000, 1};
+    arguments
+        .option("--halt", halt, "cancel the remaining jobs once this many have failed",
+                count_within(failures))
+        .partner = partner;
+    arguments.flag("--unordered", is_unordered, "print each result as soon as its job has ended")
+        .partner = partner;
+}
+
+Status ResultOptions::check(const Form& form, const std::string& ticket) const {
+    if (is_detached && (halt || is_unordered))
+        return fail(
+            Code::invalid,
+            "--detach waits for no results; give --halt and --unordered to the command that does");
+    CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
+    if (!broker::is_ticket(ticket)) return {};
+    return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
+                               "needs a named ticket: cmq send --results --ticket NAME");
+}
 
 ResultCollector::ResultCollector(Context& context, Form form, client::Client& client,
                                  const StopSignal& stop, const std::string& queue,
-                                 const std::string& ticket)
+                                 const std::string& ticket, ResultOptions options)
     : context_(context),
       form_(std::move(form)),
+      client_(client),
       stop_(stop),
+      options_(options),
       ticket_(client, queue, ticket),
+      is_named_(!broker::is_ticket(ticket)),
       queue_(queue),
-      resume_command_("cmq results " + queue + ' ' + ticket + context.namespace_option()),
-      progress_(context.err, context.progress(), "done") {}
+      resume_command_("cmq results " + queue + ' ' + ticket + broker_options_of(context)),
+      progress_(context.err, context.progress(), "done") {
+    if (const auto settings = context.settings(); settings && context.has_given("output"))
+        resume_command_ += " -o " + shell_word(settings->value("output"));
+    if (options.halt) resume_command_ += " --halt " + std::to_string(*options.halt);
+    if (options.is_unordered) resume_command_ += " --unordered";
+}
 
 /// Ids rise, so one that does not was deduplicated, and has no result of its own.
 void ResultCollector::note_sent(std::span<const std::string> ids) {
@@ -80,50 +178,91 @@ void ResultCollector::note_sent(std::span<const std::string> ids) {
 }
 
 Status ResultCollector::collect(const std::function<bool()>& has_other_work) {
+    if (!options_.is_detached) poll([&] { return is_halted_ || has_other_work(); });
+    if (failure_) return tl::unexpected(*failure_);
+    if (is_halted_) return fail(Code::partial, "no more input is read, because of --halt");
+    return {};
+}
+
+void ResultCollector::poll(const std::function<bool()>& has_other_work) {
     auto pause = result_pause_min;
     for (int failures = 0; is_waiting_ && !failure_ && !stop_.happened();) {
         if (Clock::now() < next_look_ && has_other_work()) break;
-        const auto before = printed_;
+        const auto before = printed_ + counts_.finished;
         const auto has_more = take_page();
         failures = has_more ? 0 : failures + 1;
         if (!has_more && (ends_watching(has_more.error().code) || failures == result_tries))
             failure_ = has_more.error();
+        const bool has_advanced = printed_ + counts_.finished != before;
+        if (has_advanced) stalled_since_ = Clock::now();
         if (has_more.value_or(false)) continue;
         next_look_ = Clock::now() + result_pause_max;
         if (!is_waiting_ || failure_ || has_other_work()) break;
-        pause = printed_ > before ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
+        if (has_more) explain_stall();
+        pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
         stop_.wait_for(pause);
     }
-    if (failure_) return tl::unexpected(*failure_);
-    return {};
 }
 
-/// Returns whether more results may be there already.
+void ResultCollector::explain_stall() {
+    if (Clock::now() < stalled_since_ + stall_time) return;
+    stalled_since_ = Clock::now();
+    if (const auto cause = cause_of_stall(client_, queue_); !cause.empty())
+        progress_.say_news("waiting: " + cause);
+}
+
+Result<client::ResultPage> ResultCollector::read_page() {
+    if (!window_.empty()) return ticket_.results_of(std::vector(window_.begin(), window_.end()));
+    return is_named_ ? ticket_.results_after(through_) : ticket_.results();
+}
+
+/// Returns whether more results may be there already. The first page is always read in order, as
+/// it tells where an earlier command has stopped.
 Result<bool> ResultCollector::take_page() {
     CMQ_TRY(acknowledge());
-    const auto page = CMQ_TRY(ticket_.results());
+    const auto page = CMQ_TRY(read_page());
     counts_ = page.counts;
+    CMQ_TRY(halt_if_due());
+    const auto before = printed_;
     for (const auto& result : page.results) {
+        if (result.job > printable_) break;
         CMQ_TRY(print_result(result));
-        unacknowledged_ = result.job;
+        if (window_.erase(result.job) > 0) window_.insert(++window_end_);
+        unacknowledged_ = through_ = window_.empty() ? result.job : *window_.begin() - 1;
     }
-    const auto taken = page.through - counts_.collected;
-    if (const auto lost = taken - page.results.size(); lost > 0) {
-        progress_.say("a repair of the broker has lost " + counted(lost, "result"));
-        bad_ += lost;
+    if (!is_named_ && window_.empty()) {
+        if (const auto lost = page.through - counts_.collected - page.results.size(); lost > 0) {
+            progress_.say("a repair of the broker has lost " + counted(lost, "result"));
+            bad_ += lost;
+            unacknowledged_ = page.through;
+        }
+        through_ = page.through;
     }
-    if (taken > 0) unacknowledged_ = page.through;
+    if (options_.is_unordered && window_.empty())
+        for (window_end_ = through_; window_.size() < broker::result_page_max;)
+            window_.insert(++window_end_);
     CMQ_TRY(acknowledge());
-    is_waiting_ = page.through < counts_.jobs;
-    const auto done = std::max(counts_.finished, page.through);
+    is_waiting_ = std::max(through_, counts_.collected) < std::min(counts_.jobs, printable_);
+    const auto done = std::max(counts_.finished, through_);
     progress_.show(done, share_of(done, counts_.jobs),
                    std::to_string(counts_.jobs - done) + " to go, " +
                        std::to_string(done - counts_.succeeded) + " failed");
-    return taken == broker::result_page_max;
+    return printed_ - before == broker::result_page_max;
+}
+
+/// The counts include failures behind an unfinished job, which are not printed yet.
+Status ResultCollector::halt_if_due() {
+    const auto failed = counts_.finished - counts_.succeeded;
+    if (is_halted_ || !options_.halt || std::cmp_less(failed, *options_.halt)) return {};
+    const auto cancelled = CMQ_TRY(ticket_.cancel());
+    is_halted_ = true;
+    progress_.say("halted after " + counted(failed, "failure") + "; cancelled " +
+                  counted(cancelled, "job"));
+    return {};
 }
 
 Status ResultCollector::acknowledge() {
-    if (unacknowledged_ > 0) CMQ_TRY(ticket_.delete_results(unacknowledged_));
+    if (unacknowledged_ > 0 && !is_named_) CMQ_TRY(ticket_.delete_results(unacknowledged_));
     unacknowledged_ = 0;
     return {};
 }
@@ -156,32 +295,47 @@ Status ResultCollector::print_result(const client::JobResult& result) {
                       ") left its output pipe open, so later output is missing");
     const auto complaint = complaint_about(result);
     ++(complaint.empty() ? good_ : bad_);
-    if (!complaint.empty())
+    if (result.ran_no_program()) ++without_program_;
+    if (!complaint.empty() && !(is_halted_ && result.outcome == "cancelled"))
         progress_.say("job " + std::to_string(result.job) + " (" + printable(result.body_start) +
                       ") " + complaint);
     return {};
 }
 
+void ResultCollector::end_output() {
+    if (form_.format == Format::json && !options_.is_detached)
+        context_.out << (printed_ == 0 ? "{\"version\":1,\"results\":[]}\n" : "]}\n");
+    if (without_program_ > 0)
+        progress_.say("warning: no output for " + counted(without_program_, "job") +
+                      " taken by a consumer that ran no program, such as a plain cmq receive");
+}
+
 Status ResultCollector::finish() {
-    is_waiting_ = is_waiting_ || sent_ == 0;  // Another command has sent the jobs.
-    auto collected = collect([] { return false; });
+    if (options_.is_detached) {
+        say_how_to_resume();
+        return {};
+    }
+    is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
+    poll([] { return false; });
+    auto collected = failure_ ? Status(tl::unexpected(*failure_)) : Status();
     progress_.clear();
     const bool is_gone = !collected && collected.error().code == Code::not_found;
+    const bool is_refused = !collected && is_named_ && collected.error().code == Code::forbidden;
     if (!collected)
         collected.error().message = "could not collect results from " + in_quotes(queue_) + ": " +
                                     collected.error().message;
-    if (is_gone && sent_ + counts_.jobs == 0) return collected;
-    if (form_.format == Format::json)
-        context_.out << (printed_ == 0 ? "{\"version\":1,\"results\":[]}\n" : "]}\n");
+    if ((is_gone || is_refused) && sent_ + counts_.jobs == 0) return collected;
+    end_output();
     if (is_gone) {
         progress_.say(collected.error().message);
         return verdict();
     }
     if (!is_waiting_) {
-        (void)ticket_.close();  // It is empty, and otherwise expires.
+        if (!is_named_) (void)ticket_.close();  // It is empty, and otherwise expires.
         return verdict();
     }
-    if (!acknowledge()) progress_.say("the last results may be printed again");
+    const bool is_ahead = !is_named_ && window_end_ > through_ + window_.size();
+    if (!acknowledge() || is_ahead) progress_.say("the last results may be printed again");
     say_how_to_resume();
     if (!stop_.happened()) return collected;
     context_.status = exit_code::interrupted;
@@ -189,16 +343,100 @@ Status ResultCollector::finish() {
 }
 
 void ResultCollector::say_how_to_resume() {
-    progress_.say("the jobs go on; collect the remaining results with: " + resume_command_);
+    progress_.say((is_named_ ? "the jobs go on; print all results with: "
+                             : "the jobs go on; collect the remaining results with: ") +
+                  resume_command_);
 }
 
 /// The ticket also counts what an earlier command has printed, but not results that were lost.
 Status ResultCollector::verdict() const {
     const auto all = std::max({sent_, counts_.jobs, good_ + bad_});
     const auto good = is_waiting_ ? good_ : std::clamp(counts_.succeeded, good_, all - bad_);
-    if (good == all) return {};
-    return fail(good == 0 ? Code::internal : Code::partial,
-                std::to_string(all - good) + " of " + counted(all, "job") + " did not succeed");
+    Words problems;
+    if (good < all)
+        problems.push_back(std::to_string(all - good) + " of " + counted(all, "job") +
+                           " did not succeed");
+    if (is_named_ && !counts_.is_complete)
+        problems.emplace_back(
+            "the ticket is incomplete, as no sender has reached the end of its input");
+    if (problems.empty()) return {};
+    return fail(good == 0 ? Code::internal : Code::partial, joined(problems, "; "));
+}
+
+Status BatchSender::add(OutgoingMessage job) {
+    if (std::ssize(waiting_) == broker::batch.most ||
+        std::cmp_greater(waiting_bytes_ + job.body.size(), broker::batch_bytes_max) ||
+        (!waiting_.empty() && waiting_.front().options != job.options))
+        CMQ_TRY(flush());
+    waiting_bytes_ += job.body.size();
+    waiting_.push_back(std::move(job));
+    return {};
+}
+
+Status BatchSender::flush() {
+    const auto jobs = std::exchange(waiting_, {});
+    waiting_bytes_ = 0;
+    // The same signal may have ended the program that writes the input, in the middle of a line.
+    if (results_.stop_.wait_for({})) return fail(Code::io, "interrupted");
+    if (jobs.size() > 1) {
+        auto sent = send(jobs);
+        if (sent || (sent.error().code != Code::invalid && !lacks_room(sent.error()))) return sent;
+    }
+    for (const auto& job : jobs) CMQ_TRY(send_when_room(job));
+    return {};
+}
+
+Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
+    auto options = jobs.front().options;
+    options.first_job = results_.sent_ + 1;
+    std::vector<std::string> bodies;
+    for (const auto& job : jobs) {
+        bodies.push_back(job.body);
+        if (job.line > 0) options.lines.push_back(job.line);
+    }
+    CMQ_TRY(results_.ticket_.send(bodies, std::move(options)));
+    results_.printable_ = results_.sent_ += jobs.size();
+    results_.is_waiting_ = true;
+    results_.stalled_since_ = ResultCollector::Clock::now();
+    return {};
+}
+
+/// Gives up when an empty queue refuses the job: then no job that ends can make room.
+Status BatchSender::send_when_room(const OutgoingMessage& job) {
+    bool was_empty = false;
+    for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
+        auto sent = send({&job, 1});
+        if (!sent && sent.error().code == Code::invalid && job.line > 0)
+            return fail_in("line " + std::to_string(job.line), sent.error());
+        if (sent || !lacks_room(sent.error())) return sent;
+        if (was_empty && sent.error().cause != Error::Cause::none) return sent;
+        was_empty = CMQ_TRY(results_.client_.queue(results_.queue_)).undeleted() == 0;
+        if (!was_empty && !std::exchange(has_waited_, true))
+            results_.progress_.say("waiting for room: " + sent.error().message);
+        if (was_empty) results_.next_look_ = {};
+        CMQ_TRY(results_.collect([] { return true; }));
+        results_.explain_stall();
+        if (results_.stop_.wait_for(pause)) return sent;
+    }
+}
+
+Status BatchSender::finish(const Status& read) {
+    if (results_.is_halted_ && !read) return results_.finish();
+    auto sent = flush();
+    if (sent) sent = read;
+    if (sent) sent = results_.ticket_.end_input(results_.sent_);
+    if (sent || results_.is_halted_) return results_.finish();
+    results_.end_output();
+    if (results_.sent_ > 0 && sent.error().code != Code::exists)
+        results_.progress_.say("stopped after " + counted(results_.sent_, "job") +
+                               "; repeat the command to send the rest and print all results");
+    if (results_.stop_.happened()) {
+        results_.context_.status = exit_code::interrupted;
+        return {};
+    }
+    return explained(
+        results_.client_, "send to", results_.queue_,
+        with_quota_advice(results_.context_, results_.client_, results_.queue_, sent.error()));
 }
 
 }  // namespace cmq::cmd

@@ -1,13 +1,15 @@
 // flow/results.h: waits for the jobs of a ticket, and prints their results.
 //
 // The broker keeps the results in the order of the sends, so this holds one page of them at most.
-// A result is deleted there only after it was written to the output.
+// The result of an unnamed ticket is deleted there after it was written to the output. A named
+// ticket keeps its results.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -18,19 +20,35 @@
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "client/client.h"
+#include "flow/outgoing.h"
 
 namespace cmq::cmd {
 
 std::vector<std::string> result_keys();  // for templates
+/// errors  invalid: `pattern` has a key that is not in `keys`; the message ends with `reason`.
+Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
+/// Adds what to do if `error` is a quota, and the queue has tickets that count towards it.
+Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
+                        Error error);
+
+struct ResultOptions {
+    std::optional<std::int64_t> halt{};  // the number of failures that cancels the other jobs
+    bool is_unordered = false, is_detached = false;
+
+    /// Declares --halt and --unordered, which need the option `partner`, if there is one.
+    void describe(Arguments& arguments, const std::string& partner = {});
+    Status check(const Form& form, const std::string& ticket) const;
+};
 
 class ResultCollector {
 public:
     /// `context`, `client` and `stop` outlive this.
     ResultCollector(Context& context, Form form, client::Client& client, const StopSignal& stop,
-                    const std::string& queue, const std::string& ticket);
+                    const std::string& queue, const std::string& ticket, ResultOptions options);
 
-    void note_sent(std::span<const std::string> ids);
+    void note_sent(std::span<const std::string> ids);  // of an unnamed ticket
     /// Prints results until all are in, a signal comes, or `has_other_work`.
+    /// errors  partial: the batch was halted, so send no more; those of the broker.
     Status collect(const std::function<bool()>& has_other_work);
     /// Prints the remaining results. If it cannot, it says how to go on.
     /// errors  partial: some jobs did not succeed; internal: none did; those of the broker.
@@ -38,26 +56,63 @@ public:
     void say_how_to_resume();
 
 private:
+    friend class BatchSender;
     using Clock = std::chrono::steady_clock;
 
+    void poll(const std::function<bool()>& has_other_work);
+    Result<client::ResultPage> read_page();
     Result<bool> take_page();
     Status acknowledge();
+    Status halt_if_due();
+    void explain_stall();
     Status print_result(const client::JobResult& result);
+    void end_output();
     Status verdict() const;
 
     Context& context_;
     Form form_;
+    client::Client& client_;
     const StopSignal& stop_;
+    ResultOptions options_;
     client::Ticket ticket_;
+    bool is_named_;
     std::string queue_, resume_command_;
     Progress progress_;
     broker::TicketCounts counts_{};  // of the latest page
     std::uint64_t sent_ = 0, last_id_ = 0;
-    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0;
-    std::uint64_t unacknowledged_ = 0;  // the last job that was printed; 0: the broker knows
-    bool is_waiting_ = false;           // for any result
-    Clock::time_point next_look_{};     // while there is other work
-    std::optional<Error> failure_{};    // that ended the collecting
+    std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, without_program_ = 0;
+    std::uint64_t through_ = 0;             // All jobs up to this one are printed.
+    std::uint64_t printable_ = UINT64_MAX;  // Later jobs are not yet compared with the input.
+    std::set<std::uint64_t> window_{};      // --unordered: the first jobs that are not printed
+    std::uint64_t window_end_ = 0;          // the last job that entered it
+    std::uint64_t unacknowledged_ = 0;      // the last job that was printed; 0: the broker knows
+    bool is_waiting_ = false;               // for any result
+    bool is_halted_ = false;
+    Clock::time_point next_look_{};  // while there is other work
+    Clock::time_point stalled_since_ = Clock::now();
+    std::optional<Error> failure_{};  // that ended the collecting
+};
+
+/// Sends the jobs of a named ticket by their position; the broker stores only those that it lacks.
+/// A job that is refused ends the sending, so that the corrected input begins with the stored one.
+class BatchSender {
+public:
+    explicit BatchSender(ResultCollector& results) : results_(results) {}
+
+    Status add(OutgoingMessage job);
+    /// Sends the jobs that were added, and waits while the queue is full.
+    Status flush();
+    /// Ends the input, unless `read` is an error, and prints the remaining results.
+    Status finish(const Status& read);
+
+private:
+    Status send(std::span<const OutgoingMessage> jobs);
+    Status send_when_room(const OutgoingMessage& job);
+
+    ResultCollector& results_;
+    std::vector<OutgoingMessage> waiting_{};
+    std::size_t waiting_bytes_ = 0;
+    bool has_waited_ = false;
 };
 
 }  // namespace cmq::cmd

@@ -1,0 +1,145 @@
+// `cmq results` lists the tickets of a queue, and prints, retries, cancels or deletes one.
+#include "flow/results.h"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cli/errors.h"
+#include "cli/interrupt.h"
+#include "cli/print.h"
+#include "cmd/commands.h"
+
+namespace cmq::cmd {
+namespace {
+
+std::vector<Column> ticket_columns() {
+    return {{.key = "ticket", .title = "TICKET", .is_id = true},
+            {"done", "DONE"},
+            {"failed", "FAILED"},
+            {"waiting", "WAITING"},
+            {"complete", "COMPLETE"},
+            {"bytes", "BYTES"},
+            {"age", "AGE"},
+            {.key = "owner", .title = "OWNER", .is_detail = true}};
+}
+
+struct Results final : Command {
+    Results() : Command("results", "List batches of jobs, or print, retry, cancel or delete one") {}
+    std::string queue;
+    std::optional<std::string> ticket;
+    ResultOptions options;
+    bool retries = false, cancels = false, deletes = false;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Waits for the jobs of a ticket, and prints their results as `cmq send --results` "
+            "does: all results of a named ticket, and the remaining ones of an unnamed ticket. The "
+            "exit status covers all jobs of the ticket: 0 if all succeeded, 1 if none did, "
+            "otherwise 10. A named ticket whose input has not ended does not exit with 0.");
+        arguments.about(
+            "Without a ticket, it lists those of your key, or with the right to manage the queue, "
+            "all. See cmq-jobs(7).");
+        arguments.queue(queue);
+        arguments.optional(
+            "ticket", ticket,
+            "the name from cmq send --ticket, or what an interrupted sender printed");
+        arguments.flag("--retry", retries,
+                       "first queue the jobs of a named ticket again that did not succeed");
+        arguments.flag("--detach", options.is_detached, "do not wait for the results")
+            .goes_with("--retry");
+        arguments.flag("--cancel", cancels,
+                       "cancel the waiting jobs; running jobs get no further attempt");
+        arguments.flag("--delete", deletes, "delete the ticket with its jobs and results");
+        options.describe(arguments);
+        auto keys = result_keys();
+        for (const auto& column : ticket_columns()) keys.push_back(column.key);
+        keys.emplace_back("cancelled");
+        arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
+                         std::move(keys));
+        arguments.connects_to_namespace();
+        arguments.example("cmq results convert", "list the tickets");
+        arguments.example(R"sh(cmq results convert "$(cat ticket)" >> report.txt)sh",
+                          "complete the output of an interrupted sender");
+    }
+
+    Status check() const {
+        const bool prints = retries || options.halt || options.is_unordered;
+        if (!ticket && (prints || cancels || deletes))
+            return fail(Code::invalid,
+                        "TICKET is missing; to list them: cmq results " + shell_word(queue));
+        if (int{prints} + int{cancels} + int{deletes} > 1)
+            return fail(Code::invalid,
+                        "give only one of --cancel, --delete, and the options that print results");
+        if (!ticket || broker::is_ticket_name(*ticket)) return {};
+        if (!broker::is_ticket(*ticket))
+            return fail(Code::invalid,
+                        "TICKET must be a name from --ticket, or 32 hexadecimal digits, as cmq "
+                        "send printed");
+        if (retries)
+            return fail(Code::invalid,
+                        "--retry needs a named ticket, as only that keeps the inputs");
+        return {};
+    }
+
+    Status run(Context& context) override {
+        CMQ_TRY(check());
+        auto form = CMQ_TRY(context.form());
+        if (!ticket) return list(context, form);
+        if (cancels || deletes) return cancel(context, form, *ticket);
+        if (form.format == Format::table) form.format = Format::plain;
+        CMQ_TRY(options.check(form, *ticket));
+        auto connection = CMQ_TRY(context.client_options());
+        connection.patience = stream_patience;
+        auto client = CMQ_TRY(client::Client::open(std::move(connection)));
+        CMQ_TRY(explain(client, "collect results from", queue, client.queue(queue)));
+        if (retries) {
+            const auto count = client::Ticket(client, queue, *ticket).retry();
+            if (!count)
+                return explained(client, "retry all jobs in", queue,
+                                 with_quota_advice(context, client, queue, count.error()));
+            context.err << "cmq: retrying " << counted(*count, "job") << '\n';
+        }
+        const Interrupt interrupt([&client] { client.cancel(); });
+        return ResultCollector(context, std::move(form), client, interrupt, queue, *ticket, options)
+            .finish();
+    }
+
+    Status list(Context& context, const Form& form) const {
+        Table table{"tickets", ticket_columns(), {}};
+        CMQ_TRY(check_template_keys(form.pattern, keys_of(table.columns), "needs a TICKET"));
+        auto client = CMQ_TRY(context.connect());
+        const auto tickets =
+            CMQ_TRY(explain(client, "list the tickets of", queue, client.tickets(queue)));
+        for (const auto& one : tickets)
+            table.rows.push_back({one.name, one.succeeded, one.finished - one.succeeded,
+                                  one.jobs - one.finished,
+                                  broker::is_ticket(one.name) ? Value{} : Value{one.is_complete},
+                                  one.bytes, std::chrono::seconds{one.age}, or_none(one.owner)});
+        print(context.out, table, form);
+        return {};
+    }
+
+    Status cancel(Context& context, const Form& form, const std::string& name) const {
+        CMQ_TRY(check_template_keys(form.pattern, {"ticket", "cancelled"},
+                                    "does not go with --cancel or --delete"));
+        auto client = CMQ_TRY(context.connect());
+        client::Ticket batch(client, queue, name);
+        const auto count =
+            CMQ_TRY(explain(client, deletes ? "delete a ticket of" : "cancel jobs in", queue,
+                            deletes ? batch.remove() : batch.cancel()));
+        print(context.out,
+              (deletes ? "deleted " + name + "; cancelled " : "cancelled ") + counted(count, "job"),
+              Record{{{{"ticket", ""}, name}, {{"cancelled", ""}, count}}}, form);
+        return {};
+    }
+};
+
+}  // namespace
+
+MadeCommand make_results() { return std::make_unique<Results>(); }
+
+}  // namespace cmq::cmd
