@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/support/await.h"
@@ -87,6 +88,25 @@ std::string bootstrap(const std::string& script) {
         }
         [ -z "$SCF_RUNTIME_API" ] || ask -d ' ' "$api/init/ready" > /dev/null
     )sh" + script;
+}
+
+/// Returns a worker that is busy with the first job of `queue` until a file of that name exists.
+std::unique_ptr<Process> start_busy_worker(const std::string& queue) {
+    auto worker = std::make_unique<Process>(
+        worker_words(queue, {"--until-empty"}, "echo begun; await $CMQ_QUEUE; ! grep -q poison"),
+        broker().options());
+    REQUIRE(worker->read_line() == "begun");
+    return worker;
+}
+
+/// Sends one job to a new queue. Returns the outcomes of the worker and of the sender.
+std::pair<Outcome, Outcome> run_for_result(const std::string& queue, Words options,
+                                           const std::string& script,
+                                           const std::string& format = "plain") {
+    good({"queue", "create", queue, "--results", "on"});
+    const auto sender = broker().start_cmq({"send", queue, "job", "--results", "-o", format});
+    options.emplace_back("--wait=2m");
+    return {good(run_jobs(queue, options, script)), good(sender->finish())};
 }
 
 }  // namespace
@@ -299,6 +319,121 @@ TEST_SUITE("cli") {
             CHECK(worked.status == 10);
             check_said(worked, R"(will be delivered again: its lease was lost (job "slow"))");
         }
+    }
+
+    TEST_CASE("a worker says that its last lease expired, unless the job deleted its message") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "dead"}));
+        good(own.cmq({"queue", "create", "last", "--dead-letter=dead", "--max-receives=1"}));
+        for (const auto* body : {"slow", "tidy"}) good(own.cmq({"send", "last", body}));
+        const auto late = run(worker_words("last", {}, "$0 clock advance 1m"), own.options());
+        CHECK(late.status == 10);
+        check_said(late, R"(too late, so it is a dead letter in "dead")");
+        check_said(late, R"(all of them moved to "dead")");
+        CHECK(
+            good(run(worker_words("last", {}, "$0 delete last $CMQ_MESSAGE_HANDLE"), own.options()))
+                .err.empty());
+    }
+
+    TEST_CASE("a job that comes again while it runs is not started twice") {
+        const Broker own;
+        auto options = own.options();
+        options.error_file = options.directory / "errors";
+        good(own.cmq({"queue", "create", "slept", "--visibility-timeout=1s"}));
+        for (const std::string lapse :
+             {"$0 clock advance 1m >&2",
+              "kill -STOP $PPID; retry '[ $($0 queue show slept -o template={ready}) = 1 ] || "
+              "[ $($0 queue peek slept -o template={receives}) -gt 1 ]'; kill -CONT $PPID"}) {
+            good(own.cmq({"send", "slept", "job"}));
+            std::filesystem::remove(*options.error_file);
+            const auto script = "echo ran; " + lapse + "; retry 'grep -q twice errors'";
+            CHECK(
+                good(run(worker_words("slept", {"--until-empty", "--parallel=2"}, script), options))
+                    .out == "ran\n");
+        }
+    }
+
+    TEST_CASE("broken workers leave their jobs to a busy one, and poison jobs still end") {
+        create_jobs("spared", numbered_lines(20) + "poison\npoison\npoison\n" + numbered_lines(20),
+                    "3");
+        const auto healthy = start_busy_worker("spared");
+        const auto words = worker_words("spared", {"--until-empty"},
+                                        "echo failing; await both; echo >> failures; exit 127");
+        Process first(words, broker().options()), second(words, broker().options());
+        for (auto* broken : {&first, &second}) REQUIRE(broken->read_line() == "failing");
+        touch("failures");
+        touch("both");
+        await("four failures", [] { return read_file(job_file("failures")).size() >= 4; });
+        CHECK(has(good({"queue", "consumers", "spared", "-o", "json"}).out, "sh (no success yet)"));
+        touch("spared");
+        for (auto* worker : {healthy.get(), &first, &second}) worker->finish();
+        CHECK(good({"receive", "spared-dead", "--drain"}).out == "poison\npoison\npoison\n");
+        CHECK(counts_of("spared") == "0 0 0\n");
+    }
+
+    TEST_CASE("a broken worker says so, and uses up attempts if no worker is healthier") {
+        create_jobs("hopeless", numbered_lines(20), "2");
+        const auto words = worker_words("hopeless", {"--until-empty"}, "echo ran; exit 1");
+        const auto alone = run(words, broker().options());
+        CHECK(count(alone.out, "ran") == 40);
+        CHECK(count(alone.err, "three different jobs have failed in a row") == 1);
+        good({"send", "hopeless", "--lines"}, numbered_lines(8));
+        Process first(words, broker().options()), second(words, broker().options());
+        CHECK(count(first.finish().out + second.finish().out, "ran") == 16);
+        CHECK(counts_of("hopeless-dead") == "28 0 0\n");
+    }
+
+    TEST_CASE("a worker whose output is closed stops, and uses up no attempt") {
+        int round = 0;
+        for (const std::string rest : {"echo more", "trap '' PIPE; echo more", "true"}) {
+            const auto queue = "unread" + std::to_string(++round);
+            create_jobs(queue, numbered_lines(5), "1");
+            Process worker(
+                worker_words(queue, {"--follow"}, "echo begun; await $CMQ_QUEUE; " + rest),
+                broker().options());
+            REQUIRE(worker.read_line() == "begun");
+            worker.close_output();
+            touch(queue);
+            const auto ended = worker.finish();
+            CHECK(ended.status == 1);
+            check_said(ended, "standard output is closed");
+            CHECK(counts_of(queue) == (rest == "true" ? "4 0 0\n" : "5 0 0\n"));
+        }
+    }
+
+    TEST_CASE("an output pipe that a job leaves open gets a warning, and is no failure") {
+        const auto [worked, sent] = run_for_result("open", {},
+                                                   "echo early; (retry '[ $($0 queue show open -o "
+                                                   "template={in_flight}) = 0 ]'; echo late) &",
+                                                   "ndjson");
+        check_said(worked, "later output is not stored");
+        CHECK(worked.out == "late\n");
+        check_said(sent, "job 1 (job) left its output pipe open");
+        const auto result = nlohmann::json::parse(sent.out);
+        CHECK(result["output"] == "early\n");
+        CHECK(result["output_open"] == true);
+    }
+
+    TEST_CASE("a worker says that a job which deleted its message has no output") {
+        check_said(run_for_result("hasty", {}, "$0 delete hasty $CMQ_MESSAGE_HANDLE; cat").first,
+                   R"(the output of job "job" was not stored)");
+    }
+
+    TEST_CASE("the response of a function is its result, without its log") {
+        CHECK(run_for_result("event", {"--lambda-event"}, "echo log; echo 42").second.out ==
+              "42\n");
+        for (const std::string runtime : {"lambda", "scf"})
+            CHECK(run_for_result(runtime, {"--runtime", runtime},
+                                 bootstrap("while next; do post response 42; done"))
+                      .second.out == "42");
+    }
+
+    TEST_CASE("--output-to with --exact keeps the final newline") {
+        create_jobs("exact", "1\n", "1");
+        good({"queue", "create", "bytes"});
+        check_said(run_jobs("exact", {"--exact"}, "true"), "--exact needs --output-to");
+        good(run_jobs("exact", {"--output-to=bytes", "--exact"}, R"(printf 'a\r\n')"));
+        CHECK(good(run_jobs("bytes", {}, "cat")).out == "a\r\n");
     }
 
     TEST_CASE("a worker says that the dead-letter queue is full") {

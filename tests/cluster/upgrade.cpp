@@ -170,13 +170,15 @@ std::string last_release() {
 }
 
 /// Results need format 16.
-void check_job_result(const chaos::Nodes& nodes, const std::string& queue) {
+void check_job_result(const chaos::Nodes& nodes, const std::string& queue,
+                      const std::string& then = "") {
     const ProcessOptions options{.environment = nodes.environment()};
     await("the queue's shard has the format", [&] {
         return run({cmq_binary(), "queue", "create", queue, "--results", "on"}, options).status ==
                0;
     });
-    Process worker({cmq_binary(), "receive", queue, "--wait", "5m", "--arg", "--", "echo", "did"},
+    Process worker({cmq_binary(), "receive", queue, "--wait", "5m", "--arg", "--", "sh", "-c",
+                    "echo did $0; " + then},
                    options);
     CHECK(good(run({cmq_binary(), "send", queue, "job", "--results"}, options)).out == "did job\n");
     good(worker.finish());
@@ -259,6 +261,7 @@ TEST_SUITE("cluster") {
             replace_program(nodes, node);
             lead_for_a_while(nodes, node);
         }
+        if (before >= 16) check_job_result(nodes, "left-open", "sleep 2 &");
         lead_for_a_while(nodes, 2);
         for (chaos::Number node = 0; node < 2; ++node) replace_program(nodes, node, release);
 

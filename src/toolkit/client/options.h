@@ -20,6 +20,8 @@ struct Signer {
     std::string secret_key;
     std::string space{};            // the namespace to act in; empty: that of the key
     broker::ConsumerLabel label{};  // goes with each request that receives
+    /// Returns what each receive adds to the label's program; may be empty. Any thread.
+    std::function<std::string_view()> program_suffix{};
 };
 
 struct Options {

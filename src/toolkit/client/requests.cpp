@@ -63,7 +63,11 @@ std::string form_for(const Endpoint& endpoint, std::string_view action, auth::Pa
                      const Signer& signer, Freshness freshness) {
     const auto& [program, name] = signer.label;
     if (action.ends_with("ReceiveMessage") || has_parameter(parameters, "nextNumOfMsg")) {
-        if (!program.empty()) parameters.emplace_back("consumerProgram", program);
+        const auto suffix = signer.program_suffix ? signer.program_suffix() : "";
+        const bool fits = program.size() + suffix.size() <= broker::consumer_label_bytes_max;
+        const auto shown = fits || suffix.empty() ? program.size() : program.find(' ');
+        if (!program.empty())
+            parameters.emplace_back("consumerProgram", program.substr(0, shown).append(suffix));
         if (!name.empty()) parameters.emplace_back("consumerName", name);
     }
     std::string guarded;

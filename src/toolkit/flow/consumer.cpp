@@ -18,7 +18,11 @@ namespace cmq::cmd {
 
 Result<Consumer> Consumer::open(Options options) {
     Consumer consumer(std::move(options));
-    const auto& own = consumer.options_;
+    auto& own = consumer.options_;
+    if (own.until == Until::empty || own.until == Until::interrupted)
+        own.broker.signer.program_suffix = [account = consumer.account_] {
+            return WorkerHealth::marks[account->health.rank()];
+        };
     for (std::uint32_t at = 0; at < own.parallel; ++at)
         consumer.clients_.push_back(CMQ_TRY(own.connect(own.broker)));
     auto& client = consumer.clients_.front();
@@ -134,11 +138,10 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         .attributes = details_.attributes,
         .pause_max = lease(details_),
         .deadline = options_.broker.deadline.value_or(Steady::max()),
-        .log = log.get(),
-        .label = options_.broker.signer.label.program};
+        .log = log.get()};
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));
     Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_));
-    ExecutionAccount account;
+    auto& account = *account_;
     Sinks sinks;
     for (auto& client : clients_) {
         execution.job.slot = sinks.size() + 1;

@@ -51,6 +51,12 @@ std::string body_of_output(std::string output) {
 
 }  // namespace
 
+std::size_t WorkerHealth::rank() const {
+    const std::lock_guard lock(mutex_);
+    if (!has_succeeded_ && !jobs_.empty()) return 2;
+    return is_suspect() ? 1 : 0;
+}
+
 void WorkerHealth::note_success() {
     const std::lock_guard lock(mutex_);
     jobs_.clear();
@@ -168,48 +174,40 @@ void Execution::note_health(const client::Message& first, const JobRun& run) {
         environment_.progress.say_news(
             std::string("warning: three different jobs have failed in a row, so this worker may be "
                         "broken") +
-            (retries() ? "; it backs off while other consumers are active" : ""));
+            (retries() ? "; it backs off while healthier consumers are active" : ""));
 }
 
-/// Consumers stay listed after their end, and one that is between two jobs looks the same. So this
-/// watches for a moment those that were seen lately.
-Execution::Others Execution::other_consumers() const {
-    std::optional<Stamp> before;
-    for (int look = 0; look < 3; ++look) {
-        if (look > 0) environment_.scheduler.pause(std::chrono::milliseconds{100});
-        auto list = client_.admin().consumers(queue());
-        if (!list) return may_pass(list.error().code) ? Others::working : Others::none;
-        if (list->unattributed > 0) return Others::working;  // as after a change of leader
-        Stamp ours{}, theirs{};
-        auto found = Others::none;
-        // Workers in containers may share a label. Then we are taken for the one that holds least.
-        std::ranges::reverse(list->consumers);
-        for (const auto& one : list->consumers) {
-            const auto& program = one.label.program;
-            if (ours == Stamp{} && !program.empty() &&
-                options_.label.starts_with(program.substr(0, program.find(' ')))) {
-                ours = one.last_seen;
-                continue;
-            }
-            if (one.held > 0) return Others::working;
-            if (one.waiting > 0) found = Others::waiting;
-            theirs = std::max(theirs, one.last_seen);
-        }
-        if (found == Others::waiting || theirs == Stamp{} || theirs + seconds{2} < ours)
-            return found;
-        if (theirs > std::exchange(before, theirs).value_or(theirs)) return Others::working;
+/// Consumers stay listed after their end, and one that is between two jobs looks the same, so those
+/// seen shortly before `time` count as active. Without a time, our own receive has just happened.
+bool Execution::has_healthier_peer(std::optional<Stamp> time) const {
+    const auto list = client_.admin().consumers(queue());
+    if (!list) return may_pass(list.error().code);
+    if (list->unattributed > 0) return true;  // as after a change of leader
+    Stamp latest{};
+    for (const auto& one : list->consumers) latest = std::max(latest, one.last_seen);
+    // A worker is listed once for each mark that it has had. Its worst active entry counts.
+    std::map<std::string, std::optional<std::size_t>> ranks;
+    for (const auto& one : list->consumers) {
+        const auto& program = one.label.program;
+        auto& rank = ranks[one.address.substr(0, one.address.rfind(':')) + ' ' +
+                           program.substr(0, program.find(' ')) + ' ' + one.label.name];
+        // An idle peer must not delay the end of --until-empty.
+        if (time && options_.until == Until::empty && one.held == 0 && one.waiting > 0) continue;
+        if (one.held == 0 && one.last_seen + seconds{2} < time.value_or(latest)) continue;
+        for (std::size_t at = rank.value_or(0); at < WorkerHealth::marks.size(); ++at)
+            if (program.ends_with(WorkerHealth::marks[at])) rank = at;
     }
-    return Others::none;
+    const auto ours = account_.health.rank();
+    return ranks.size() > 1 && std::ranges::any_of(ranks, [ours](const auto& one) {
+               return one.second.value_or(ours) < ours;
+           });
 }
 
-/// A worker that backs off is not active, so workers that all fail do not wait for each other.
 bool Execution::backs_off() {
     auto& health = account_.health;
     if (!retries() || now() >= health.backs_off_until.load()) return false;
     if (now() < health.others_work_until.load()) return true;
-    const auto others = other_consumers();
-    if (others == Others::none || (others == Others::waiting && options_.until == Until::empty))
-        return false;
+    if (!has_healthier_peer(client_.broker_time())) return false;
     health.others_work_until = now() + std::chrono::milliseconds{250};
     return true;
 }
@@ -220,15 +218,13 @@ bool Execution::leave_to_others(const std::vector<client::Message>& messages) {
     const auto is_avoided = [&](const client::Message& message) {
         return health.avoids_retry(message.receives, attempts_max(message), now());
     };
-    if (!retries() || std::ranges::none_of(messages, is_avoided) ||
-        other_consumers() == Others::none)
+    if (!retries() || std::ranges::none_of(messages, is_avoided) || !has_healthier_peer({}))
         return false;
     std::vector<std::string> handles;
     handles.reserve(messages.size());
     for (const auto& message : messages) handles.push_back(account_.running.end(message).handle);
     (void)give_back(client_, queue(), handles, Returned::unseen, &leases_);
-    // The jitter keeps two workers from giving way to each other again and again.
-    health.others_work_until = now() + std::chrono::milliseconds{100 + xxh3(handles[0]) % 400};
+    health.others_work_until = now() + std::chrono::milliseconds{250};
     health.backs_off_until = std::max<Steady>(health.backs_off_until, now() + seconds{1});
     return true;
 }

@@ -15,6 +15,7 @@
 // hides the message for longer, as the queue's retry delay says or else with a pause of ours.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -25,6 +26,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -40,6 +42,11 @@ namespace cmq::cmd {
 /// always free, so it would use up the attempts of jobs that others could do. Any thread.
 class WorkerHealth {
 public:
+    /// What a worker adds to its program in the list of consumers, by rank. It gives way only to a
+    /// lower rank, so workers never wait for each other.
+    static constexpr std::array<std::string_view, 3> marks{"", " (failing)", " (no success yet)"};
+
+    std::size_t rank() const;
     void note_success();
     /// Returns true for the failure that makes the worker suspect.
     bool note_failure(const std::string& job, Steady now);
@@ -100,7 +107,6 @@ public:
         std::chrono::seconds pause_max{};  // after a failure, if the queue has no retry delay
         Steady deadline = Steady::max();   // from then on no request is repeated
         int log = -1;                      // the open JobRules::log
-        std::string label{};               // our program in the queue's list of consumers
     };
 
     /// All but the options outlive this.
@@ -128,8 +134,7 @@ private:
     }
     const std::string& queue() const { return options_.job.queue; }
     Steady now() const { return environment_.scheduler.steady(); }
-    enum class Others : std::uint8_t { none, waiting, working };
-    Others other_consumers() const;
+    bool has_healthier_peer(std::optional<Stamp> time) const;
     bool leave_to_others(const std::vector<client::Message>& messages);
     void note_health(const client::Message& first, const JobRun& run);
     WarmFunction* warm_function();
