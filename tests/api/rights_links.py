@@ -363,7 +363,7 @@ def results_are_bounded_by_the_quota():
     finish(receive("c")[0], 3)
     page = key.must("ReadTicket", ticket="one", **queue)
     assert [(len(one["outputBase64"]), one["outputCut"]) for one in page["resultList"]] == [
-        (16_000, False), (0, True), (4, False)] and page["storedBytes"] == 12_007, page
+        (16_000, False), (12_000, False), (0, True)] and page["storedBytes"] == 21_004, page
     key.must("ChangeTicket", ticket="one", operation="delete", **queue)
     receive("yz")
 

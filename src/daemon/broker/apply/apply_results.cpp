@@ -442,9 +442,9 @@ void note_report(Core& core, const Context& context, const Queue& queue, const H
     core.store.flush.touch(entry->block);
     auto& result = entry->result();
     result.run = report.run;
-    result.lacks_output = quota && bytes > 0 &&
-                          charged_usage(core, queue.space).stored_bytes + bytes >
-                              2 * static_cast<std::uint64_t>(*quota);
+    result.lacks_output =
+        quota && bytes > 0 &&
+        charged_usage(core, queue.space).stored_bytes > 2 * static_cast<std::uint64_t>(*quota);
     if (result.lacks_output)
         result.run->is_cut |= !report.bodies.front().empty();
     else
