@@ -251,7 +251,12 @@ private:
         const bool is_named = !broker::is_ticket(common.ticket);
         // A broker of an earlier release fails here, before it has any job.
         if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered)
-            CMQ_TRY(explain(client, "send to", target, client.tickets(target)));
+            if (const auto tickets = client.tickets(target); !tickets)
+                return is_unknown_action(tickets.error())
+                           ? fail(Code::invalid,
+                                  "--ticket, --halt, --unordered and --redeliveries need a broker "
+                                  "of release 0.4.0 or later")
+                           : explained(client, "send to", target, tickets.error());
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_json = form.format == Format::json;
         ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,

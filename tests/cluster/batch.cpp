@@ -46,7 +46,7 @@ TEST_SUITE("cluster") {
         const auto worker =
             start({"receive", "jobs", "--follow", "--parallel=4", "--arg", "--", "sh", "job"});
         const auto broken =
-            start({"receive", "jobs", "--follow", "--exec", ": > broken; missing-tool"});
+            start({"receive", "jobs", "--follow", "--", "sh", "-c", ": > broken; missing-tool"});
         const std::vector<std::string> send{"send",      "jobs",         "--lines",
                                             "--results", "--attempts=6", "--ticket=friday"};
         auto killed = start(send);

@@ -196,7 +196,7 @@ void ResultCollector::poll(const std::function<bool()>& has_other_work) {
         const bool has_advanced = printed_ + counts_.finished != before;
         if (has_advanced) stalled_since_ = Clock::now();
         if (has_more.value_or(false)) continue;
-        next_look_ = Clock::now() + result_pause_max;
+        next_look_ = Clock::now() + (options_.halt ? result_pause_min : result_pause_max);
         if (!is_waiting_ || failure_ || has_other_work()) break;
         if (has_more) explain_stall();
         pause = has_advanced ? result_pause_min : std::min(pause * 5 / 4, result_pause_max);
@@ -394,7 +394,8 @@ Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
         bodies.push_back(job.body);
         if (job.line > 0) options.lines.push_back(job.line);
     }
-    CMQ_TRY(results_.ticket_.send(bodies, std::move(options)));
+    if (const auto sent = results_.ticket_.send(bodies, std::move(options)); !sent)
+        return tl::unexpected(api::about(sent.error(), Error::Subject::queue, results_.queue_));
     results_.printable_ = results_.sent_ += jobs.size();
     results_.is_waiting_ = true;
     results_.stalled_since_ = ResultCollector::Clock::now();
