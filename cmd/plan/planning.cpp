@@ -118,6 +118,8 @@ Status check_subscription(const client::SubscriptionDetails& after,
     if (has_control_characters(given.secret))
         return fail(Code::invalid, "the secret in secret_file has control characters");
     const auto& attributes = after.attributes;
+    if (attributes.burst > 0 && attributes.rate == 0)
+        return fail(Code::invalid, "burst needs rate");
     if (attributes.dead_letters.empty() != (attributes.max_receives == 0))
         return fail(Code::invalid, "dead_letter and max_receives need each other");
     if (!attributes.dead_letters.empty() && after.to.starts_with("queue:"))

@@ -175,6 +175,12 @@ TEST_SUITE("cli") {
             CHECK_MESSAGE(has(refused.err, "--burst needs --rate"), refused.err);
             CHECK(site.show(name, "{burst}") == "-\n");
         }
+        for (const auto* seed :
+             {"queues: {a: {}, b: {burst: 2}}", "topics: {u: {subscriptions: {s: {burst: 2}}}}"}) {
+            const auto refused = site.broker.cmq({"apply", "-"}, seed);
+            CHECK_MESSAGE(has(refused.err, "burst needs rate"), refused.err);
+            CHECK(refused.out.empty());
+        }
         site.cmq({"apply", "-"}, exported);
         CHECK(site.show("q", "{burst}") + site.show("t.s", "{burst}") == "2\n3\n");
     }

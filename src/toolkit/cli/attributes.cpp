@@ -439,6 +439,7 @@ client::SubscriptionDetails changed(client::SubscriptionDetails details,
     if (details.policy == "{}") details.policy.clear();
     set(details.scope, options.scope);
     if (options.attributes.dead_letters == "") details.attributes.max_receives = 0;
+    if (options.attributes.rate == 0) details.attributes.burst = 0;
     (void)broker::change(broker::subscription_table, details.attributes, options.attributes);
     return details;
 }

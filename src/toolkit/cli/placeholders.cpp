@@ -173,8 +173,10 @@ Result<std::vector<std::string>> Placeholders::fill(const std::vector<std::strin
         }
         // From right to left, the positions stay valid.
         const auto all = placeholders_to_fill(*this, word);
-        for (auto one = all.rbegin(); one != all.rend(); ++one)
-            word.replace(one->at, one->text.size(), CMQ_TRY(placeholder_value(*one, job, columns)));
+        for (auto one = all.rbegin(); one != all.rend(); ++one) {
+            const auto value = CMQ_TRY(placeholder_value(*one, job, columns));
+            word.replace(one->at, one->text.size(), value);
+        }
         filled.push_back(std::move(word));
     }
     return filled;
