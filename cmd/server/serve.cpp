@@ -157,6 +157,7 @@ Status reopen_as_spare(StartedBroker& started) {
     options.tcp_port = ports.tcp;
     options.tcps_port = ports.tcps;
     options.peer_port = ports.peer;
+    options.awaits_seed = false;
     if (options.read_keys) {
         // As at a reload, the keys stay if their file is bad.
         const auto keys = options.read_keys();
@@ -532,6 +533,7 @@ struct Serve final : Command {
             return goes_on();
         };
         if (!CMQ_TRY(node::find_cluster(options, pause))) return StartedBroker{};
+        options.awaits_seed = !seed.empty() || !queues.empty();
         auto opened = node::Node::open(options);
         // Another program may have taken a port since it was chosen.
         for (int tries = 0; tries < 3 && port == 0 && is_busy(opened); ++tries) {
@@ -545,12 +547,12 @@ struct Serve final : Command {
         if (keeps_ports) CMQ_TRY(store_ports(options, node->ports()));
         for (const auto& queue : queues) CMQ_TRY(node->create_queue(queue));
         auto served = CMQ_TRY(served_by(options, *node));
-        if (!seed.empty()) {
-            auto conflicts = CMQ_TRY(
+        Words conflicts;
+        if (!seed.empty())
+            conflicts = CMQ_TRY(
                 unless_blocked(apply_seed(context, served.access, wanted, options, *node), wanted));
-            log_conflicts(conflicts);
-            node->set_seed_conflicts(std::move(conflicts));
-        }
+        log_conflicts(conflicts);
+        node->set_seed_conflicts(std::move(conflicts));
         CMQ_TRY(announce(context, served));
         if (dev) record_running(served);
         return StartedBroker{std::move(node),

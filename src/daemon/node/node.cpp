@@ -385,6 +385,8 @@ Status Node::Parts::ready(server::Readiness wanted) const {
     if (to_serve && (can || can.error().code == Code::disk_full))
         can = check_caught_up(standing, engine->figures().group);
     if (can && neighbours) CMQ_TRY(neighbours->seeds().ready());
+    if (can && options.awaits_seed && !chores.is_seeded)
+        return fail(Code::unavailable, "it is still applying --seed or --queue");
     if (can) return standing.misses_first ? Status{} : keys->ready();
     if (!neighbours || can.error().code != Code::unavailable) return can;
     if (const auto nodes = neighbours->unreached(); !nodes.empty())

@@ -62,7 +62,7 @@ public:
     /// errors  invalid: the name; unavailable: there is no leader within 10 s.
     Status create_queue(const std::string& name);
     std::string owner_secret() const;  // of broker::owner_key_id
-    /// Tells `cmq doctor` which entries of --seed were skipped. Call it at most once.
+    /// Ends the seeding, and tells `cmq doctor` which entries were skipped. Call it at most once.
     void set_seed_conflicts(std::vector<std::string> conflicts);
     /// Runs `reset` if clients have asked for that, and answers them.
     void serve_resets(const std::function<Status()>& reset);
