@@ -246,7 +246,7 @@ private:
 
 struct Receive final : Taking {
     Receive() : Taking("receive", "Receive, print and delete messages") {}
-    bool is_lambda = false;
+    bool is_lambda = false, is_sns = false, has_timing = false;
     std::optional<std::uint32_t> batch_size;
 
     void describe_lambda(Arguments& arguments) {
@@ -268,6 +268,12 @@ struct Receive final : Taking {
             .one_of({"lambda", "scf"});
         arguments.flag("--lambda-event", is_lambda,
                        "give the program a batch as the SQS event of AWS Lambda");
+        arguments.flag(
+            "--sns-event", is_sns,
+            "give a Lambda function the event of SNS, with one message, instead of that of SQS");
+        arguments.flag("--lambda-timing", has_timing,
+                       "retry a failed message when Lambda would: after its visibility timeout, or "
+                       "with --sns-event after one minute and then two");
         arguments.option("--batch-size", batch_size,
                          "most messages in one event (default: 10, or 1 for scf)",
                          count_within(lambda_batch));
@@ -380,6 +386,13 @@ struct Receive final : Taking {
             return fail(Code::invalid, "--batch-size is for --lambda-event and --runtime");
         if (is_lambda && runtime)
             return fail(Code::invalid, "give one of --lambda-event and --runtime only");
+        if ((is_sns || has_timing) && !is_lambda && runtime != "lambda")
+            return fail(
+                Code::invalid,
+                "--sns-event and --lambda-timing are for --runtime lambda and --lambda-event");
+        if (is_sns && batch_size > 1U)
+            return fail(Code::invalid, "an event of SNS has one message: leave out --batch-size");
+        if (is_sns) batch_size = 1;
         if (runtime == "scf") {
             // A handler that reads only the first record would lose the others.
             rules.lambda = LambdaRules{batch_size.value_or(1), {}, Runtime::scf};
@@ -387,6 +400,8 @@ struct Receive final : Taking {
             rules.lambda =
                 LambdaRules{batch_size.value_or(static_cast<std::uint32_t>(lambda_batch.usual)),
                             aws_region(), runtime ? Runtime::lambda : Runtime::none};
+            rules.lambda->is_sns = is_sns;
+            rules.lambda->has_timing = has_timing;
             if (const char* id = std::getenv("CMQ_ACCOUNT_ID"); id && *id) {
                 const auto parsed = config::parse_account_id(id);
                 if (!parsed)

@@ -140,7 +140,10 @@ Status Consumer::execute(const Environment& environment, const StartChild& start
         .deadline = options_.broker.deadline.value_or(Steady::max()),
         .log = log.get()};
     auto renewer = CMQ_TRY(options_.connect(renewing(options_.broker)));
-    Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_));
+    const auto& lambda = options_.rules.lambda;
+    const bool is_lambda = lambda && lambda->runtime != Runtime::scf;
+    Leases leases(std::move(renewer), environment.scheduler, options_.queue, lease(details_),
+                  is_lambda ? Leases::OwnTimeout::kept : Leases::OwnTimeout::replaced);
     auto& account = *account_;
     Sinks sinks;
     for (auto& client : clients_) {

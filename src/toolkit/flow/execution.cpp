@@ -427,8 +427,14 @@ std::string Execution::after_failure(const client::Message& message, const JobRu
     if (message.receives <= attempts_max(message))
         attempt += " of " + std::to_string(attempts_max(message));
     const bool is_awaited = is_last && message.output_bytes_max > 0;
-    if (retries() || told.dead_letter || is_awaited)
-        return attempt + ", " + release_now(message, std::move(told));
+    auto delay = leases_.own_timeout(client_, message.handle);
+    if (const auto& lambda = options_.job.rules.lambda; !delay && lambda && lambda->has_timing) {
+        const auto left = std::chrono::ceil<seconds>(options_.pause_max - run.report.duration);
+        delay = lambda->is_sns ? backoff_after(message.receives, seconds{60}, seconds{120})
+                               : std::max(left, seconds{1});
+    }
+    if (retries() || told.dead_letter || is_awaited || delay)
+        return attempt + ", " + release_now(message, std::move(told), delay);
     // It stays hidden until the end, or we would receive it again. Only a last run needs its
     // output.
     if (told.report) told.report->is_cut = !std::exchange(told.report->output, {}).empty();
@@ -436,13 +442,14 @@ std::string Execution::after_failure(const client::Message& message, const JobRu
     return attempt + (is_last ? ", a dead letter" : ", ready again") + " after this command";
 }
 
-std::string Execution::release_now(const client::Message& message, client::Failure failure) {
+std::string Execution::release_now(const client::Message& message, client::Failure failure,
+                                   std::optional<seconds> delay) {
     const auto& attributes = options_.attributes;
     const bool is_last = failure.dead_letter || is_spent(message);
     const bool ends = is_last && message.attempts_max > 0;
-    auto pause = retry_delay_of(attributes, message);
-    std::optional<seconds> delay;
-    if (attributes.retry_delay == 0 && message.receives > 1 && !ends)
+    if (ends) delay.reset();
+    auto pause = delay.value_or(retry_delay_of(attributes, message));
+    if (!delay && attributes.retry_delay == 0 && message.receives > 1 && !ends)
         delay = pause = backoff_after(message.receives - 1, seconds{1}, options_.pause_max);
     std::optional<std::string> obstacle;
     auto released = release(message.handle, delay, failure);

@@ -154,7 +154,8 @@ private:
     // Those that return a text say in it what comes next for the message.
     std::string after_failure(const client::Message& message, const JobRun& run,
                               const JobFailure& failure);
-    std::string release_now(const client::Message& message, client::Failure failure);
+    std::string release_now(const client::Message& message, client::Failure failure,
+                            std::optional<std::chrono::seconds> delay);
     Status release(const std::string& handle, std::optional<std::chrono::seconds> delay,
                    const client::Failure& failure);
     std::uint64_t attempts_max(const client::Message& message) const;

@@ -154,6 +154,7 @@ Result<JobRun> JobRunner::run_for_batch(std::span<const client::Message> message
     if (messages.front().wants_report)
         run_.report.output =
             function_ != nullptr ? std::string_view(response) : lambda_response_in(response);
+    if (rules.is_sns) return std::move(run_);  // SNS does not read the response.
     const auto& program = options_.words[0];
     const auto failed = failed_items_in(response, event.ids, rules.runtime);
     for (std::size_t at = 0; at < messages.size(); ++at) {

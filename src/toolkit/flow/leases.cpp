@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/limits.h"
 #include "base/signals.h"
 
 namespace cmq::cmd {
@@ -29,8 +30,13 @@ client::Options renewing(client::Options broker) {
     return broker;
 }
 
-Leases::Leases(client::Client client, Scheduler& scheduler, std::string queue, seconds usual)
-    : client_(std::move(client)), scheduler_(scheduler), queue_(std::move(queue)), usual_(usual) {
+Leases::Leases(client::Client client, Scheduler& scheduler, std::string queue, seconds usual,
+               OwnTimeout own)
+    : client_(std::move(client)),
+      scheduler_(scheduler),
+      queue_(std::move(queue)),
+      usual_(usual),
+      own_(own) {
     const SignalsBlocked blocked;
     thread_ = scheduler_.start([this] { renew(); });
 }
@@ -55,7 +61,40 @@ void Leases::hold(const client::Message& message, Steady received) {
     } else {
         held_[message.handle] = {usual_, received, received, scheduler_.wall()};
     }
-    if (held_[message.handle].due < wakes_at_) scheduler_.notify(changed_);
+    auto& lease = held_[message.handle];
+    if (own_ == OwnTimeout::kept) {
+        lease.id = message.id;
+        lease.copy = message.copy;
+        lease.receives = message.receives;
+        lease.age_at_end = message.next_visible - message.enqueued;
+        // A renewal at once would race with a function that begins by setting its timeout.
+        lease.due = std::max<Steady>(lease.due, received + renewed_after(seconds{1}));
+    }
+    if (lease.due < wakes_at_) scheduler_.notify(changed_);
+}
+
+/// If the broker does not show the message, the lease counts as ours. Times have whole seconds.
+std::optional<seconds> Leases::own_timeout(client::Client& client, const std::string& handle) {
+    std::unique_lock lock(mutex_);
+    if (own_ == OwnTimeout::replaced || !held_.contains(handle)) return {};
+    const auto before = held_.at(handle);
+    lock.unlock();
+    const auto page = client.find_messages(queue_, {&before.id, 1}, 0);
+    lock.lock();
+    if (!held_.contains(handle)) return {};
+    auto& lease = held_.at(handle);
+    lease.enqueued.reset();
+    if (!page) return {};
+    for (const auto& one : page->messages) {
+        if (one.copy != lease.copy || one.receives != lease.receives || one.phase != "inflight")
+            continue;
+        lease.enqueued = one.enqueued;
+        if (one.visible && lease.age_at_end && lease.age_at_end == before.age_at_end &&
+            std::chrono::abs(*one.visible - one.enqueued - *lease.age_at_end) > seconds{1})
+            return std::clamp(std::chrono::ceil<seconds>(*one.visible - client.broker_time()),
+                              seconds{1}, seconds{broker::visibility_timeout.most});
+    }
+    return {};
 }
 
 void Leases::let_go(const std::string& handle) {
@@ -94,6 +133,18 @@ void Leases::renew() {
 void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& handle) {
     const auto length = std::max(held_.at(handle).length, usual_);
     lock.unlock();
+    const auto left = own_timeout(client_, handle).value_or(seconds{0});
+    lock.lock();
+    if (!held_.contains(handle)) return;
+    // The program's own timeout is replaced only when it would end during the run.
+    if (auto& kept = held_.at(handle); left > seconds{2}) {
+        kept.renewed = scheduler_.steady();
+        kept.renewed_on_wall = scheduler_.wall();
+        kept.due = kept.renewed + renewed_after(std::min(left, kept.length));
+        return;
+    }
+    held_.at(handle).age_at_end.reset();
+    lock.unlock();
     const auto asked = scheduler_.steady();
     const auto renewed = client_.change_visibility(queue_, handle, length);
     lock.lock();
@@ -101,7 +152,13 @@ void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& ha
     if (found == held_.end()) return;
     auto& lease = found->second;
     lease.due = asked + renewed_after(lease.length) / 4;
-    if (renewed) lease = {length, asked, asked + renewed_after(length), scheduler_.wall()};
+    if (renewed) {
+        lease.length = length;
+        lease.renewed = asked;
+        lease.renewed_on_wall = scheduler_.wall();
+        lease.due = asked + renewed_after(length);
+        if (lease.enqueued) lease.age_at_end = *renewed - *lease.enqueued;
+    }
     if (renewed || renewed.error().code != Code::not_found) return;
     lease.is_settled = is_in_time(lease);
     lease.due = Steady::max();

@@ -5,9 +5,11 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "client/client.h"
@@ -22,9 +24,12 @@ client::Options renewing(client::Options broker);
 /// Any thread. Renews on a thread and a connection of its own.
 class Leases {
 public:
+    /// What becomes of a visibility timeout that a program sets for its own message.
+    enum class OwnTimeout : std::uint8_t { replaced, kept };
+
     /// usual  the queue's visibility timeout, or more: the length of renewed leases.
     Leases(client::Client client, Scheduler& scheduler, std::string queue,
-           std::chrono::seconds usual);
+           std::chrono::seconds usual, OwnTimeout own = OwnTimeout::replaced);
     Leases(const Leases&) = delete;
     Leases& operator=(const Leases&) = delete;
     ~Leases();
@@ -39,6 +44,10 @@ public:
         lapsed        // it was not renewed in time
     };
     State state_of(const std::string& handle);  // between `hold` and `let_go`
+    /// Returns what is left of a timeout that the program has set and that is kept. Asks the broker
+    /// through `client`.
+    std::optional<std::chrono::seconds> own_timeout(client::Client& client,
+                                                    const std::string& handle);
 
 private:
     struct Lease {
@@ -46,6 +55,12 @@ private:
         Steady renewed, due;
         Stamp renewed_on_wall;    // the steady clock stands still while the machine sleeps
         bool is_settled = false;  // somebody else deleted or released the message
+        // For OwnTimeout::kept. Moving or freezing the broker's clock shifts all times of a
+        // message, so the end of our lease is kept as an age. It is unknown during a renewal.
+        std::string id{};
+        std::uint64_t copy = 0, receives = 0;
+        std::optional<Stamp> enqueued{};  // as the broker has last shown it
+        std::optional<Stamp::duration> age_at_end{};
     };
 
     bool is_in_time(const Lease& lease) const;
@@ -56,6 +71,7 @@ private:
     Scheduler& scheduler_;
     const std::string queue_;
     const std::chrono::seconds usual_;
+    const OwnTimeout own_;
     std::mutex mutex_;
     std::condition_variable changed_;
     std::map<std::string, Lease> held_;  // by handle

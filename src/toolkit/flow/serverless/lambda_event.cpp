@@ -35,8 +35,46 @@ amazon::Json lambda_attribute_of(const amazon::Attribute& attribute) {
             {"binaryListValues", amazon::Json::array()}};
 }
 
-amazon::Json lambda_record_of(const amazon::Scope& scope, const std::string& queue,
+/// A message that has no envelope gets one, which names its subscription's topic or its queue.
+amazon::Json sns_record_of(const amazon::Scope& scope, const std::string& queue,
+                           const amazon::SqsMessage& shown, Stamp enqueued) {
+    const auto from =
+        broker::subscription_in(queue).value_or(broker::SubscriptionName{queue, queue});
+    const auto topic = scope.arn_of("sns", from.topic);
+    amazon::Json sns{{"Type", "Notification"},
+                     {"MessageId", shown.id},
+                     {"TopicArn", topic},
+                     {"Subject", nullptr},
+                     {"Message", shown.body},
+                     {"Timestamp", to_rfc3339(enqueued)},
+                     {"SignatureVersion", "1"},
+                     {"Signature", ""},
+                     {"SigningCertUrl", ""},
+                     {"UnsubscribeUrl", ""},
+                     {"MessageAttributes", amazon::Json::object()}};
+    for (const auto& one : shown.attributes)
+        sns["MessageAttributes"][std::string(one.name)] = {{"Type", one.type},
+                                                           {"Value", one.text()}};
+    auto subscription = topic + ':' + std::string(from.name);
+    // An envelope has three levels. Copying a value of any depth could overflow the stack.
+    const auto is_shallow = [](int depth, auto, const auto&) { return depth <= 3; };
+    const auto envelope = amazon::Json::parse(shown.body, is_shallow, false);
+    if (envelope.contains("TopicArn") && envelope.contains("Message") &&
+        envelope.contains("UnsubscribeURL") && envelope.at("UnsubscribeURL").is_string()) {
+        for (const auto& [key, value] : envelope.items())
+            sns[key.ends_with("URL") ? key.substr(0, key.size() - 3) + "Url" : key] = value;
+        const auto url = envelope.at("UnsubscribeURL").get<std::string>();
+        subscription = url.substr(url.rfind('=') + 1);
+    }
+    return {{"EventSource", "aws:sns"},
+            {"EventVersion", "1.0"},
+            {"EventSubscriptionArn", subscription},
+            {"Sns", std::move(sns)}};
+}
+
+amazon::Json lambda_record_of(const LambdaRules& rules, const std::string& queue,
                               const client::Message& message) {
+    const amazon::Scope scope{rules.region, rules.account_id};
     broker::Properties properties;
     properties.group = message.group;
     for (const auto& [name, value] : message.attributes)
@@ -44,6 +82,7 @@ amazon::Json lambda_record_of(const amazon::Scope& scope, const std::string& que
     const amazon::Wanted all{{"All"}, {"All"}};
     const auto shown =
         amazon::message_of(scope, queue, delivery_of(message), message.body, properties, all);
+    if (rules.is_sns) return sns_record_of(scope, queue, shown, message.enqueued);
     amazon::Json record{{"messageId", shown.id},
                         {"receiptHandle", shown.receipt},
                         {"body", shown.body},
@@ -92,8 +131,8 @@ LambdaEvent lambda_event_of(const std::string& queue, const LambdaRules& rules,
     LambdaEvent event;
     auto records = amazon::Json::array();
     for (const auto& message : messages) {
-        records.push_back(lambda_record_of({rules.region, rules.account_id}, queue, message));
-        event.ids.push_back(records.back().at("messageId").get<std::string>());
+        records.push_back(lambda_record_of(rules, queue, message));
+        if (!rules.is_sns) event.ids.push_back(records.back().at("messageId").get<std::string>());
     }
     event.text = amazon::to_text({{"Records", std::move(records)}}) + '\n';
     return event;
@@ -119,7 +158,8 @@ Result<std::set<std::string>> failed_items_in(std::string_view output,
         return fail(Code::invalid,
                     "is not JSON; print logs to standard error, or end with a line such as {}");
     const auto response = amazon::Json::parse(output.substr(*start), nullptr, false);
-    if (response.is_array()) return fail(Code::invalid, "is a list instead of an object");
+    if (response.is_array() && runtime != Runtime::lambda)
+        return fail(Code::invalid, "is a list instead of an object");
     // A log line in JSON after the response would hide its failures, and they would be deleted.
     if (!response.contains(list) && output.substr(0, *start).find(list) != output.npos)
         return fail(Code::invalid, "must be the last thing that it prints");

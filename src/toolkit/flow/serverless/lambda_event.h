@@ -1,5 +1,5 @@
 // flow/serverless/lambda_event.h: the event that AWS Lambda gives a function for messages of SQS,
-// or that of SCF (wire/scf_event.h), and the function's response. Pure.
+// or of SNS, or that of SCF (wire/scf_event.h), and the function's response. Pure.
 //
 //     {"Records": [{"messageId": "...", "body": "...", ...}]}
 //     {"batchItemFailures": [{"itemIdentifier": "..."}]}
@@ -31,6 +31,8 @@ struct LambdaRules {
     std::string region{};
     Runtime runtime = Runtime::none;
     std::string account_id{};  // empty: the default
+    bool is_sns = false;       // the event is that of SNS, with one record
+    bool has_timing = false;   // a failed message waits as long as on Lambda
 };
 
 struct LambdaEvent {
