@@ -136,8 +136,8 @@ void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const br
     if (delivery.salt != 0) json.count("msgSalt", delivery.salt);
     if (const auto& wanted = delivery.report)
         json.count("maxOutputSize", wanted->output_bytes_max)
-            .count("maxAttempts", wanted->attempts_max)
-            .count("jobNumber", wanted->job);
+            .count("maxAttempts", wanted->attempts_max);
+    if (delivery.report && delivery.report->job > 0) json.count("jobNumber", delivery.report->job);
 }
 
 /// Names the end of the present phase by what happens then.
@@ -191,8 +191,8 @@ void write_result(JsonWriter& json, const broker::Peeked::Item& item, const brok
             .number("durationMilliseconds", run->duration)
             .text("outputBase64", base64_encode(result.lacks_output ? "" : output.text))
             .truth("outputCut", run->is_cut)
-            .truth("outputOpen", run->is_open)
             .text("stderr", to_utf8_lossy(result.lacks_output ? "" : output.properties));
+    if (result.run && result.run->is_open) json.truth("outputOpen", true);
     if (result.line > 0) json.count("line", result.line);
     if (input && !input->is_damaged()) json.text("inputBase64", base64_encode(input->text));
     json.end_object();
