@@ -24,6 +24,7 @@ struct Served {
     std::vector<std::string> others;  // where clients find the other nodes of its cluster
     int process = 0;
     bool has_console = true;
+    bool strict_aws = false;
 };
 
 /// Whether `file` may be replaced. errors  invalid: another program wrote it.

@@ -116,6 +116,20 @@ Checked<std::vector<std::pair<std::string_view, Input>>> Input::map_of_objects(
 
 std::string Talk::new_uuid() { return uuid_of(random + std::to_string(++uuids)); }
 
+namespace {
+std::string event_key(const Talk& talk, std::string_view event, std::string_view subject) {
+    return std::to_string(talk.space.value).append(event).append(" ").append(subject);
+}
+}  // namespace
+
+void Talk::remember(std::string_view event, std::string_view subject) const {
+    if (strict) strict->add(event_key(*this, event, subject));
+}
+
+bool Talk::is_recent(std::string_view event, std::string_view subject) const {
+    return strict && strict->contains(event_key(*this, event, subject));
+}
+
 std::string Talk::url_of(std::string_view queue) const {
     return (origin + '/').append(scope.account()).append("/").append(queue);
 }

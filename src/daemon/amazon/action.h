@@ -64,6 +64,9 @@ struct Talk {
     /// The router checks the rights of each call. An action with several calls also checks those of
     /// its main command first, so that a refusal changes and reveals nothing. errors  forbidden.
     Checked<void> permits(broker::Action command) const;
+    /// Records an event of this namespace for `is_recent`. Does nothing unless `strict` is set.
+    void remember(std::string_view event, std::string_view subject) const;
+    bool is_recent(std::string_view event, std::string_view subject) const;
 
     std::deque<std::string> kept{};
     std::uint64_t uuids = 0;
@@ -71,6 +74,7 @@ struct Talk {
     auth::Key client{};                // null until it is authenticated
     bool is_link = false;     // the request has a token instead of a signature (link_token.h)
     std::string unapplied{};  // as in Turn
+    std::optional<RecentEvents> strict{};  // as in Options
 };
 
 /// What follows the account in "arn:aws:SERVICE:REGION:ACCOUNT:NAME"; nothing: it is no such ARN.

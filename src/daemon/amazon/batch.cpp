@@ -28,6 +28,7 @@ bool is_deduplicated_by_content(const broker::Action& command) {
 /// Adds the message or the handle of `next` to `merged`, if one command can do the work of both.
 bool merge_into(broker::Action& merged, const broker::Action& next) {
     if (auto* deletion = std::get_if<broker::DeleteMessages>(&merged)) {
+        if (!deletion->may_be_late) return false;  // Each entry needs its own outcome.
         deletion->handles.push_back(std::get<broker::DeleteMessages>(next).handles.front());
         return true;
     }

@@ -190,6 +190,7 @@ struct Conversation::Parts {
         talk.origin = origin_of(request);
         talk.path = request.path;
         talk.trace_header = trace_header_of(request);
+        talk.strict = options.strict;
         talk.development = !options.development_key.empty();
         if (peeks) return peek(request, query);
         const auto name = CMQ_TRY(read(request, std::move(query)));

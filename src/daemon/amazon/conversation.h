@@ -63,6 +63,12 @@ struct Turn {
     std::string unapplied{};  // for the log: what was accepted, but has no effect
 };
 
+/// The events of the last 60 seconds, by the broker's clock.
+struct RecentEvents {
+    std::function<void(const std::string& event)> add;
+    std::function<bool(const std::string& event)> contains;
+};
+
 struct Options {
     std::chrono::seconds timestamp_window{900};  // 0: any timestamp
     /// Not empty in development: any signature or none is accepted, and an unknown key stands for
@@ -75,6 +81,8 @@ struct Options {
     std::function<bool(const std::string& host)> refuses_host{};
     /// Returns the version that is in force. Null: the latest.
     std::function<broker::FormatVersion()> format{};
+    /// Set by --strict-aws: requests that only Amazon would refuse are refused here, too.
+    std::optional<RecentEvents> strict{};
 };
 
 /// Used by one thread at a time.

@@ -4,6 +4,7 @@
 #include <array>
 #include <cmath>
 #include <cstdint>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "amazon/content.h"
 #include "amazon/kept.h"
 #include "api/webhook.h"
+#include "base/text.h"
 #include "broker/catalog/retry.h"
 
 namespace cmq::amazon {
@@ -74,7 +76,8 @@ std::string take_content_type(Json& part) {
 
 std::string_view take_backoff_function(Json& part) {
     for (const auto* name : {"linear", "arithmetic", "geometric", "exponential"})
-        if (part["backoffFunction"] == name) {
+        if (const auto& given = part["backoffFunction"];
+            given.is_string() && equal_ignoring_case(given.get<std::string>(), name)) {
             part.erase("backoffFunction");
             return name;
         }
@@ -92,9 +95,9 @@ std::int64_t backoff_delay(std::string_view function, std::int64_t least, std::i
     return std::llround(from * std::pow(to / from, share));
 }
 
-/// Returns the attribute `retry_delays`.
-std::string take_retry_delays(Json& part) {
-    if (!part.is_object()) return {};
+/// Returns the healthyRetryPolicy that `part` results in, with all its members.
+Json take_retries(Json& part) {
+    if (!part.is_object()) part = Json::object();
     constexpr std::int64_t default_delay = 20, retries_max = 100;
     constexpr auto limit = broker::listed_delay_max;
     const auto given_least = take_integer(part, "minDelayTarget", 1, limit);
@@ -102,19 +105,37 @@ std::string take_retry_delays(Json& part) {
                           .value_or(std::max(default_delay, given_least.value_or(1)));
     const auto least = given_least.value_or(std::min(default_delay, most));
     auto left = take_integer(part, "numRetries", 0, retries_max).value_or(broker::backoff_retries);
-    const auto take_phase = [&part, &left](const char* name, std::int64_t seconds) {
-        std::string phase;
-        for (auto count = take_integer(part, name, 0, left).value_or(0); count > 0; --count, --left)
-            phase += std::to_string(seconds) + ',';
-        return phase;
-    };
-    auto delays = take_phase("numNoDelayRetries", 0);
-    delays += take_phase("numMinDelayRetries", least);
-    const auto last_phase = take_phase("numMaxDelayRetries", most);
-    const auto function = take_backoff_function(part);
-    for (std::int64_t step = 0; step < left; ++step)
-        delays += std::to_string(backoff_delay(function, least, most, step, left)) + ',';
-    return delays + last_phase + "end";
+    Json retries{{"minDelayTarget", least}, {"maxDelayTarget", most}, {"numRetries", left}};
+    for (const auto* phase : {"numNoDelayRetries", "numMinDelayRetries", "numMaxDelayRetries"}) {
+        const auto count = take_integer(part, phase, 0, left).value_or(0);
+        retries[phase] = count;
+        left -= count;
+    }
+    retries["backoffFunction"] = take_backoff_function(part);
+    return retries;
+}
+
+/// Returns the seconds before each retry, for a result of take_retries.
+std::vector<std::int64_t> delays_of_retries(const Json& retries) {
+    const auto number = [&retries](const char* name) { return retries[name].get<std::int64_t>(); };
+    const auto least = number("minDelayTarget"), most = number("maxDelayTarget");
+    std::vector<std::int64_t> delays(number("numNoDelayRetries"), 0);
+    delays.insert(delays.end(), number("numMinDelayRetries"), least);
+    const auto steps = number("numRetries") - number("numMaxDelayRetries") - std::ssize(delays);
+    const auto function = retries["backoffFunction"].get<std::string>();
+    for (std::int64_t step = 0; step < steps; ++step)
+        delays.push_back(backoff_delay(function, least, most, step, steps));
+    delays.resize(number("numRetries"), most);
+    return delays;
+}
+
+/// Returns the attribute `retry_delays`.
+std::string take_retry_delays(Json& part) {
+    if (!part.is_object()) return {};
+    std::string delays;
+    for (const auto delay : delays_of_retries(take_retries(part)))
+        delays += std::to_string(delay) + ',';
+    return delays + "end";
 }
 
 /// Returns the names of the members that ask for something, each after a space.
@@ -152,6 +173,20 @@ DeliverySettings delivery_settings(std::string_view topic_policy, std::string_vi
     if (const auto rest = remaining_members(of_topic) + remaining_members(policy); !rest.empty())
         settings.unapplied = "DeliveryPolicy:" + protocol::echo(rest);
     return settings;
+}
+
+/// Returns the parts of a subscription's policy as they are applied, with Amazon's defaults.
+Json applied_delivery(std::string_view topic_policy, std::string_view own) {
+    auto of_topic = object_or_empty(topic_policy);
+    const auto settings = delivery_settings(topic_policy, own, broker::ledger_format);
+    Json applied{{"throttlePolicy", nullptr}};
+    applied["healthyRetryPolicy"] =
+        take_retries(take_delivery(of_topic, own)["healthyRetryPolicy"]);
+    if (settings.rate > 0)
+        applied["throttlePolicy"]["maxReceivesPerSecond"] = settings.rate / 3'600;
+    applied["requestPolicy"]["headerContentType"] =
+        settings.content_type.empty() ? "text/plain; charset=UTF-8" : settings.content_type;
+    return applied;
 }
 
 /// A setting that neither the old policy nor the new one names stays as another API has set it.
@@ -213,22 +248,47 @@ Step apply_delivery_from(Talk& talk, const TopicDelivery& change, std::uint64_t 
 }  // namespace
 
 Json effective_topic_delivery(std::string_view policy) {
-    auto effective = object_or_empty(R"({"http": {
-        "defaultHealthyRetryPolicy": {
-            "minDelayTarget": 20, "maxDelayTarget": 20, "numRetries": 3, "numMaxDelayRetries": 0,
-            "numNoDelayRetries": 0, "numMinDelayRetries": 0, "backoffFunction": "linear"},
-        "disableSubscriptionOverrides": false,
-        "defaultRequestPolicy": {"headerContentType": "text/plain; charset=UTF-8"}}})");
-    override_defaults(effective, object_or_empty(policy));
-    return effective;
+    auto given = object_or_empty(policy)["http"], applied = applied_delivery(policy, "");
+    constexpr auto fixed = "disableSubscriptionOverrides";
+    Json http{{fixed, given.is_object() && given[fixed] == Json(true)}};
+    for (const auto& [name, in_topic] : delivery_parts)
+        if (!applied[name].is_null()) http[in_topic] = applied[name];
+    return {{"http", http}};
 }
 
-void show_effective_delivery(const broker::Attributes& topic, Json& all) {
-    auto of_topic = effective_topic_delivery(delivery_policy_of(topic));
-    auto effective = take_delivery(of_topic, all.value("DeliveryPolicy", ""));
+void show_effective_delivery(const broker::Attributes& topic, const broker::SubscriptionView& view,
+                             Json& all) {
+    const auto of_topic = delivery_policy_of(topic), own = all.value("DeliveryPolicy", "");
+    const auto wanted = delivery_settings(of_topic, own, broker::ledger_format);
+    auto effective = applied_delivery(of_topic, own);
+    if (view.retry != broker::Retry::backoff || view.attributes.retry_delays != wanted.retry_delays)
+        effective["healthyRetryPolicy"] = nullptr;
+    if (view.attributes.rate != wanted.rate) effective["throttlePolicy"] = nullptr;
+    if (view.attributes.content_type != wanted.content_type) effective["requestPolicy"] = nullptr;
     effective.emplace("sicklyRetryPolicy", nullptr);
     effective.emplace("guaranteed", false);
     all["EffectiveDeliveryPolicy"] = to_text(effective);
+}
+
+Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_view own) {
+    const auto refusal = [](const std::string& why) {
+        return refuse(errors::invalid,
+                      "Invalid parameter: DeliveryPolicy: " + why + ". See cmq-sqs(7).");
+    };
+    auto of_topic = object_or_empty(topic_policy), policy = take_delivery(of_topic, own);
+    for (const auto& part : delivery_parts)
+        if (!policy[part.first].is_null() && !policy[part.first].is_object())
+            return refusal(std::string(part.first) + " must be an object");
+    auto &rest = policy["healthyRetryPolicy"], &throttle = policy["throttlePolicy"];
+    const auto retries = take_retries(rest);
+    for (const auto& member : retries.items())
+        if (!rest[member.key()].is_null()) return refusal(member.key() + " is out of range");
+    if (!throttle["maxReceivesPerSecond"].is_null() &&
+        !take_integer(throttle, "maxReceivesPerSecond", 1, INT32_MAX))
+        return refusal("maxReceivesPerSecond is out of range");
+    const auto delays = delays_of_retries(retries);
+    if (std::accumulate(delays.begin(), delays.end(), std::int64_t{0}) <= 3'600) return {};
+    return refusal("Total policy retry time cannot be greater than 3600 seconds");
 }
 
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy) {

@@ -14,8 +14,14 @@ namespace cmq::amazon {
 
 /// Returns the EffectiveDeliveryPolicy of a topic that has `policy`.
 Json effective_topic_delivery(std::string_view policy);
-/// Adds EffectiveDeliveryPolicy to `all`, the attributes of a subscription by HTTP.
-void show_effective_delivery(const broker::Attributes& topic, Json& all);
+/// Adds EffectiveDeliveryPolicy to `all`, the attributes of a subscription by HTTP. A part is
+/// null if another API has replaced its setting.
+void show_effective_delivery(const broker::Attributes& topic, const broker::SubscriptionView& view,
+                             Json& all);
+
+/// Checks the policy of a topic, or a subscription's `own`. errors  invalid: Amazon would refuse
+/// it.
+Checked<void> check_delivery_ranges(std::string_view topic_policy, std::string_view own);
 
 /// Notes the members of a topic's policy that have no effect.
 void note_unapplied_delivery(Talk& talk, std::string_view topic_policy);

@@ -18,6 +18,7 @@ constexpr std::size_t message_bytes_max = 1'048'576;  // and of a batch
 constexpr std::int64_t receive_count_max = 10;
 constexpr std::string_view message_unavailable =
     "Message does not exist or is not available for visibility timeout change";
+constexpr std::string_view handle_expired = "The receipt handle has expired";
 
 Checked<std::uint64_t> handle_in(Input input, std::string_view queue) {
     const auto receipt = CMQ_TRY(input.required("ReceiptHandle"));
@@ -73,27 +74,34 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
                 content.bytes};
 }
 
-/// As in SQS, a handle that no longer holds is no error.
-Checked<Work> deleting(Talk&, std::string_view queue, Input input) {
-    const auto handle = CMQ_TRY(handle_in(input, queue));
-    return Work{broker::DeleteMessages{queue, {handle}, true}, no_result};
-}
-
-/// Returns the result of ChangeMessageVisibility. Libraries recognise its error by the text.
-Checked<Texts> visibility_result(const broker::Outcome& outcome, std::string_view receipt) {
-    if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
-    return refuse(errors::invalid, "Value " + std::string(receipt) +
+/// Libraries recognise this error by its text. Amazon has another code for an entry of a batch.
+tl::unexpected<Failure> refuse_receipt(const Talk& talk, const std::string& receipt,
+                                       std::string_view reason) {
+    if (talk.input().find("Entries")) return refuse(errors::handle, std::string(reason));
+    return refuse(errors::invalid, "Value " + receipt +
                                        " for parameter ReceiptHandle is invalid. Reason: " +
-                                       std::string(message_unavailable) + '.');
+                                       std::string(reason) + '.');
 }
 
-/// The same for an entry of a batch, for which Amazon has another code.
-Checked<Texts> visibility_entry_result(const broker::Outcome& outcome) {
-    if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
-    return refuse(errors::handle, std::string(message_unavailable));
+/// A handle that no longer holds is an error only in a FIFO queue under --strict-aws. Even there,
+/// a delete can be repeated.
+Checked<Work> deleting(Talk& talk, std::string_view queue, Input input) {
+    const auto handle = CMQ_TRY(handle_in(input, queue));
+    if (!talk.strict || !broker::is_fifo_name(queue))
+        return Work{broker::DeleteMessages{queue, {handle}, true}, no_result};
+    const auto result = [&talk, receipt = receipt_of(queue, handle)](
+                            const broker::Outcome& outcome) -> Checked<Texts> {
+        if (!outcome) return refuse(outcome.error());
+        if (std::get<broker::Deleted>(*outcome).failed.empty())
+            talk.remember("DeleteMessage", receipt);
+        else if (!talk.is_recent("DeleteMessage", receipt))
+            return refuse_receipt(talk, receipt, handle_expired);
+        return Texts();
+    };
+    return Work{broker::DeleteMessages{queue, {handle}}, result};
 }
 
-Checked<Work> changing_visibility(Talk&, std::string_view queue, Input input) {
+Checked<Work> changing_visibility(Talk& talk, std::string_view queue, Input input) {
     const auto handle = CMQ_TRY(handle_in(input, queue));
     const auto timeout =
         CMQ_TRY(input.number("VisibilityTimeout", 0, broker::visibility_timeout.most));
@@ -101,15 +109,15 @@ Checked<Work> changing_visibility(Talk&, std::string_view queue, Input input) {
         return refuse(errors::missing, "The request must contain the parameter VisibilityTimeout.");
     broker::ChangeVisibility change{queue, handle, *timeout};
     if (timeout == 0) change.delay = 0;  // not the queue's retry delay
-    return Work{change, [queue, handle](const broker::Outcome& outcome) {
-                    return visibility_result(outcome, receipt_of(queue, handle));
-                }};
-}
-
-Checked<Work> changing_visibility_in_batch(Talk& talk, std::string_view queue, Input input) {
-    auto work = CMQ_TRY(changing_visibility(talk, queue, input));
-    work.result = visibility_entry_result;
-    return work;
+    change.needs_lease = talk.strict && broker::is_fifo_name(queue) &&
+                         format_in_force(talk) >= broker::successor_format;
+    const auto result = [&talk, change](const broker::Outcome& outcome) -> Checked<Texts> {
+        if (!is_refused(outcome, broker::Reason::handle_invalid)) return no_result(outcome);
+        const auto receipt = receipt_of(change.queue, change.handle);
+        const bool has_expired = change.needs_lease && !talk.is_recent("DeleteMessage", receipt);
+        return refuse_receipt(talk, receipt, has_expired ? handle_expired : message_unavailable);
+    };
+    return Work{change, result};
 }
 
 using WorkOf = Checked<Work> (*)(Talk&, std::string_view queue, Input);
@@ -183,7 +191,7 @@ std::span<const Action> message_actions() {
         Action{"DeleteMessage", for_one<deleting>, "DeleteMessage"},
         Action{"DeleteMessageBatch", for_batch<deleting>, "BatchDeleteMessage"},
         Action{"ChangeMessageVisibility", for_one<changing_visibility>, "ChangeMessageVisibility"},
-        Action{"ChangeMessageVisibilityBatch", for_batch<changing_visibility_in_batch>,
+        Action{"ChangeMessageVisibilityBatch", for_batch<changing_visibility>,
                "ChangeMessageVisibility"},
     };
     return all;

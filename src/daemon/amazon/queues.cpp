@@ -286,7 +286,15 @@ Next create_queue(Talk& talk) {
         if (!outcome) return refuse(outcome.error());
         return finish({{"QueueUrl", talk.url_of(queue)}});
     };
-    return if_allowed(talk, queue, given, attempt(broker::Command{talk.space, create}, created));
+    auto creating =
+        if_allowed(talk, queue, given, attempt(broker::Command{talk.space, create}, created));
+    if (!talk.is_recent("DeleteQueue", queue)) return creating;
+    // Another API may have created it again.
+    return ask<QueueView>(broker::Query{talk.space, broker::GetQueue{queue}},
+                          {&errors::deleted_recently,
+                           "You must wait 60 seconds after deleting a queue before you can create "
+                           "another with the same name. To skip the wait: cmq clock advance 60s"},
+                          [creating](const QueueView&) { return creating; });
 }
 
 Next get_queue_url(Talk& talk) {
@@ -417,13 +425,23 @@ Next unlink_sources(Talk& talk, const Answers& answers, const Step& last) {
     return after_removing(std::move(calls), last);
 }
 
+/// Makes the last call of an action, and remembers `event` if it succeeds.
+Step finish_remembering(const Talk& talk, std::string_view event, const broker::Action& command) {
+    return attempt(broker::Command{talk.space, command},
+                   [&talk, event](const broker::Outcome& outcome) -> Next {
+                       if (!outcome) return refuse(outcome.error());
+                       talk.remember(event, CMQ_TRY(talk.queue()));
+                       return finish();
+                   });
+}
+
 /// Ours refuses while others send their dead letters there by the rules of another API. Those lose
 /// their dead-letter queue.
 Next delete_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
     CMQ_TRY(talk.permits(broker::DeleteQueue{queue}));
     return ask_for_queue(talk, queue, [&talk, queue](const QueueView& view) -> Next {
-        auto last = finish_with(broker::Command{talk.space, broker::DeleteQueue{queue}});
+        auto last = finish_remembering(talk, "DeleteQueue", broker::DeleteQueue{queue});
         if (view.sources.empty()) return last;
         Step step;
         for (const auto& [id, source] : view.sources)
@@ -437,7 +455,14 @@ Next delete_queue(Talk& talk) {
 
 Next purge_queue(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
-    return finish_with(broker::Command{talk.space, broker::ClearQueue{queue}});
+    if (!talk.is_recent("PurgeQueue", queue))
+        return finish_remembering(talk, "PurgeQueue", broker::ClearQueue{queue});
+    CMQ_TRY(talk.permits(broker::ClearQueue{queue}));
+    return ask_for_queue(talk, queue, [](const QueueView& view) -> Next {
+        return refuse(errors::purged_recently,
+                      "Only one PurgeQueue operation on " + view.name +
+                          " is allowed every 60 seconds. To skip the wait: cmq clock advance 60s");
+    });
 }
 
 Next tag_queue(Talk& talk) {

@@ -74,6 +74,7 @@ Checked<broker::AttributeChanges> topic_changes(Talk& talk, std::string_view top
             keep_attribute(talk, changes, name, value);  // Amazon shows the default only if set.
         } else {
             CMQ_TRY(check_topic_attribute(talk, topic, name, value));
+            if (name == "DeliveryPolicy" && talk.strict) CMQ_TRY(check_delivery_ranges(value, ""));
             if (name == "DeliveryPolicy") note_unapplied_delivery(talk, value);
             keep_attribute(talk, changes, name, value);
         }
@@ -325,6 +326,8 @@ Checked<broker::SetSubscription> subscription_changes(Talk& talk, std::string_vi
                 return refuse(errors::invalid,
                               "FilterPolicyScope must be MessageAttributes or MessageBody.");
             set.policy_of_body = value == "MessageBody";
+        } else if (name == "DeliveryPolicy" && talk.strict) {
+            CMQ_TRY(check_delivery_ranges("", value));
         } else if (!is_kept_for_subscription(name)) {
             return refuse(errors::invalid,
                           "Here a subscription has no attribute " + quoted_text(name) + '.');
@@ -343,6 +346,21 @@ Checked<std::string> subscribed_queue(std::string_view topic, std::string_view p
     if (broker::is_fifo_name(*queue) && !broker::is_fifo_name(topic))
         return refuse(errors::invalid, "A FIFO queue can subscribe only to a FIFO topic.");
     return std::string(*queue);
+}
+
+/// Accepts a number in E.164 form, whose digits may have single separators between them.
+Checked<void> check_phone_number(std::string_view endpoint) {
+    const auto number = endpoint.substr(endpoint.starts_with('+') ? 1 : 0);
+    const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+    const auto are_separators = [&](char a, char b) { return !is_digit(a) && !is_digit(b); };
+    const auto digits = std::ranges::count_if(number, is_digit);
+    if (digits >= 2 && digits <= 15 && number[0] != '0' && is_digit(number[0]) &&
+        is_digit(number.back()) &&
+        std::ranges::adjacent_find(number, are_separators) == number.end())
+        return {};
+    return refuse(errors::invalid,
+                  "Invalid SMS endpoint: " + protocol::echo(endpoint) +
+                      ". Give up to 15 digits with a country code, such as +12025550100.");
 }
 
 /// For a subscription that SNS has not made for HTTP or HTTPS.
@@ -368,6 +386,7 @@ Next subscribe(Talk& talk) {
     if (is_web) return subscribe_by_web(talk, topic, protocol, given);
     note_needless_delivery(talk, attributes);
     const auto endpoint = CMQ_TRY(talk.input().required("Endpoint"));
+    if (talk.strict && protocol == "sms") CMQ_TRY(check_phone_number(endpoint));
     const auto queue = talk.keep(CMQ_TRY(subscribed_queue(topic, protocol, endpoint)));
     CMQ_TRY(check_redrive_order(queue, given.attributes));
     const auto name =
@@ -429,11 +448,12 @@ Next get_subscription_attributes(Talk& talk) {
                     view.policy_of_body ? "MessageBody" : "MessageAttributes";
             show_kept(view.attributes.kept, all);
             if (state.empty()) return finish({{"Attributes", all}});
-            return ask_for_topic(talk, named.topic,
-                                 [all](const broker::TopicView& topic) mutable -> Next {
-                                     show_effective_delivery(topic.queue.attributes, all);
-                                     return finish({{"Attributes", all}});
-                                 });
+            return ask_for_topic(
+                talk, named.topic,
+                [all, present = view](const broker::TopicView& topic) mutable -> Next {
+                    show_effective_delivery(topic.queue.attributes, present, all);
+                    return finish({{"Attributes", all}});
+                });
         });
 }
 

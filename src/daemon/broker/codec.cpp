@@ -374,6 +374,7 @@ struct Put : PutFields {
         if (version >= jobs_format) out.text(change.reason).u8(change.dead_letter);
         if (version >= jobs_format) out.u8(change.delay ? 1 : 0);
         if (change.delay) out.zigzag(*change.delay);
+        if (version >= successor_format) out.u8(change.needs_lease).u8(change.report ? 1 : 0);
         if (change.report) put(out, *change.report);
     }
     void operator()(const DeleteSelected& command) const {
@@ -605,7 +606,9 @@ Action get_change_visibility(Decoder& in, FormatVersion version) {
         has_delay = in.u8() != 0;
     }
     if (has_delay) change.delay = in.zigzag();
-    if (version >= ledger_format) change.report = get_report(in);
+    if (version >= successor_format) change.needs_lease = in.u8() != 0;
+    if (version >= successor_format ? in.u8() != 0 : version >= ledger_format)
+        change.report = get_report(in);
     return change;
 }
 

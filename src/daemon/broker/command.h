@@ -231,11 +231,13 @@ struct ChangeVisibility {
     /// The message becomes a dead letter now. If there is no room for it, it is retried as usual.
     bool dead_letter = false;
     std::optional<Report> report{};  // needs timeout 0
+    /// An expired lease of SQS is not resumed. Since version 17; not together with a report.
+    bool needs_lease = false;
 
     Traits traits() const {
         const bool is_explained = !reason.empty() || dead_letter;
         const auto format = is_explained ? jobs_format : delay ? topic_format : oldest_format;
-        return acknowledging(queue, format, report);
+        return acknowledging(queue, needs_lease ? successor_format : format, report);
     }
 };
 /// Ours: deletes the results of the first `through` jobs of a ticket. Since version 16.

@@ -660,6 +660,10 @@ GroupFigures Group::figures() const {
             context_.now().time_since_epoch());
     if (context_.time.stands_still())
         figures.frozen_at = context_.state.time().wall(context_.state.clock());
+    if (context_.options.development) {
+        figures.time = context_.time.now();
+        figures.time_at = context_.now();
+    }
     figures.bodies_lack = bodies_.lack();
     figures.disk_low = disk.is_low();
     figures.disk_low_why = disk.why();

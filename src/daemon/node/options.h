@@ -86,6 +86,7 @@ struct Options {
     /// For tests: divides the waits that man/cluster.md lists.
     int timer_speedup = 1;
     std::shared_ptr<CopyGuard> copy_guard{};  // for `cmq backup --follow`
+    bool strict_aws = false;                  // with `dev`: see amazon::Options::strict
     bool awaits_seed = false;                 // it is not ready before Node::set_seed_conflicts
 };
 

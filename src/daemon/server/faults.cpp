@@ -10,12 +10,15 @@ namespace {
 
 /// A fault of an action applies to its batch form, too: "BatchSendMessage".
 constexpr std::string_view batch = "Batch";
+constexpr std::size_t recent_events_max = 100'000;
 
 }  // namespace
 
 void Faults::take(const protocol::InjectFault& wish) {
     const std::lock_guard lock(mutex_);
     wish.fault ? left_.push_back(*wish.fault) : left_.clear();
+    if (!wish.fault) events_.clear();
+    if (!wish.fault) event_order_.clear();
     are_any_ = !left_.empty();
 }
 
@@ -41,6 +44,23 @@ std::uint64_t Faults::pending() {
     std::uint64_t requests = 0;
     for (const auto& fault : left_) requests += static_cast<std::uint64_t>(fault.count);
     return requests;
+}
+
+void Faults::remember(const std::string& event, Stamp now) {
+    const std::lock_guard lock(mutex_);
+    events_[event] = now;
+    event_order_.emplace_back(event, now);
+    if (event_order_.size() <= recent_events_max) return;
+    const auto oldest = events_.find(event_order_.front().first);
+    if (oldest != events_.end() && oldest->second == event_order_.front().second)
+        events_.erase(oldest);
+    event_order_.pop_front();
+}
+
+bool Faults::is_recent(const std::string& event, Stamp now) {
+    const std::lock_guard lock(mutex_);
+    const auto found = events_.find(event);
+    return found != events_.end() && now < found->second + std::chrono::minutes{1};
 }
 
 }  // namespace cmq::server

@@ -2,9 +2,12 @@
 #pragma once
 
 #include <atomic>
+#include <deque>
 #include <initializer_list>
+#include <map>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -21,10 +24,16 @@ public:
                                         std::string_view action);
     std::uint64_t pending();  // how many requests are still to be affected
 
+    /// Remembers an event for 60 seconds of state time, or until the faults are cleared.
+    void remember(const std::string& event, Stamp now);
+    bool is_recent(const std::string& event, Stamp now);
+
 private:
     std::atomic<bool> are_any_ = false;
     std::mutex mutex_;
     std::vector<protocol::Fault> left_;
+    std::map<std::string, Stamp> events_;
+    std::deque<std::pair<std::string, Stamp>> event_order_;  // oldest first
 };
 
 }  // namespace cmq::server

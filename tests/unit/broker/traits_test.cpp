@@ -153,6 +153,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<Send>([](auto& c) { c.redeliveries = 1; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{}; }) == 16);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.report = Report{}; }) == 16);
+        CHECK(version_with<ChangeVisibility>([](auto& c) { c.needs_lease = true; }) == 17);
         CHECK(version_with<DeleteMessages>([](auto& c) { c.report = Report{{.is_open = true}}; }) ==
               17);
     }

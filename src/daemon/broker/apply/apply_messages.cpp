@@ -229,7 +229,8 @@ Outcome on(Core& core, const Context& context, const ChangeVisibility& change) {
     if (change.timeout < 0 || change.timeout > visibility_timeout.most) {
         return refuse(Reason::out_of_range, "visibilityTimeout");
     }
-    auto* held = find_changeable(queue, change.handle, context.now);
+    auto* held = change.needs_lease ? find_leased(queue, change.handle, context.now)
+                                    : find_changeable(queue, change.handle, context.now);
     if (held == nullptr) return refuse(Reason::handle_invalid, "receiptHandle");
     constexpr Range delays{0, visibility_timeout.most, 0};
     if (change.delay && (!delays.holds(*change.delay) || change.timeout > 0))

@@ -84,6 +84,8 @@ struct GroupFigures {
     broker::FormatVersion format;  // in force
     broker::State::Counts state;
     bool has_caught_up = false;  // it follows, and its group can count on it for a majority
+    Stamp time{};                // In development: the state time at `time_at`.
+    Steady time_at{};
 };
 
 struct GroupPorts {
