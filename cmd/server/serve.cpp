@@ -210,6 +210,7 @@ struct Serve final : Command {
         std::optional<std::uint16_t> port;
         std::vector<std::string> cors;
         std::string account_id;
+        bool strict = false;
     } emulator;  // with --dev
     std::string copies;
     struct {
@@ -366,6 +367,11 @@ struct Serve final : Command {
             .placeholder("ORIGIN")
             .goes_with("--dev");
         arguments
+            .flag("--strict-aws", emulator.strict,
+                  "with --dev: refuse SQS and SNS requests as Amazon does, such as a second purge "
+                  "within 60s; see cmq-sqs(7)")
+            .goes_with("--dev");
+        arguments
             .option("--account-id", emulator.account_id,
                     "with --dev: AWS account in the URLs and ARNs of SQS and SNS, 12 digits "
                     "(default: 000000000000)")
@@ -496,6 +502,7 @@ struct Serve final : Command {
         if (!emulator.account_id.empty() && bare_value(emulator.account_id) != access.account_id)
             options.push_back("--account-id");
         if (!listen.empty() && listen != served.listen) options.push_back("--listen");
+        if (emulator.strict && !served.strict_aws) options.push_back("--strict-aws");
         if (pages.no_console && served.has_console) options.push_back("--no-console");
         if (!names.empty() && !net::is_for(chain, names)) options.push_back("--name");
         if (!secret_id.empty() && bare_value(secret_id) != access.secret_id)
@@ -749,6 +756,7 @@ struct Serve final : Command {
         options.on_reset = [] { ::kill(::getpid(), reset_signal); };
         options.listen = "localhost";
         options.names = names;
+        options.strict_aws = emulator.strict;
         if (!emulator.account_id.empty())
             options.account_id = CMQ_TRY(config::parse_account_id(emulator.account_id));
         for (const auto& origin : emulator.cors) {
@@ -808,8 +816,8 @@ struct Serve final : Command {
     Result<Served> served_by(const node::Options& options, const node::Node& node) const {
         const auto ports = node.ports();
         const auto access = CMQ_TRY(access_for_clients(options, ports.https, ports.http));
-        return Served{access, ports,         node.id(),  options.listen, options.data,
-                      queues, node.others(), ::getpid(), options.console};
+        return Served{access, ports,         node.id(),  options.listen,  options.data,
+                      queues, node.others(), ::getpid(), options.console, options.strict_aws};
     }
 
     /// Signs with the node's first key, or as the owner if a command has revoked or narrowed it.

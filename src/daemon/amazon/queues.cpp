@@ -430,7 +430,8 @@ Step finish_remembering(const Talk& talk, std::string_view event, const broker::
     return attempt(broker::Command{talk.space, command},
                    [&talk, event](const broker::Outcome& outcome) -> Next {
                        if (!outcome) return refuse(outcome.error());
-                       talk.remember(event, CMQ_TRY(talk.queue()));
+                       const auto queue = CMQ_TRY(talk.queue());
+                       talk.remember(event, queue);
                        return finish();
                    });
 }

@@ -76,6 +76,18 @@ Result<T> with_remedy(Result<T> result, const std::filesystem::path& data) {
     std::abort();
 }
 
+/// Returns the events that `faults` remembers, timed by the clock that `cmq clock` moves.
+amazon::RecentEvents recent_events(server::Faults& faults, const engine::Engine& engine,
+                                   const Clock& clock) {
+    const auto now = [&engine, &clock] {
+        const auto group = engine.figures().group;
+        if (group.frozen_at) return group.time;
+        return group.time + std::chrono::floor<Stamp::duration>(clock.steady() - group.time_at);
+    };
+    return {[&faults, now](const std::string& event) { faults.remember(event, now()); },
+            [&faults, now](const std::string& event) { return faults.is_recent(event, now()); }};
+}
+
 /// A page of metrics without the lines that name a namespace or one of its queues.
 std::string without_namespaces(std::string_view page) {
     std::string rest;
@@ -327,6 +339,7 @@ Status Node::Parts::start_listeners() {
     amazon::Options amazon_options{options.amazon_timestamp_window, any_key, options.cors_origins,
                                    options.names, options.account_id};
     if (!options.push.private_networks) amazon_options.refuses_host = net::is_private_host;
+    if (options.strict_aws) amazon_options.strict = recent_events(service->faults, *engine, clock);
     amazon_options.format = [this] { return router->format(); };
     amazon_api =
         std::make_unique<server::AmazonApi>(std::move(amazon_options), keyring, *service, *loops);
