@@ -3,9 +3,11 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <map>
 
 #include "cli/attributes.h"
+#include "cli/description.h"
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
@@ -43,6 +45,20 @@ Status take_pointer(Expectation& expectation, const std::string& text) {
     return {};
 }
 
+Status take_unique(Expectation& expectation, const std::string& text) {
+    if (text != "body" && (!text.starts_with('/') || !expect::is_pointer(text)))
+        return fail(Code::invalid,
+                    in_quotes(text) + " is neither a JSON pointer, such as /id, nor the word body");
+    expectation.unique_by = text;
+    return {};
+}
+
+Status take_period(std::optional<milliseconds>& period, const std::string& text) {
+    CMQ_TRY(parse_value(text, period));
+    if (period >= milliseconds{1} && period <= std::chrono::hours{1}) return {};
+    return fail(Code::invalid, text + " is not from 1ms to 1h");
+}
+
 Status take_advance(Expectation& expectation, const std::string& text) {
     CMQ_TRY(parse_value(text, expectation.advance));
     if (broker::clock_move.holds(expectation.advance.count())) return {};
@@ -72,6 +88,8 @@ const std::map<std::string, Assign>& fields() {
                                                    {"count", to(&Expectation::count)},
                                                    {"match", take_condition},
                                                    {"order_by", take_pointer},
+                                                   {"unique_by", take_unique},
+                                                   {"ends_empty", to(&Expectation::ends_empty)},
                                                    {"none", to(&Expectation::is_none)},
                                                    {"no_extra", to(&Expectation::no_extra)},
                                                    {"advance", take_advance},
@@ -88,7 +106,8 @@ Status take_expectation_field(Expectation& expectation, const std::string& name,
     return {};
 }
 
-Status check_place(const Expectation& expectation) {
+/// Also gives `ends_empty` the count 0 if nothing else is expected.
+Status check_place(Expectation& expectation) {
     if (expectation.queue.empty() == expectation.topic.empty())
         return fail(Code::invalid, "one queue is needed, or one topic");
     if (expectation.topic.empty() && !(expectation.tags.empty() && expectation.bindings.empty()))
@@ -99,51 +118,89 @@ Status check_place(const Expectation& expectation) {
         return fail(Code::invalid,
                     "a minimum of 0 is always met; to require that no message arrives, "
                     "use --none, or none: true in a file");
+    if (expectation.is_none && !expectation.unique_by.empty())
+        return fail(Code::invalid, "none and unique values cannot both be expected");
+    if (!expectation.ends_empty) return {};
+    if (!expectation.topic.empty()) return fail(Code::invalid, "only a queue can end empty");
+    if (!expectation.count && !expectation.is_none && !expectation.no_extra &&
+        expectation.conditions.empty() && expectation.order_by.empty() &&
+        expectation.unique_by.empty())
+        expectation.count = 0;
     return {};
 }
 
-Result<Expectation> read_expectation(const config::Yaml& map, const std::string& file) {
+/// Calls `take` with each key of `map` and its value, or each of its values if it may have a list.
+Status read_keys(const config::Yaml& map, const Words& known, const std::string& file,
+                 const std::function<Status(const std::string&, const config::Yaml&)>& take) {
     const auto wrong = [&file](config::Place place, const std::string& what) {
         return tl::unexpected(config::wrong_at(file, place, what));
     };
     if (map.kind != config::Yaml::Kind::map) return wrong(map.place, "a map is expected");
-    Expectation expectation;
     for (std::size_t at = 0; at < map.keys.size(); ++at) {
         const auto& [name, place] = map.keys[at];
-        if (!fields().contains(name)) {
-            Words known;
-            for (const auto& one : fields()) known.push_back(one.first);
+        if (std::ranges::find(known, name) == known.end()) {
             const auto meant = nearest(name, known);
             return wrong(place, in_quotes(name) + " is not a known key" +
                                     (meant ? ", did you mean " + in_quotes(*meant) : ""));
         }
+        if (name == "expect") continue;  // The caller reads its maps.
         const auto& value = map.items[at];
-        const bool may_be_list = name == "match" || name == "tag" || name == "binding_key";
+        const bool may_be_list =
+            name == "match" || name == "tag" || name == "binding_key" || name == "ignore";
         const bool is_list = may_be_list && value.kind == config::Yaml::Kind::list;
         for (const auto& one : is_list ? value.items : std::vector{value}) {
             if (one.kind != config::Yaml::Kind::scalar)
                 return wrong(one.place, name + " needs one value");
-            if (const auto taken = take_expectation_field(expectation, name, one); !taken)
+            if (const auto taken = take(name, one); !taken)
                 return wrong(one.place, name + ": " + taken.error().message);
         }
     }
+    return {};
+}
+
+Result<Expectation> read_expectation(const config::Yaml& map, const std::string& file) {
+    Words known;
+    for (const auto& one : fields()) known.push_back(one.first);
+    Expectation expectation;
+    CMQ_TRY(read_keys(map, known, file,
+                      std::bind_front(take_expectation_field, std::ref(expectation))));
     if (const auto checked = check_place(expectation); !checked)
-        return wrong(map.place, checked.error().message);
+        return tl::unexpected(config::wrong_at(file, map.place, checked.error().message));
     return expectation;
 }
 
-/// A list of expectations.
-Result<std::vector<Expectation>> read_expectations(const fs::path& file, std::ostream& err) {
+/// Adds a setting of the file to those of the command line, which take precedence.
+Status take_strictness(Strictness& strictness, const std::string& name, const config::Yaml& value) {
+    if (name == "ignore") return parse_value(value.line(), strictness.ignored);
+    if (name == "strict") {
+        strictness.is_on |= CMQ_TRY(config::parse_truth(value.line()));
+        return {};
+    }
+    auto& period = name == "lease_grace" ? strictness.lease_grace : strictness.quiet_period;
+    std::optional<milliseconds> overridden;
+    return take_period(period ? overridden : period, value.line());
+}
+
+/// Reads a list of expectations, or a map with settings and that list.
+Result<std::vector<Expectation>> read_expectations(const fs::path& file, const Pairs& variables,
+                                                   Strictness& strictness, std::ostream& err) {
     const auto name = file.string();
     const auto text = CMQ_TRY(config::read_text(file));
-    const auto root = CMQ_TRY(config::parse_yaml(text, name));
-    if (root.kind != config::Yaml::Kind::list || root.items.empty())
-        return tl::unexpected(
-            config::wrong_at(name, root.place, "a list is needed: - queue: orders"));
-    config::warn_of_variables(root, name, err);
+    auto root = CMQ_TRY(config::parse_yaml(text, name));
+    const config::VariableValues values(variables.rbegin(), variables.rend());  // the last counts
+    root = CMQ_TRY(config::with_variables(std::move(root), values, name, err));
+    const auto* list = &root;
+    for (std::size_t at = 0; at < root.keys.size(); ++at)
+        if (const auto& [key, place] = root.keys[at]; key == "expect") list = &root.items[at];
+    if (list->kind != config::Yaml::Kind::list || list->items.empty())
+        return tl::unexpected(config::wrong_at(
+            name, list->place, "a list is needed: - queue: orders (alone, or under expect:)"));
     config::warn_of_lookalikes(root, name, err);
+    if (list != &root)
+        CMQ_TRY(read_keys(root, {"expect", "strict", "ignore", "quiet_period", "lease_grace"}, name,
+                          std::bind_front(take_strictness, std::ref(strictness))));
     std::vector<Expectation> all;
-    for (const auto& item : root.items) all.push_back(CMQ_TRY(read_expectation(item, name)));
+    for (const auto& item : list->items) all.push_back(CMQ_TRY(read_expectation(item, name)));
     return all;
 }
 
@@ -172,6 +229,8 @@ struct Expect final : Command {
     Expectation given;
     std::vector<std::string> conditions, program;
     bool consumes = false;
+    Strictness strictness;
+    Pairs variables;
     fs::path file, ready_file, junit;
 
     void describe(Arguments& arguments) override {
@@ -211,6 +270,11 @@ struct Expect final : Command {
                     "require messages to arrive in the order of this value")
             .placeholder("/POINTER")
             .assign = [this](const std::string& text) { return take_pointer(given, text); };
+        arguments
+            .option("--unique-by", given.unique_by,
+                    "require this value, or with `body` the whole body, to occur only once")
+            .placeholder("/POINTER")
+            .assign = [this](const std::string& text) { return take_unique(given, text); };
         arguments.flag("--no-extra", given.no_extra,
                        "require exactly --count matching messages and no others");
         arguments.flag("--none", given.is_none,
@@ -222,6 +286,7 @@ struct Expect final : Command {
                     "366d")
             .assign = [this](const std::string& text) { return take_advance(given, text); };
         arguments.option("--settle", given.settle, "require the expectation to hold for this long");
+        describe_strictness(arguments);
         arguments.flag(
             "--consume", consumes,
             "delete the expected messages once the expectation is met; other messages are kept");
@@ -230,6 +295,8 @@ struct Expect final : Command {
                     "read a list of expectations from this YAML file; each names a `queue` or a "
                     "`topic`; see cmq-file-formats(5)")
             .offers(Offer::file);
+        describe_variables(arguments, variables).help =
+            "replace ${NAME} in --file by VALUE; repeatable";
         arguments
             .option("--ready-file", ready_file,
                     "write a line to this file once watching has started")
@@ -251,6 +318,12 @@ struct Expect final : Command {
 
     Status run(Context& context) override {
         const auto all = CMQ_TRY(expectations(context.err));
+        if (!strictness.is_on &&
+            (strictness.quiet_period || strictness.lease_grace || !strictness.ignored.empty() ||
+             std::ranges::any_of(all, &Expectation::ends_empty)))
+            return fail(Code::invalid,
+                        "--ends-empty, --ignore, --quiet-period and --lease-grace, and their keys "
+                        "in a file, need --strict");
         for (const auto& expectation : all)
             for (const auto& condition : expectation.conditions) condition.warn(context.err);
         // Files of an earlier run would mislead programs that wait for this one, or read its
@@ -269,7 +342,8 @@ struct Expect final : Command {
         const Interrupt interrupt([&client] { client.cancel(); }, -1,
                                   program.empty() ? std::function<void()>() : kill_children);
         Expecting expecting(client, interrupt, all,
-                            consumes ? Expecting::Mode::consume : Expecting::Mode::observe);
+                            consumes ? Expecting::Mode::consume : Expecting::Mode::observe,
+                            strictness);
         auto done = check(context, interrupt, all, expecting);
         if (const auto closed = expecting.close(); done && !closed)
             context.err << "cmq: " << closed.error().message << '\n';
@@ -279,9 +353,32 @@ struct Expect final : Command {
 private:
     using Results = std::vector<Result<expect::Outcome>>;
 
+    void describe_strictness(Arguments& arguments) {
+        arguments.flag("--strict", strictness.is_on,
+                       "hold a development broker's clock, judge at the end, and fail if a message "
+                       "is dropped, refused or left over");
+        arguments.flag("--ends-empty", given.ends_empty,
+                       "with --strict, require that the queue is empty at the end");
+        arguments
+            .option("--ignore", strictness.ignored,
+                    "with --strict, allow drops, refusals and leftovers in this queue; repeatable")
+            .placeholder("QUEUE")
+            .offers(Offer::queue);
+        arguments
+            .option("--quiet-period", strictness.quiet_period,
+                    "with --strict, end once the broker has been idle for this long (default: 1s)")
+            .assign = std::bind_front(take_period, std::ref(strictness.quiet_period));
+        arguments
+            .option("--lease-grace", strictness.lease_grace,
+                    "with --strict, let a step pass leases that are untouched for this long "
+                    "(default: 3s)")
+            .assign = std::bind_front(take_period, std::ref(strictness.lease_grace));
+    }
+
     Result<std::vector<Expectation>> expectations(std::ostream& err) {
         for (const auto& text : conditions) CMQ_TRY(take_condition(given, text));
         if (file.empty()) {
+            if (!variables.empty()) return fail(Code::invalid, "--var is for --file");
             if (given.queue.empty() && given.topic.empty() && program.size() == 1 &&
                 broker::is_queue_name(program[0]))
                 given.queue = std::exchange(program, {})[0];  // `cmq expect -- QUEUE`
@@ -298,8 +395,8 @@ private:
         if (says_something())
             return fail(Code::invalid,
                         "with --file, write what is expected into the file: only --consume, "
-                        "--ready-file and --junit go with it");
-        return read_expectations(file, err);
+                        "--ready-file, --junit, --var, and --strict with its settings go with it");
+        return read_expectations(file, variables, strictness, err);
     }
 
     bool says_something() const {
@@ -308,7 +405,7 @@ private:
                !given.bindings.empty() || given.count || !conditions.empty() ||
                !given.order_by.empty() || given.is_none || given.no_extra ||
                given.within != usual.within || given.settle != usual.settle ||
-               given.advance != usual.advance;
+               given.advance != usual.advance || !given.unique_by.empty() || given.ends_empty;
     }
 
     /// With --consume nothing is "ok" before its messages are deleted.
@@ -342,7 +439,12 @@ private:
             results.push_back(std::move(result));
             if (!consumes) tell_results();
         }
-        if (consumes && done && ran && !interrupt.happened()) delete_expected(expecting, results);
+        const auto rest = expecting.check_rest();
+        if (done && !interrupt.happened())
+            for (const auto& doubt : expecting.doubts())
+                context.err << "cmq: warning: " << doubt << '\n';
+        if (consumes && done && ran && (!rest || rest->failure.empty()) && !interrupt.happened())
+            delete_expected(expecting, results);
         if (interrupt.happened()) {
             context.status = exit_code::interrupted;
             return {};
@@ -350,6 +452,7 @@ private:
         tell_results();
         if (!done)
             outcomes.push_back({name_of(all[results.size()]), done.error().message, {}, true});
+        if (rest) outcomes.push_back(told(context, rest->name, *rest));
         CMQ_TRY(report(outcomes));
         return done;
     }

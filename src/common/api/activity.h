@@ -43,6 +43,9 @@ struct ActivityItem {
     std::uint64_t messages = 0;
     std::optional<std::chrono::milliseconds> due_in{};  // of the first; positive
     std::string target{};                               // with crossing and no_room
+    /// With in_flight while the clock is held: rises with each receive, delete and extension.
+    /// `due_in` is then the end of the first lease.
+    std::uint64_t touches = 0;
     // Clients do not get these.
     std::uint64_t queue = 0;         // its id
     std::uint64_t target_space = 0;  // 0 unless an outbox holds the messages
@@ -52,11 +55,20 @@ struct ActivityItem {
 
 inline constexpr std::size_t activity_items_max = 1'000;
 
+/// Something that fails a strict test. The broker reports it while its clock is held.
+struct Incident {
+    std::string name{};  // as in ActivityItem, or of a topic
+    std::string kind{};  // "dropped", "refused", or "late": a lease was used after a step passed it
+    std::string reason{};
+    std::uint64_t count = 0;  // only rises, and need not start at 0
+};
+
 struct Activity {
     std::vector<ActivityItem> items{};  // work first, then by due time
     bool is_frozen = false;             // the clock
-    /// Changes when a message is received, or enters or leaves an outbox. Clients do not get it.
+    /// Changes when a message is received, or enters or leaves an outbox.
     std::uint64_t progress = 0;
+    std::vector<Incident> incidents{};
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }
 
@@ -66,6 +78,7 @@ struct Activity {
             return std::tuple(!item.is_work(), !item.due_in, item.due_in);
         });
         items.resize(std::min(items.size(), activity_items_max));
+        incidents.resize(std::min(incidents.size(), activity_items_max));
     }
 };
 

@@ -434,13 +434,22 @@ void fields(auto& visit, Extends<ActivityItem> auto& item) {
     visit(4, "dueInMs", item.due_in);
     visit(6, item.queue);
     visit(7, item.target_space);
+    visit({8, Since{16}}, "touches", item.touches, Shown::if_set);
+}
+
+void fields(auto& visit, Extends<Incident> auto& incident) {
+    visit(1, "name", incident.name, Shown::any_bytes);
+    visit(2, "kind", incident.kind);
+    visit(3, "reason", incident.reason, Shown::any_bytes);
+    visit(4, "count", incident.count);
 }
 
 void fields(auto& visit, Extends<Activity> auto& activity) {
     visit("idle", activity.is_idle());
     visit(2, "frozen", activity.is_frozen);
     visit(1, "activityList", activity.items);
-    visit(3, activity.progress);
+    visit(3, "progress", activity.progress, Shown::added);
+    visit({4, Since{16}}, "incidentList", activity.incidents);
 }
 
 void fields(auto& visit, Extends<Finding> auto& finding) {

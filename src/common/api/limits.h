@@ -64,6 +64,7 @@ inline constexpr std::size_t body_start_bytes = 48;  // of a job, kept with its 
 inline constexpr std::int64_t tickets_max = 20'000;
 
 inline constexpr Range clock_move{0, std::int64_t{366} * 86'400'000, 0};  // ms at once
+inline constexpr Range clock_hold{0, 60'000, 0};                          // ms
 
 inline constexpr std::int64_t batch_bytes_max = 1'048'576;  // sum of bodies
 /// Sum of bodies and properties in one answer to a receive or peek. Beyond it the answer has fewer

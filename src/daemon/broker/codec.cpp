@@ -479,7 +479,8 @@ struct Put : PutFields {
     }
     void operator()(const MoveClock& move) const {
         put(tag(tag_move_clock).zigzag(move.by), move.still);
-        if (move.keeps_leases) out.u8(1);
+        if (move.keeps_leases || move.hold) out.u8(move.keeps_leases ? 1 : 0);
+        if (move.hold) out.zigzag(*move.hold);
     }
     void operator()(const EndTransactions& command) const {
         put(tag(tag_end_transactions).text(command.queue), command.committed);
@@ -507,6 +508,7 @@ Action get_move_clock(Decoder& in, FormatVersion version) {
     MoveClock move{in.zigzag()};
     move.still = get_choice(in);
     move.keeps_leases = version >= ledger_format && in.u8() != 0;
+    if (version >= successor_format) move.hold = in.zigzag();
     return move;
 }
 

@@ -548,11 +548,14 @@ struct MoveClock {
     std::int64_t by = 0;  // ms
     std::optional<bool> still{};
     bool keeps_leases = false;  // of consumers, as well as those of pushes. Since version 16
+    /// For how many ms of real time the clock then stands still; 0 ends a hold. It is not stored:
+    /// each node times it (engine/core/timekeeper.h). Since version 17.
+    std::optional<std::int64_t> hold{};
 
     Traits traits() const {
-        return Traits(keeps_leases ? ledger_format : clock_format, Repetition::harmful,
-                      Issuer::client, Cost::control, Effect::other, {}, no_payload,
-                      Role::cluster_operator);
+        const auto unheld = keeps_leases ? ledger_format : clock_format;
+        return Traits(hold ? successor_format : unheld, Repetition::harmful, Issuer::client,
+                      Cost::control, Effect::other, {}, no_payload, Role::cluster_operator);
     }
 };
 

@@ -374,6 +374,8 @@ void Group::apply(const raft::Entry& entry) {
         auto command = broker::decode(view->commands[at]);
         if (!command) return context_.ports.fatal(command.error());
         if (std::holds_alternative<broker::Tick>(command->action)) commands_.tick_applied();
+        if (const auto* move = std::get_if<broker::MoveClock>(&command->action))
+            context_.time.note_hold(*move);
         ++context_.figures.commands;
         auto* taking = std::get_if<broker::Receive>(&command->action);
         if (taking && origins[at].waiter)

@@ -197,7 +197,8 @@ Decoded<Call> move_clock(const Fields& fields, broker::Namespace space) {
     const auto by = CMQ_TRY(within(fields, "milliseconds", broker::clock_move));
     const auto still = CMQ_TRY(truth(fields, "standStill"));
     const auto keeps_leases = CMQ_TRY(truth(fields, "keepLeases"));
-    const broker::MoveClock move{by.value_or(0), still, keeps_leases.value_or(false)};
+    const auto hold = CMQ_TRY(within(fields, "holdMs", broker::clock_hold));
+    const broker::MoveClock move{by.value_or(0), still, keeps_leases.value_or(false), hold};
     return Call{broker::Command{space, move}, {}, true};
 }
 

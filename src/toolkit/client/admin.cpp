@@ -124,6 +124,14 @@ Status Admin::move_clock_keeping_leases(std::chrono::milliseconds by) {
     return decode_done(answer);
 }
 
+Status Admin::hold_clock(std::chrono::milliseconds hold, std::chrono::milliseconds by,
+                         Leases leases) {
+    const auth::Parameters parameters{{"milliseconds", std::to_string(by.count())},
+                                      {"keepLeases", leases == Leases::keep ? "1" : "0"},
+                                      {"holdMs", std::to_string(hold.count())}};
+    return decode_done(CMQ_TRY(session_.call("MoveClock", parameters)));
+}
+
 Status Admin::inject(const Fault& fault) {
     auth::Parameters parameters{{"fault", fault.kind}, {"count", std::to_string(fault.count)}};
     if (!fault.action.empty()) parameters.emplace_back("actionName", fault.action);

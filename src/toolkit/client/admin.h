@@ -69,6 +69,10 @@ public:
     Status move_clock(std::chrono::milliseconds by, std::optional<bool> still = {});
     /// Moves it forward, and makes every lease that much longer.
     Status move_clock_keeping_leases(std::chrono::milliseconds by);
+    enum class Leases { keep, pass };
+    /// Moves it forward, and stops it for `hold` of real time; 0 ends a hold.
+    Status hold_clock(std::chrono::milliseconds hold, std::chrono::milliseconds by = {},
+                      Leases leases = Leases::keep);
     /// Only the node that gets the request makes the error.
     Status inject(const Fault& fault);
     Status forget_faults();

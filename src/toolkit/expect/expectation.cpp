@@ -51,6 +51,7 @@ std::string escaped(const std::string& text) {
 }  // namespace
 
 std::string Expectation::text() const {
+    if (ends_empty && count == 0 && !no_extra) return "nothing left in \"" + queue + '"';
     std::string all = is_none ? "no message" : no_extra ? "exactly " : "";
     if (!is_none) all += messages(count.value_or(1));
     all += topic.empty() ? " in \"" + queue + '"' : " of topic \"" + topic + '"';
@@ -59,6 +60,8 @@ std::string Expectation::text() const {
     for (std::size_t at = 0; at < conditions.size(); ++at)
         all += (at == 0 ? " where " : " and ") + conditions[at].text();
     if (!order_by.empty()) all += ", in the order of " + order_by;
+    if (!unique_by.empty()) all += ", each " + unique_by + " once";
+    if (ends_empty) all += ", and nothing left there";
     return all;
 }
 
@@ -86,6 +89,7 @@ bool Judge::take(const std::string& id, const std::string& body, Time now, Attri
         if (counted_ == wanted + 1)
             surplus_ = faults.empty() ? shown : shown + " (" + faults.substr(1) + ')';
         check_order(id, json);
+        check_unique(id, body, json);
         return known->second = counted_ <= wanted;
     }
     if (others_ == 0) unwanted_ = shown;
@@ -114,6 +118,23 @@ void Judge::check_order(const std::string& id, const Json& json) {
                 (value ? " is " + value->dump() + ", after " + last_->dump() : " is missing");
 }
 
+void Judge::check_unique(const std::string& id, const std::string& body, const Json& json) {
+    const auto& key = expectation_.unique_by;
+    if (key.empty() || !repeated_.empty()) return;
+    const auto* value = key == "body" ? nullptr : value_at(json, key);
+    if (key != "body" && !value) {
+        repeated_ = id + ": " + key + " is missing";
+        return;
+    }
+    auto text = value ? value->dump() : body;
+    if (value && value->is_number())  // Parsing rounds a very large integer.
+        if (const auto number = number_of(*value, body, key); !number.digits.empty())
+            text = (number.rounded < 0 ? "-" : "") + number.digits;
+    if (const auto [first, is_new] = first_with_.emplace(text, id); !is_new)
+        repeated_ =
+            id + ": " + key + " is " + text.substr(0, shown_bytes_max) + ", as in " + first->second;
+}
+
 Judge::Verdict Judge::verdict(Time now) {
     if (verdict_ == Verdict::open) verdict_ = judge(now);
     return verdict_;
@@ -123,8 +144,9 @@ Judge::Verdict Judge::verdict_so_far() const {
     if (expectation_.is_none) return counted_ > 0 ? Verdict::failed : Verdict::open;
     const auto wanted = expectation_.count.value_or(1);
     const bool has_extra = expectation_.no_extra && (counted_ > wanted || others_ > 0);
-    if (has_extra || !disorder_.empty()) return Verdict::failed;
-    const bool is_certain = complete_ && !expectation_.no_extra && expectation_.settle == Time{0};
+    if (has_extra || !disorder_.empty() || !repeated_.empty()) return Verdict::failed;
+    const bool is_certain = complete_ && !expectation_.no_extra && expectation_.unique_by.empty() &&
+                            expectation_.settle == Time{0};
     return is_certain ? Verdict::met : Verdict::open;
 }
 
@@ -144,6 +166,7 @@ std::vector<std::string> Judge::difference() const {
         "found " + messages(counted_) +
         (others_ == 0 ? "" : ", and " + std::to_string(others_) + " that did not match")};
     if (!disorder_.empty()) lines.push_back("out of order: " + disorder_);
+    if (!repeated_.empty()) lines.push_back("not unique: " + repeated_);
     const bool has_limit = expectation_.no_extra || expectation_.is_none;
     if (has_limit && !surplus_.empty()) lines.push_back("too many: " + surplus_);
     const bool has_all = counted_ >= expectation_.count.value_or(1);

@@ -26,6 +26,8 @@ struct Expectation {
     std::chrono::milliseconds within{10'000};
     std::chrono::milliseconds settle{0};   // how long it must stay met
     std::chrono::milliseconds advance{0};  // how far the broker's clock may be moved
+    std::string unique_by{};  // JSON pointer or "body": no two matching messages share its value
+    bool ends_empty = false;  // the queue; not for the Judge
 
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };
@@ -50,12 +52,14 @@ public:
     /// To be called once all messages that are there were taken. The verdict stays once it is met
     /// or failed.
     Verdict verdict(Time now);
+    bool is_met_at_end() const { return verdict_so_far() != Verdict::failed && !needs_more(); }
     /// Says what came instead, in lines.
     std::vector<std::string> difference() const;
 
 private:
     Verdict judge(Time now) const;
     void check_order(const std::string& id, const nlohmann::json& json);
+    void check_unique(const std::string& id, const std::string& body, const nlohmann::json& json);
 
     const Expectation expectation_;
     std::map<std::string, bool> known_;  // by id: whether it is one of those that are expected
@@ -67,6 +71,8 @@ private:
     std::shared_ptr<const nlohmann::json> last_;  // value of order_by; null: none came yet
     std::string surplus_;                         // the first message beyond those that are wanted
     std::string disorder_;  // the first message that came too late; empty: none
+    std::map<std::string, std::string> first_with_;  // ids, by the value of unique_by
+    std::string repeated_;  // the first message whose value is not unique; empty: none
     Verdict verdict_ = Verdict::open;
 };
 

@@ -35,15 +35,25 @@ std::string name_of(const expect::Expectation& expectation) {
 }
 
 bool Expecting::Case::is_listening() const {
-    return !is_decided && health && judge.verdict_so_far() != Verdict::met;
+    return health && (listens_to_end || (!is_decided && judge.verdict_so_far() != Verdict::met));
 }
 
 Expecting::Expecting(client::Client& client, const Interrupt& interrupt,
-                     const std::vector<expect::Expectation>& expectations, Mode mode)
+                     const std::vector<expect::Expectation>& expectations, Mode mode,
+                     const Strictness& strictness)
     : client_(client),
       interrupt_(interrupt),
       mode_(mode),
-      cases_(expectations.begin(), expectations.end()) {
+      cases_(expectations.begin(), expectations.end()),
+      backlog_(client, expectations, strictness.ignored) {
+    if (strictness.is_on) {
+        const auto held = strict_.emplace(client, backlog_, expectations, strictness).start();
+        for (auto& one : cases_) {
+            one.listens_to_end = true;
+            one.health = held;
+        }
+        if (!held) return;
+    }
     Status last;
     for (std::size_t index = 0; index < cases_.size(); ++index) {
         if (last || !is_silence(last.error().code)) last = start(index);
@@ -64,6 +74,7 @@ Status Expecting::start(std::size_t index) {
             CMQ_TRY(LiveSubscription::begin(client_, one.expectation.topic, std::move(filter)));
     }
     const auto queue = one.queue();
+    if (one.live) backlog_.ignore(queue);
     auto& source = sources_.try_emplace(queue, Source{{client_, queue}, {}, {}, {}}).first->second;
     source.cases.push_back(index);
     if (source.watch.is_started()) return {};
@@ -88,6 +99,7 @@ bool Expecting::is_listening(const Source& source) const {
 }
 
 void Expecting::poll() {
+    if (strict_) strict_->renew();
     for (auto& one : cases_)
         if (one.live) one.live->renew(client_);
     for (auto& [queue, source] : sources_) {
@@ -104,6 +116,7 @@ void Expecting::poll() {
 Status Expecting::poll(const std::string& queue, Source& source) {
     if (!source.watch.is_started()) CMQ_TRY(source.watch.start());
     CMQ_TRY(source.watch.read([&](const client::PeekedMessage& message) -> Result<bool> {
+        ++arrivals_;
         dispatch(source, message, 0);
         return is_listening(source) && !interrupt_.happened();
     }));
@@ -180,13 +193,81 @@ Result<Expecting::Round> Expecting::next_round(Case& one) {
     if (needed_more != one.judge.needs_more()) return Round::changed;
     const auto moved = CMQ_TRY(step_clock(client_, *activity, one.unspent));
     one.unspent -= moved;
+    if (moved.count() > 0) note_unreceived(*activity);
     return moved.count() > 0 ? Round::changed : Round::quiet;
+}
+
+void Expecting::note_unreceived(const broker::Activity& activity) {
+    if (!unreceived_.empty()) return;
+    // This only leads to a warning, so an error must not change the verdict.
+    if (const auto input = backlog_.unreceived(activity)) unreceived_ = describe_activity(*input);
+}
+
+std::vector<std::string> Expecting::doubts() {
+    std::vector<std::string> all;
+    if (strict_) return all;
+    if (cases_.size() > 1) poll();
+    for (const auto& one : cases_) {
+        if (!one.listens_to_end) continue;
+        if (one.judge.verdict_so_far() == Verdict::failed)
+            all.push_back(name_of(one.expectation) + ": a later message broke this expectation (" +
+                          one.judge.difference().back() + "); --strict judges it at the end");
+        if (one.expectation.is_none && one.expectation.advance.count() > 0)
+            if (const auto activity = client_.admin().activity()) note_unreceived(*activity);
+    }
+    if (!unreceived_.empty())
+        all.push_back("advance did not wait for a consumer (" + unreceived_ + "); --strict does");
+    return all;
+}
+
+/// The watches are read after the activity, so they have all that an idle broker has produced.
+Status Expecting::run_to_end() {
+    while (strict_ && !interrupt_.happened()) {
+        const auto activity = CMQ_TRY(client_.admin().activity());
+        poll();
+        StrictRun::Watched watched{.arrivals = arrivals_};
+        for (const auto& one : cases_) {
+            watched.needs_more |= one.health && one.judge.needs_more();
+            watched.has_failed |= !one.health || one.judge.verdict_so_far() == Verdict::failed;
+        }
+        const auto pause = CMQ_TRY(strict_->next_round(activity, watched));
+        if (!pause) break;
+        interrupt_.wait_for(*pause);
+    }
+    return {};
+}
+
+Result<expect::Outcome> Expecting::check_at_end(std::size_t index) {
+    CMQ_CHECK(strict_.has_value());
+    auto& one = cases_[index];
+    const auto began = Clock::now();
+    CMQ_TRY(one.health);
+    if (!ended_) ended_ = run_to_end();
+    CMQ_TRY(*ended_);
+    CMQ_TRY(health_of(one));
+    expect::Outcome outcome{name_of(one.expectation), {}, time_since(began)};
+    const auto left = one.expectation.ends_empty ? strict_->left_in(one.queue()) : "";
+    if (one.judge.is_met_at_end() && left.empty()) return outcome;
+    outcome.failure = describe_failure(index) +
+                      (left.empty() ? describe_waiting() : "\n     left over: " + left) +
+                      strict_->describe_steps();
+    return outcome;
+}
+
+std::optional<expect::Outcome> Expecting::check_rest() const {
+    if (!strict_ || !ended_ || !*ended_) return std::nullopt;
+    expect::Outcome outcome{"nothing is dropped, refused or left over", strict_->describe_faults()};
+    if (!outcome.failure.empty())
+        outcome.failure =
+            "expected that " + outcome.name + outcome.failure + strict_->describe_steps();
+    return outcome;
 }
 
 /// The clock is read before each poll, so a verdict covers all that arrived until that time.
 Result<expect::Outcome> Expecting::check(std::size_t index) {
     constexpr std::chrono::milliseconds poll_interval{50}, busy_interval{5};
     constexpr std::chrono::milliseconds busy_least{20'000};  // outlasts a push without an answer
+    if (strict_) return check_at_end(index);
     auto& one = cases_[index];
     const auto busy_limit = std::max(one.expectation.within, busy_least);
     const auto began = Clock::now();
@@ -207,11 +288,16 @@ Result<expect::Outcome> Expecting::check(std::size_t index) {
     if (!round && one.expectation.advance.count() == 0) verdict = one.judge.verdict_so_far();
     if (!round && verdict == Verdict::open) return tl::unexpected(round.error());
     expect::Outcome outcome{name_of(one.expectation), {}, time_since(began)};
+    one.listens_to_end = verdict == Verdict::met && one.judge.verdict_so_far() == Verdict::open;
     if (verdict == Verdict::met) return outcome;
     outcome.failure = describe_failure(index);
     if (verdict == Verdict::open)
         outcome.failure += "\n     the broker was busy for " + show_value(busy_limit);
     if (round && !interrupt_.happened()) outcome.failure += describe_waiting();
+    if (verdict == Verdict::open)
+        outcome.failure +=
+            "\n     if a consumer fails by not deleting its message, use --strict, which passes a "
+            "lease after --lease-grace";
     return outcome;
 }
 
@@ -233,7 +319,7 @@ std::string Expecting::describe_failure(std::size_t index) const {
     text +=
         "expected " + printable(expectation.text()) + ", within " + show_value(expectation.within);
     for (const auto& line : one.judge.difference()) text += "\n     " + line;
-    if (expectation.advance.count() > 0)
+    if (expectation.advance.count() > 0 && !strict_)
         text += "\n     advanced the clock by " + show_value(expectation.advance - one.unspent) +
                 " of " + show_value(expectation.advance);
     const auto busy =
@@ -258,7 +344,7 @@ Status Expecting::consume(std::size_t index) {
 Status Expecting::close() {
     for (auto& entry : sources_)
         if (entry.second.health) entry.second.watch.close();
-    Status all;
+    Status all = strict_ ? strict_->release() : Status{};
     for (const auto& one : cases_) {
         if (!one.live) continue;
         if (auto ended = one.live->end(client_); !ended) all = std::move(ended);

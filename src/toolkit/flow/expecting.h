@@ -4,6 +4,7 @@
 // of that queue as they are read. The verdicts come one after the other, and the time of an
 // expectation begins when the one before it is decided. One with `advance` is decided only when the
 // broker is idle and nothing is due within the rest of that time, unless a message makes it fail.
+// In strict mode all are decided together, at the end of one run (flow/strict_run.h).
 #pragma once
 
 #include <chrono>
@@ -16,6 +17,7 @@
 #include "cli/interrupt.h"
 #include "expect/expectation.h"
 #include "flow/queue_watch.h"
+#include "flow/strict_run.h"
 
 namespace cmq::cmd {
 
@@ -30,7 +32,8 @@ public:
     /// Starts watching. An error is kept for the expectations that it concerns. `client` and
     /// `interrupt` outlive this.
     Expecting(client::Client& client, const Interrupt& interrupt,
-              const std::vector<expect::Expectation>& expectations, Mode mode);
+              const std::vector<expect::Expectation>& expectations, Mode mode,
+              const Strictness& strictness);
 
     bool watches_any() const;
     bool is_sampling() const;  // some queue that consumers may take messages from
@@ -39,6 +42,11 @@ public:
     /// Waits for the verdict on the expectation with this index; call it for each in turn.
     /// errors  of the broker, explained: there is no verdict.
     Result<expect::Outcome> check(std::size_t index);
+    /// In strict mode, after `check`: returns the verdict on what no expectation covers; nothing:
+    /// `check` has returned an error instead.
+    std::optional<expect::Outcome> check_rest() const;
+    /// After the last `check`: returns why expectations that were met may fail in strict mode.
+    std::vector<std::string> doubts();
     /// Deletes the messages that met this expectation. errors  as cmd::consume.
     Status consume(std::size_t index);
     /// Ends watches and subscriptions. errors  a subscription is left behind.
@@ -61,6 +69,7 @@ private:
         std::optional<Clock::time_point> began;
         std::chrono::milliseconds unspent;  // of `advance`
         bool is_decided = false;
+        bool listens_to_end = false;                   // in strict mode, or for `doubts`
         std::map<std::string, std::uint64_t> claimed;  // sequences by label, to be consumed
     };
     /// A message that a case wants to consume, but that is in flight or delayed.
@@ -80,6 +89,9 @@ private:
     Status start(std::size_t index);
     /// Polls, and moves the clock by one step if the case asks for that.
     Result<Round> next_round(Case& one);
+    Status run_to_end();
+    Result<expect::Outcome> check_at_end(std::size_t index);
+    void note_unreceived(const broker::Activity& activity);
     Status health_of(const Case& one) const;
     std::string describe_waiting() const;
     Status poll(const std::string& queue, Source& source);
@@ -93,6 +105,11 @@ private:
     Mode mode_;
     std::vector<Case> cases_;
     std::map<std::string, Source> sources_;  // by queue
+    std::uint64_t arrivals_ = 0;
+    Backlog backlog_;
+    std::string unreceived_;  // input that `advance` did not wait for
+    std::optional<StrictRun> strict_;
+    std::optional<Status> ended_;  // the strict run
 };
 
 }  // namespace cmq::cmd

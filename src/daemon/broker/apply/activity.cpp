@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 
 #include "api/errors.h"
 #include "broker/apply/apply_outboxes.h"
@@ -17,6 +18,25 @@
 
 namespace cmq::broker {
 namespace {
+
+std::string cause_of_refusal(Reason reason) {
+    if (reason == Reason::queue_missing || reason == Reason::topic_missing)
+        return "it does not exist";
+    if (reason == Reason::queue_full) return "it is full";
+    for (const auto& row : api::error_table())
+        if (row.id == reason && row.text.find('%') == std::string_view::npos)
+            return std::string(row.text);
+    return "a parameter is out of range";
+}
+
+void record_passed_leases(Core& core, HoldRecord& record) {
+    for (auto& [id, queue] : core.queues) {
+        if (queue.role == QueueRole::transactions) continue;
+        for (const auto& [lease, held] : queue.held.by_lease())
+            if (held->phase == HeldPhase::leased && held->until <= core.clock)
+                record.leases[queue.id()].passed.insert(queue.handles->handle(lease).value);
+    }
+}
 
 class ActivityScan {
 public:
@@ -28,16 +48,26 @@ public:
         for (const auto& entry : core_.schedules.all()) scan(entry.second);
         for (const auto& outbox : ShardView(core_).busy_outboxes())
             if (outbox.waiting > 0) scan(outbox);
+        if (core_.hold)
+            for (const auto& [key, count] : core_.hold->refused_sends) {
+                const auto& [space, name, reason] = key;
+                activity_.incidents.push_back(
+                    {full_name(space, name), "refused", cause_of_refusal(reason), count});
+            }
         return std::move(activity_);
     }
 
 private:
+    std::string full_name(Namespace space, std::string_view name) const {
+        const auto number = space_of(space, Kind::queue);
+        const auto* other = number == own_ ? nullptr : core_.tenants.find(number);
+        return (other ? other->name + '/' : "").append(name);
+    }
+
     ActivityItem& add(Namespace space, std::string_view name, ActivityKind kind,
                       std::uint64_t messages, Stamp due = never) {
-        auto& item = activity_.items.emplace_back(ActivityItem{std::string(name), kind, messages});
-        const auto number = space_of(space, Kind::queue);
-        if (const auto* other = number == own_ ? nullptr : core_.tenants.find(number))
-            item.name.insert(0, other->name + '/');
+        auto& item =
+            activity_.items.emplace_back(ActivityItem{full_name(space, name), kind, messages});
         if (due != never && due > now_) item.due_in = due - now_;
         return item;
     }
@@ -68,11 +98,10 @@ private:
             add(queue, ActivityKind::splitting, 0);
             return;
         }
+        if (core_.hold) scan_incidents(queue, *core_.hold);
         if (queue.due.listed <= now_) add(queue, ActivityKind::firing, 0);
         if (queue.role == QueueRole::transactions) return;  // Its leases only time check-backs.
-        if (tally.leased > 0)
-            add(queue, pushes(queue) ? ActivityKind::pushing : ActivityKind::in_flight,
-                tally.leased);
+        if (tally.leased > 0) scan_leased(queue);
         scan_delayed(queue);
         scan_ready(queue);
         const auto aged =
@@ -80,6 +109,27 @@ private:
         if (aged != never && tally.undeleted > 0)
             add(queue, ActivityKind::expiry, tally.undeleted,
                 std::max<Stamp>(std::chrono::ceil<std::chrono::seconds>(aged), queue.due.sweep));
+    }
+
+    void scan_incidents(const Queue& queue, HoldRecord& record) {
+        const auto name = full_name(queue.space, queue.name);
+        if (queue.ledger)
+            for (const auto& [reason, count] : queue.ledger->drops())
+                activity_.incidents.push_back({name, "dropped", reason, count});
+        if (const auto late = record.leases[queue.id()].late; late > 0)
+            activity_.incidents.push_back({name, "late", {}, late});
+    }
+
+    void scan_leased(const Queue& queue) {
+        const auto kind = pushes(queue) ? ActivityKind::pushing : ActivityKind::in_flight;
+        auto& item = add(queue, kind, queue.tally.leased);
+        if (!core_.hold || kind == ActivityKind::pushing) return;
+        item.touches = queue.next_lease + core_.hold->leases[queue.id()].uses;
+        auto end = never;
+        for (const auto& [lease, held] : queue.held.by_lease())
+            if (held->phase == HeldPhase::leased && held->until > now_)
+                end = std::min(end, held->until);
+        if (end != never) item.due_in = end - now_;
     }
 
     bool pushes(const Queue& queue) const {
@@ -160,6 +210,38 @@ private:
 };
 
 }  // namespace
+
+void record_for_hold(Core& core, const Command& command, const Outcome& outcome) {
+    const auto& action = command.action;
+    const auto* move = std::get_if<MoveClock>(&action);
+    if (move && move->hold == 0) core.hold.reset();
+    if (move && move->hold > 0)
+        record_passed_leases(core, core.hold ? *core.hold : core.hold.emplace());
+    if (!core.hold) return;
+    auto& record = *core.hold;
+    const auto target = traits_of(action).target;
+    const auto use = [&](std::uint64_t handle) {
+        const auto queue = core.look_up(command.space, target);
+        if (!queue) return;
+        auto& leases = record.leases[(*queue)->id()];
+        ++leases.uses;
+        leases.late += leases.passed.erase(handle);
+    };
+    if (const auto* change = std::get_if<ChangeVisibility>(&action)) use(change->handle);
+    if (const auto* deletion = std::get_if<DeleteMessages>(&action))
+        std::ranges::for_each(deletion->handles, use);
+    if (outcome ||
+        !(std::holds_alternative<Send>(action) || std::holds_alternative<Publish>(action)))
+        return;
+    // Filters are meant to reject messages, and a request for another shard is sent again.
+    const auto reason = outcome.error().reason;
+    if (reason == Reason::nothing_matches || reason == Reason::moved || reason == Reason::moving)
+        return;
+    constexpr std::size_t name_bytes_kept = 256;
+    if (record.refused_sends.size() < activity_items_max)
+        ++record.refused_sends[{command.space, std::string(target.substr(0, name_bytes_kept)),
+                                reason}];
+}
 
 Activity activity_of(Core& core, Namespace own, Stamp now) {
     return ActivityScan(core, own, now).run();

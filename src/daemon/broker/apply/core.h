@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -80,6 +81,16 @@ struct Tracing {
     std::int64_t tracked = 0;  // queues and topics that keep a track
     std::string caller{};      // of the command that is being applied
     std::vector<TrackEvent> events{};
+};
+
+/// What DescribeActivity reports while the clock is held. It is not stored, and no rule reads it.
+struct HoldRecord {
+    struct Leases {
+        std::set<std::uint64_t> passed{};  // the handles of those that a step has ended
+        std::uint64_t uses = 0, late = 0;  // deletes and extensions; those with such a handle
+    };
+    std::map<QueueId, Leases> leases{};
+    std::map<std::tuple<Namespace, std::string, Reason>, std::uint64_t> refused_sends{};
 };
 
 /// Pause between attempts to move messages that wait for room in another queue.
@@ -189,6 +200,7 @@ struct Core {
 
     std::uint64_t dead_letters = 0;  // since this state was loaded
     Tracing tracing;
+    std::optional<HoldRecord> hold;
 
 private:
     static std::string text_of(std::string_view text) { return std::string(text); }
@@ -337,6 +349,8 @@ SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 // activity.cpp
 /// Names have their namespace before them, unless that is `own`.
 Activity activity_of(Core& core, Namespace own, Stamp now);
+/// Updates Core::hold after a command.
+void record_for_hold(Core& core, const Command& command, const Outcome& outcome);
 
 // facts.cpp
 ShardFacts collect_facts(Core& core, Namespace only, std::uint64_t from, Stamp now);

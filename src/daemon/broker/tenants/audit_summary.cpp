@@ -319,6 +319,7 @@ struct Summarize {
     Summary operator()(const MoveClock& command) const {
         AuditDetail detail;
         detail.value("milliseconds", command.by).if_given("standStill", command.still);
+        detail.if_given("holdMs", command.hold);
         return of_cluster("MoveClock", {}, detail.take());
     }
     Summary operator()(const AddNode& command) const {

@@ -26,7 +26,7 @@
 //     14  for the console: messages ever sent, dead-letter queues and filters in lists
 //     15  dropped messages by reason; results of jobs; holders and blocked messages; parent keys
 //     16  the origins and successors of keys
-//         the number of a delivered job
+//         the number of a delivered job; the incidents of a held clock
 //
 // An older leader must be able to read a call. So a member that only shards use ends the call, and
 // is left out unless it is set.

@@ -354,6 +354,7 @@ broker::Activity merged_activity(PartAnswers& answers) {
     for (auto& answer : answers) {
         auto& part = std::get<broker::Activity>(*answer.outcome);
         std::ranges::move(part.items, std::back_inserter(all.items));
+        std::ranges::move(part.incidents, std::back_inserter(all.incidents));
         all.is_frozen |= part.is_frozen;
         all.progress += part.progress;
     }

@@ -45,9 +45,15 @@ void Timekeeper::heard_reply(raft::NodeId node, Stamp wall, Round round) {
           trip < late_reply ? wall : std::clamp(state_.time().wall(now()), wall, wall + trip));
 }
 
+void Timekeeper::note_hold(const broker::MoveClock& move) {
+    if (move.hold) held_until_ = clock_.steady() + std::chrono::milliseconds{*move.hold};
+    if (move.still == false) held_until_.reset();
+}
+
 /// A follower steers its time to the leader's. Otherwise a clock that is a little fast would be far
 /// ahead one day, and leases would end early once its node leads.
 void Timekeeper::applied() {
+    if (held_until_ && *held_until_ <= clock_.steady()) held_until_.reset();
     const bool stood_still = std::exchange(stood_still_, stands_still());
     if (stood_still || stood_still_) stamper_ = Stamper(clock_, state_.clock());
     if (stood_still && !stood_still_) next_look_ = clock_.steady();  // wall clocks went on
@@ -86,6 +92,7 @@ void Timekeeper::say_if_off() {
 }
 
 std::optional<broker::SetTime> Timekeeper::look(std::span<const raft::NodeId> voters) {
+    if (held_until_) applied();  // A hold also lapses without an entry.
     next_look_ = clock_.steady() + time_check_interval;
     if (telling_) return {};
     if (stands_still()) {

@@ -33,7 +33,8 @@ public:
 
     /// Returns state time.
     Stamp now() const { return stands_still() ? state_.clock() : stamper_.now(); }
-    bool stands_still() const { return development_ && state_.time().is_still(); }
+    bool stands_still() const { return development_ && (held_until_ || state_.time().is_still()); }
+    void note_hold(const broker::MoveClock& move);  // before `applied`
     std::chrono::milliseconds stopped_for() const;  // 0: the clock runs
     void heard(raft::NodeId node, Stamp wall) { walls_.heard(node, wall); }
     /// A round of heartbeats, which replies repeat: its term and its number.
@@ -78,6 +79,7 @@ private:
     bool sure_ = false;
     bool telling_ = false;
     Steady next_look_;
+    std::optional<Steady> held_until_;
     bool stood_still_ = false;  // when the last entry was applied
     Steady format_until_;       // a new leader waits until then for a format with SetTime
     Steady holds_since_;
