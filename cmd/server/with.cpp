@@ -19,8 +19,10 @@
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/temporary_broker.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "cmd/server/init.h"
+#include "cmd/server/services.h"
 #include "config/files.h"
 #include "flow/execution.h"
 #include "launch/announcing.h"
@@ -56,6 +58,20 @@ Variables take_variables() {
             name != "CMQ_ACCOUNT_ID")
             ::unsetenv(name.c_str());
     return taken;
+}
+
+/// Returns both spellings of no_proxy with the broker's host added, as clients read either.
+Variables proxy_exceptions() {
+    const Variables both{{"no_proxy", "NO_PROXY"}, {"NO_PROXY", "no_proxy"}};
+    Variables extended;
+    for (const auto& [name, other] : both) {
+        const char* given = std::getenv(name.c_str());
+        if (!given || !*given) given = std::getenv(other.c_str());
+        auto& hosts = extended[name] = given ? given : "";
+        if (hosts != "*" && std::ranges::count(split(hosts, ','), "127.0.0.1") == 0)
+            hosts += hosts.empty() ? "127.0.0.1" : ",127.0.0.1";
+    }
+    return extended;
 }
 
 int status_of(int ended) { return WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended); }
@@ -212,6 +228,31 @@ struct With final : Command {
     fs::path data;
     std::optional<std::uint16_t> port, http_port;
     std::string account_id;
+    Words service_commands, ready;
+    std::chrono::seconds ready_timeout{60};
+    bool is_interrupted = false;
+
+    void describe_services(Arguments& arguments) {
+        arguments.about(
+            "All services start once the seed is applied, and the command starts once every "
+            "--ready condition holds. If a service ends early, the command is stopped and the exit "
+            "status is 1. At the end, the services and their descendants get SIGTERM, and SIGKILL "
+            "five seconds later. Other processes that the command leaves behind cause a warning.");
+        arguments
+            .option("--service", service_commands,
+                    "run this shell command for as long as the command runs; up to 100 times")
+            .placeholder("COMMAND");
+        arguments
+            .option("--ready", ready,
+                    "first wait for a listener on this local port, or with queue:NAME for a "
+                    "consumer of that queue; repeatable")
+            .placeholder("PORT")
+            .goes_with("--service");
+        arguments
+            .option("--ready-timeout", ready_timeout, "how long to wait for --ready",
+                    seconds_within({1, 3'600, ready_timeout.count()}))
+            .goes_with("--ready");
+    }
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -245,6 +286,7 @@ struct With final : Command {
         arguments.option("--seed", seed, "apply this file first, as `cmq apply` does")
             .offers(Offer::file);
         describe_variables(arguments, seed_variables).goes_with("--seed");
+        describe_services(arguments);
         arguments.option("--nodes", nodes, "number of nodes in the cluster")
             .one_of({"1", "3", "5"});
         arguments
@@ -270,6 +312,7 @@ struct With final : Command {
     Status run(Context& context) override {
         if (words.empty()) return fail(Code::invalid, "which command? cmq with -- COMMAND");
         CMQ_TRY(check_program(words[0]));
+        const auto conditions = CMQ_TRY(check_services());
         if (!data.empty() && nodes > 1)
             return fail(Code::invalid,
                         "--data is for one node; for a cluster that keeps its data: cmq serve "
@@ -293,15 +336,100 @@ struct With final : Command {
         if (!variables && brokers.failure()) return pass_on(context, *brokers.failure());
         CMQ_TRY(variables);
         variables->merge(given);
+        variables->merge(proxy_exceptions());
         const auto listeners = CMQ_TRY(brokers.listeners());
         const auto mark = CMQ_TRY(mark_temporary_broker(brokers.directory(), listeners));
-        const auto signals = block_signals();
-        const auto command = CMQ_TRY(start_program(words, *variables, [] { return true; }));
-        context.status = wait_for(command, signals);
+        ServiceGroup services(*variables);
+        const auto status = run_beside(services, conditions, *variables);
+        context.status = status.value_or(exit_code::failed);
+        // Ctrl-C also reaches the services, so their end is no failure then.
+        if (const auto report = services.stop(); !report.empty() && !is_interrupted) {
+            context.err << report;
+            context.status = exit_code::failed;
+        }
+        warn_of_leftovers(context.err, brokers);
         if (keeps && context.status != exit_code::done)
             context.err << "cmq: data and logs of the broker are in "
                         << printable(brokers.keep().string()) << '\n';
+        CMQ_TRY(status);
         return {};
+    }
+
+    Result<std::vector<ReadyCondition>> check_services() const {
+        constexpr std::size_t services_max = 100;
+        if (service_commands.size() > services_max)
+            return fail(Code::invalid, "--service can be given at most 100 times");
+        for (const auto& command : service_commands)
+            if (trimmed(command).empty()) return fail(Code::invalid, "--service needs a command");
+        if (!service_commands.empty()) CMQ_TRY(ProcessTree::check_available());
+        std::vector<ReadyCondition> conditions;
+        for (const auto& text : ready) conditions.push_back(CMQ_TRY(ReadyCondition::parse(text)));
+        return conditions;
+    }
+
+    /// Runs the command once the services are ready, and returns the exit status.
+    Result<int> run_beside(ServiceGroup& services, const std::vector<ReadyCondition>& conditions,
+                           Variables variables) {
+        const auto signals = block_signals();
+        if (!service_commands.empty())
+            CMQ_TRY(start_services(services, conditions, variables, signals));
+        if (is_interrupted) return exit_code::interrupted;
+        if (services.has_failed()) return exit_code::failed;
+        const auto mark = hex_encode(random_bytes(16));
+        if (!service_commands.empty()) variables["_CMQ_COMMAND"] = mark;
+        const auto command = CMQ_TRY(start_program(words, variables, [] { return true; }));
+        if (const auto status = wait_for(command, signals, services)) return *status;
+        stop_processes(ProcessTree(command, mark));
+        ::waitpid(command, nullptr, WNOHANG);
+        return exit_code::failed;
+    }
+
+    /// Returns when all conditions hold, a service has ended, or a signal has come.
+    Status start_services(ServiceGroup& services, const std::vector<ReadyCondition>& conditions,
+                          const Variables& variables, const sigset_t& signals) {
+        const client::Options access{
+            .endpoints = variables.at("CMQ_ENDPOINT"),
+            .ca_file = variables.at("CMQ_CA_FILE"),
+            .signer = {variables.at("CMQ_SECRET_ID"), variables.at("CMQ_SECRET_KEY")}};
+        auto client = CMQ_TRY(client::Client::open(access));
+        for (const auto& condition : conditions)
+            if (CMQ_TRY(condition.is_met(client)) && condition.port != 0)
+                return fail(Code::busy,
+                            "port " + std::to_string(condition.port) +
+                                " of --ready is already in use; stop the program "
+                                "that listens there, which an earlier run may have left");
+        for (const auto& command : service_commands) CMQ_TRY(services.start(command));
+        const auto deadline = SystemClock().steady() + ready_timeout;
+        const timespec pause{0, std::chrono::nanoseconds(start_poll).count()};
+        for (const auto& condition : conditions)
+            for (;;) {
+                const int number = ::sigtimedwait(&signals, nullptr, &pause);
+                is_interrupted = asks_to_stop(number);
+                if (is_interrupted || services.has_failed()) return {};
+                if (CMQ_TRY(condition.is_met(client))) break;
+                if (SystemClock().steady() >= deadline)
+                    return fail(Code::timed_out,
+                                "the services are not ready after " +
+                                    config::format_duration(ready_timeout) +
+                                    " (--ready-timeout): " + condition.what_is_missing());
+            }
+        return {};
+    }
+
+    static bool asks_to_stop(int signal) {
+        struct sigaction hang_up {};  // nohup ignores it
+        ::sigaction(SIGHUP, nullptr, &hang_up);
+        return signal == SIGHUP ? hang_up.sa_handler != SIG_IGN : signal > 0 && signal != SIGCHLD;
+    }
+
+    static void warn_of_leftovers(std::ostream& err, const Brokers& brokers) {
+        constexpr std::chrono::milliseconds grace{250};  // for a `kill` without a `wait`
+        if (!ProcessTree::check_available()) return;
+        ProcessTree left("CMQ_WITH=" + brokers.directory().string());
+        if (left.ends_within(grace)) return;
+        err << "cmq: warning: the command left processes running: "
+            << printable(joined(left.names(), ", "))
+            << "; start them with --service to have them stopped\n";
     }
 
     static Status pass_on(Context& context, const Brokers::Failure& failure) {
@@ -374,15 +502,19 @@ struct With final : Command {
     }
 
     /// Passes on signals that were sent only to us. Those of the terminal reach the command anyway.
-    static int wait_for(pid_t command, const sigset_t& signals) {
-        for (;;) {
+    /// Returns nothing if a service ends first.
+    std::optional<int> wait_for(pid_t command, const sigset_t& signals,
+                                const ServiceGroup& services) {
+        while (is_interrupted || !services.has_failed()) {
             siginfo_t about{};
             const int number = ::sigwaitinfo(&signals, &about);
+            is_interrupted = is_interrupted || asks_to_stop(number);
             int ended = 0;
             if (::waitpid(command, &ended, WNOHANG) == command) return status_of(ended);
             const bool is_from_terminal = about.si_code == SI_KERNEL;
             if (number > 0 && number != SIGCHLD && !is_from_terminal) ::kill(command, number);
         }
+        return {};
     }
 };
 

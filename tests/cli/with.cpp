@@ -205,6 +205,84 @@ done
         CHECK(out == "its broker is gone\nits broker is gone\n");
     }
 
+    SCENARIO("services start after the seed, get labels, and end with all their descendants") {
+        const auto out = Place().output_of(R"sh(
+cat > worker <<'END'
+(setsid env -i sleep 600 & echo $! > pids)
+echo $$ >> pids
+cmq queue peek q; printf unfinished >&2; cmq queue create own > /dev/null
+exec cmq receive own --follow
+END
+echo 'queues: {q: {messages: [seeded]}}' > seed.yaml
+cmq with --seed seed.yaml --service 'sh worker a,b' --ready queue:own -- \
+    sh -c 'cmq queue consumers own -o template=consumer > seen; exit 7' 2> log || echo $?
+cat seen; grep -F unfinished log; grep warning log || true
+for pid in $(cat pids); do grep -s '^State:.[^Z]' /proc/$pid/status || echo gone; done
+)sh");
+        CHECK(out ==
+              "[sh worker a,b] seeded\n7\nconsumer\n[sh worker a,b] unfinished\ngone\ngone\n");
+    }
+
+    SCENARIO("a service that ends early fails the run, and its last lines are shown") {
+        const auto out = Place().output_of(R"sh(
+mkfifo started
+echo 'sleep 600 > /dev/null 2>&1 & echo $! > pids; cat started >> pids; seq 12; exit 3' > dies
+cmq with --service 'sh dies' -- sh -c 'sleep 600 & echo $! > started; wait' > out 2> log || echo $?
+sed -n '1,2p; $p' log
+for pid in $(cat pids); do grep -s '^State:.[^Z]' /proc/$pid/status || echo gone; done
+cmq with --service true --ready queue:q -- echo ran 2>&1 || echo $?
+)sh");
+        CHECK(out ==
+              "1\ncmq: the service \"sh dies\" exited with 3 before the command finished; its last "
+              "lines:\n     3\n     12\ngone\ngone\n"
+              "cmq: the service \"true\" exited with 0 before the command finished; a service must "
+              "stay in the foreground\n1\n");
+    }
+
+    SCENARIO("the command does not run if --ready is invalid, taken or never met") {
+        const auto out = Place().output_of(R"sh(
+refuses() { cmq with --service 'sleep 600' "${@:2}" -- echo ran 2> log || echo $?; grep "$1" log >&2; }
+for bad in 0 65536 orders queue:; do refuses 'or queue:NAME' --ready $bad; done
+refuses 'needs a command' --service ' '
+refuses 'at most 100' $(seq -f '--service %g' 100)
+refuses '"q" has no consumer' --queue q --ready queue:q --ready-timeout 1s
+broker other >&2; read -r port rest < other/ports
+refuses "port $port of --ready is already in use" --ready $port
+)sh");
+        CHECK(out == "2\n2\n2\n2\n2\n2\n5\n9\n");
+    }
+
+    SCENARIO("a signal ends the wait for --ready, and a service that ignores SIGTERM is killed") {
+        const Place place;
+        Process with(
+            place.words({"--service", "trap '' TERM; echo $$; sleep 600", "--ready", "queue:q"},
+                        "echo ran"),
+            place.options);
+        const auto line = with.read_line();
+        with.signal(SIGTERM);
+        const auto outcome = with.finish();
+        CHECK(outcome.status == 130);
+        CHECK(outcome.out + outcome.err == "");
+        CHECK(!std::filesystem::exists("/proc/" + line.substr(line.rfind(' ') + 1)));
+        CHECK(place.is_empty());
+    }
+
+    SCENARIO("a process that the command leaves behind is named, and keeps running") {
+        Place().output_of(R"sh(
+cmq with -- sh -c 'sleep 600 & echo $! > pid' > log 2>&1
+kill $(cat pid)
+grep "warning: the command left processes running: [a-z]* (pid $(cat pid)); .* --service" log
+)sh");
+    }
+
+    SCENARIO("the broker is added to both spellings of no_proxy") {
+        const auto out = Place().output_of(R"sh(
+show() { env "$@" cmq with -- sh -c 'echo "$no_proxy $NO_PROXY"'; }
+show; show NO_PROXY=a; show no_proxy='*' NO_PROXY=127.0.0.1,b
+)sh");
+        CHECK(out == "127.0.0.1 127.0.0.1\na,127.0.0.1 a,127.0.0.1\n* 127.0.0.1,b\n");
+    }
+
     SCENARIO("a reset returns to the seed") {
         const auto out = Place().output_of(R"sh(
 echo 0123456789abcdef0123456789abcdef > secret

@@ -9,9 +9,11 @@
 #include <optional>
 #include <sstream>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "config/files.h"
 
@@ -76,6 +78,10 @@ ProcessTree::ProcessTree(pid_t root, std::string_view mark) {
             members_[process.id] = {process.started};
 }
 
+ProcessTree::ProcessTree(std::string_view mark) : ProcessTree(::getpid(), mark) {
+    members_.erase(::getpid());
+}
+
 /// The members are stopped first, so that none starts a child that the signal would miss. The
 /// number of rounds is limited because processes of another user cannot be stopped.
 void ProcessTree::signal(int number) {
@@ -92,6 +98,26 @@ void ProcessTree::signal(int number) {
 bool ProcessTree::has_ended() {
     update();
     return std::ranges::all_of(members_, [](const auto& one) { return one.second.is_zombie; });
+}
+
+bool ProcessTree::ends_within(std::chrono::milliseconds timeout) {
+    constexpr std::chrono::milliseconds between_scans{20};
+    const auto deadline = SystemClock().steady() + timeout;
+    while (!members_.empty() && !has_ended()) {
+        if (SystemClock().steady() >= deadline) return false;
+        std::this_thread::sleep_for(between_scans);
+    }
+    return true;
+}
+
+std::vector<std::string> ProcessTree::names() const {
+    std::vector<std::string> all;
+    for (const auto& [id, member] : members_) {
+        const auto name = config::read_text("/proc/" + std::to_string(id) + "/comm");
+        if (name && !member.is_zombie)
+            all.push_back(name->substr(0, name->find('\n')) + " (pid " + std::to_string(id) + ')');
+    }
+    return all;
 }
 
 bool ProcessTree::update() {

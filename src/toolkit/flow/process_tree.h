@@ -6,9 +6,12 @@
 
 #include <sys/types.h>
 
+#include <chrono>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
@@ -22,10 +25,15 @@ public:
     /// `root` is our child, and not reaped yet. A descendant whose parent has exited is found if
     /// `root` is a subreaper (PR_SET_CHILD_SUBREAPER), or by the unique `mark` in its environment.
     ProcessTree(pid_t root, std::string_view mark);
+    /// Finds our descendants by `mark` alone, which our own environment must not have.
+    explicit ProcessTree(std::string_view mark);
 
     /// Processes that were found stay in the tree when their parents exit.
     void signal(int number);
     bool has_ended();
+    bool ends_within(std::chrono::milliseconds timeout);
+    /// Returns "node (pid 123)" for each process that ran at the last check.
+    std::vector<std::string> names() const;
 
 private:
     struct Member {

@@ -1,0 +1,150 @@
+#include "cmd/server/services.h"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <csignal>
+#include <mutex>
+
+#include "base/descriptor.h"
+#include "base/text.h"
+#include "cli/errors.h"
+#include "cli/text.h"
+#include "client/admin.h"
+#include "flow/job_output.h"
+
+namespace cmq::cmd {
+namespace {
+
+constexpr std::chrono::seconds service_stop_timeout{5};
+
+template <class Address>
+bool accepts_connection(int family, const Address& address) {
+    const Descriptor probe(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const timeval timeout{1, 0};  // It expires only if a listener's backlog is full.
+    ::setsockopt(probe.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    const auto* generic = reinterpret_cast<const sockaddr*>(&address);
+    return ::connect(probe.get(), generic, sizeof address) == 0 || errno == EINPROGRESS;
+}
+
+}  // namespace
+
+Result<ReadyCondition> ReadyCondition::parse(const std::string& text) {
+    constexpr std::string_view prefix = "queue:";
+    if (text.starts_with(prefix) && text != prefix)
+        return ReadyCondition{.queue = text.substr(prefix.size())};
+    if (const auto number = parse_digits(text); number && *number > 0 && *number <= UINT16_MAX)
+        return ReadyCondition{.port = static_cast<std::uint16_t>(*number)};
+    return fail(Code::invalid,
+                "--ready takes a port from 1 to 65535 or queue:NAME, not " + in_quotes(text));
+}
+
+Result<bool> ReadyCondition::is_met(client::Client& client) const {
+    if (port != 0) {
+        const sockaddr_in ipv4{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+        const sockaddr_in6 ipv6{AF_INET6, htons(port), 0, in6addr_loopback, 0};
+        return accepts_connection(AF_INET, ipv4) || accepts_connection(AF_INET6, ipv6);
+    }
+    const auto list = client.admin().consumers(queue);
+    if (list) return !list->consumers.empty();
+    // A service may create its own queue.
+    if (is_queue_missing(list.error()) || may_pass(list.error().code)) return false;
+    return explained(client, "wait for a consumer of", queue, list.error());
+}
+
+std::string ReadyCondition::what_is_missing() const {
+    return port != 0 ? "nothing listens on port " + std::to_string(port)
+                     : "the queue " + in_quotes(queue) + " has no consumer or does not exist";
+}
+
+void stop_processes(ProcessTree processes) {
+    for (const int number : {SIGTERM, SIGKILL}) {
+        processes.signal(number);
+        if (processes.ends_within(service_stop_timeout)) return;
+    }
+}
+
+ServiceGroup::ServiceGroup(std::map<std::string, std::string> variables)
+    : variables_(std::move(variables)), mark_(hex_encode(random_bytes(16))) {
+    variables_["_CMQ_SERVICE"] = mark_;
+}
+
+Status ServiceGroup::start(const std::string& command) {
+    constexpr std::size_t label_width = 30;
+    auto label = shortened(printable(command), label_width);
+    if (std::ranges::count(services_, label, &Member::label) > 0)
+        label += " #" + std::to_string(services_.size() + 1);
+    auto& service = services_.emplace_back(Member{command, label});
+    const auto printer = [&service](int to) {
+        return [&service, to](std::string_view bytes) {
+            service.print(to, bytes);
+            return true;
+        };
+    };
+    service.child = CMQ_TRY(start_child({.words = {"/bin/sh", "-c", command},
+                                         .variables = variables_,
+                                         .on_output = printer(STDOUT_FILENO),
+                                         .on_errors = printer(STDERR_FILENO),
+                                         .adopts_orphans = true}));
+    service.thread = std::thread([this, &service] { supervise(service); });
+    return {};
+}
+
+void ServiceGroup::Member::print(int to, std::string_view bytes) {
+    constexpr std::size_t line_bytes_max = 65'536, last_lines_max = 10;
+    static std::mutex printing;  // A long line takes several writes.
+    auto& line = partial_lines[to];
+    for (const char byte : bytes) {
+        if (byte == '\n' || line.size() == line_bytes_max) {
+            const std::lock_guard lock(printing);
+            // A service keeps running if nobody reads our output.
+            (void)write_fully(to, '[' + label + "] " + line + '\n');
+            last_lines.push_back(std::exchange(line, {}));
+            if (last_lines.size() > last_lines_max) last_lines.pop_front();
+        }
+        if (byte != '\n') line += byte;
+    }
+}
+
+void ServiceGroup::supervise(Member& service) {
+    constexpr std::chrono::milliseconds between_checks{50};
+    const auto now = [] { return SystemClock().steady(); };
+    auto& child = *service.child;
+    auto& end = service.early_end;
+    while (!end && !is_stopping_) end = child.wait_until(now() + between_checks);
+    if (!end) end = child.poll(-1, now());
+    if (end) {
+        has_failed_ = true;
+        ::kill(::getpid(), SIGCHLD);
+    } else {
+        for (const int number : {SIGTERM, SIGKILL}) {
+            child.signal(number);
+            if (child.wait_until(now() + service_stop_timeout)) break;
+        }
+    }
+    for (const auto& [to, line] : service.partial_lines)
+        if (!line.empty()) service.print(to, "\n");
+}
+
+std::string ServiceGroup::stop() {
+    is_stopping_ = true;
+    std::string report;
+    for (auto& service : services_) {
+        if (service.thread.joinable()) service.thread.join();
+        const auto& end = service.early_end;
+        if (!end) continue;
+        report += "cmq: the service " + in_quotes(printable(service.command)) + ' ' + end->text() +
+                  " before the command finished" +
+                  (end->is_good() ? "; a service must stay in the foreground" : "") +
+                  (service.last_lines.empty() ? "\n" : "; its last lines:\n");
+        for (const auto& line : service.last_lines)
+            report += "     " + printable(line, Layout::kept) + '\n';
+    }
+    // A service that ended early may have left descendants.
+    if (!services_.empty()) stop_processes(ProcessTree(mark_));
+    services_.clear();
+    return report;
+}
+
+}  // namespace cmq::cmd
