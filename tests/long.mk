@@ -1,5 +1,5 @@
 # `make test-long`: the checks that are too slow for CI. tests/long.py runs the target long-PART for each part.
-long_parts := amazon amazon-tools upgrade programs pipeline console simulation gcc dockerfile costs analyzer chaos asan tsan
+long_parts := amazon amazon-tools upgrade programs pipeline shop console simulation gcc dockerfile costs analyzer chaos asan tsan
 PARTS      ?= $(long_parts)
 .PHONY: test-long asan tsan $(long_parts:%=long-%)
 test-long: deps
@@ -13,6 +13,9 @@ long-programs:     test-programs
 long-console:      test-console
 long-pipeline:
 	@PIPELINE_RUNS=100 $(MAKE) only FILES=tests/cli/first_page.cpp ARGS='-tc="*line for CI*"'
+long-shop: all deps
+	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq bugs
+	@$(PYTHON) -B tests/amazon/shop/run.py $(BUILD)/cmq sound --runs 30 --busy
 long-simulation:
 	@$(MAKE) test-flavour SUITE=simulation HOURS=10
 long-gcc:

@@ -1,0 +1,49 @@
+// The shop with sqs-consumer. Bob's card is declined once. BUG plants one of the bugs that run.py lists.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { load } from "../packages.mjs";
+
+const { SQS } = load("@aws-sdk/client-sqs");
+const { Consumer } = load("sqs-consumer");
+
+const bug = process.env.BUG;
+const sqs = new SQS();
+const urlOf = async (QueueName) => (await sqs.getQueueUrl({ QueueName })).QueueUrl;
+const held = [];
+
+async function send(queue, ...bodies) {
+    for (const MessageBody of bodies) await sqs.sendMessage({ QueueUrl: await urlOf(queue), MessageBody });
+}
+
+async function bill(customer, order) {
+    if (customer === "bob" && bug.startsWith("drops")) return;
+    if (customer === "bob" && bug === "reorders") held.push(order);
+    else if (customer === "eve" && bug.endsWith("doubles")) await send("invoices", order, order);
+    else if (customer === "eve" && bug === "wrong-queue") await send("refunds", order);
+    else await send("invoices", order, ...held);
+}
+
+async function handleMessage(message) {
+    const { customer } = JSON.parse(message.Body);
+    const isFirst = message.Attributes.ApproximateReceiveCount === "1";
+    if ((customer === "bob" && isFirst) || bug === "starts-late-and-fails") throw new Error(`cannot charge ${customer}`);
+    await bill(customer, message.Body);
+    if (customer === "eve" && isFirst && bug === "crashes-before-deleting") process.kill(process.pid, "SIGKILL");
+    return message;
+}
+
+await sleep({ "never-starts": 3_600_000, "starts-late-and-fails": 3_000 }[bug] ?? 0);
+const consumer = Consumer.create({
+    queueUrl: await urlOf("orders.fifo"),
+    messageSystemAttributeNames: ["All"],
+    shouldDeleteMessages: bug !== "never-deletes",
+    suppressFifoWarning: true,
+    handleMessage,
+});
+for (const event of ["error", "processing_error"]) consumer.on(event, (error) => console.error(error.message));
+consumer.on("message_processed", (message) => {
+    if (bug !== "dies" || JSON.parse(message.Body).customer !== "eve") return;
+    console.error("out of memory");
+    process.exit(3);
+});
+consumer.start();

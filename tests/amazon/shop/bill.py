@@ -1,0 +1,56 @@
+"""The shop with boto3. Bob's card is declined once. BUG plants one of the bugs that run.py lists."""
+
+import json
+import os
+import signal
+import sys
+import time
+
+import boto3
+
+BUG = os.environ["BUG"]
+sqs = boto3.resource("sqs", endpoint_url=os.environ["AWS_ENDPOINT_URL_SQS"])
+held = []
+
+
+def send(queue, *bodies):
+    for body in bodies:
+        sqs.get_queue_by_name(QueueName=queue).send_message(MessageBody=body)
+
+
+def bill(customer, order):
+    match BUG, customer:
+        case "drops" | "drops-and-doubles", "bob":
+            pass
+        case "doubles" | "drops-and-doubles", "eve":
+            send("invoices", order, order)
+        case "reorders", "bob":
+            held.append(order)
+        case "wrong-queue", "eve":
+            send("refunds", order)
+        case _:
+            send("invoices", order, *held)
+
+
+def handle(message):
+    customer = json.loads(message.body)["customer"]
+    attempt = int(message.attributes["ApproximateReceiveCount"])
+    if (customer, attempt) == ("bob", 1) or BUG == "starts-late-and-fails":
+        print("cannot charge", customer, file=sys.stderr)
+        message.change_visibility(VisibilityTimeout=120 * attempt)
+        return
+    bill(customer, message.body)
+    if (BUG, customer, attempt) == ("crashes-before-deleting", "eve", 1):
+        signal.raise_signal(signal.SIGKILL)
+    if BUG != "never-deletes":
+        message.delete()
+    if (BUG, customer) == ("dies", "eve"):
+        print("out of memory", file=sys.stderr, flush=True)
+        os._exit(3)
+
+
+time.sleep({"never-starts": 3600, "starts-late-and-fails": 3}.get(BUG, 0))
+orders = sqs.get_queue_by_name(QueueName="orders.fifo")
+while True:
+    for received in orders.receive_messages(WaitTimeSeconds=20, AttributeNames=["All"]):
+        handle(received)

@@ -1,0 +1,30 @@
+#!/bin/sh
+# The shop with `cmq receive`. Bob's card is declined once. BUG plants one of the bugs that run.py lists.
+set -eu
+
+if [ $# = 0 ]; then
+    case $BUG in
+        never-starts) sleep 3600 ;;
+        starts-late-and-fails) sleep 3 ;;
+    esac
+    cmq receive orders.fifo --follow -- sh "$0" job || [ "$BUG" = dies ] || exit
+    echo 'out of memory' >&2
+    exit 3
+fi
+
+order=$(cat)
+customer=$(echo "$order" | cut -d '"' -f 4)
+case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
+    starts-late-and-fails:* | *:bob:1) echo "cannot charge $customer" >&2; exit 1 ;;
+    drops:bob:* | drops-and-doubles:bob:*) ;;
+    doubles:eve:* | drops-and-doubles:eve:*) cmq send invoices "$order"; cmq send invoices "$order" ;;
+    reorders:bob:*) echo "$order" > held ;;
+    reorders:eve:*) cmq send invoices "$order"; cmq send invoices "$(cat held)" ;;
+    wrong-queue:eve:*) cmq send refunds "$order" ;;
+    *) cmq send invoices "$order" ;;
+esac
+case $BUG:$customer:$CMQ_MESSAGE_RECEIVES in
+    never-deletes:*) exit 1 ;;
+    crashes-before-deleting:eve:1) kill -KILL "$PPID" ;;
+    dies:eve:*) kill -TERM "$PPID" ;; # The worker still deletes this order.
+esac
