@@ -1,5 +1,6 @@
 #include "flow/process_tree.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -9,7 +10,6 @@
 #include <optional>
 #include <sstream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -105,7 +105,7 @@ bool ProcessTree::ends_within(std::chrono::milliseconds timeout) {
     const auto deadline = SystemClock().steady() + timeout;
     while (!members_.empty() && !has_ended()) {
         if (SystemClock().steady() >= deadline) return false;
-        std::this_thread::sleep_for(between_scans);
+        ::poll(nullptr, 0, static_cast<int>(between_scans.count()));
     }
     return true;
 }
