@@ -44,7 +44,7 @@ tl::unexpected<Error> cannot(const std::string& what) {
 }
 
 /// Takes CMQ_ variables out of the environment: `cmq serve` would read them as options. Those
-/// of the timers and the account stay, for all nodes.
+/// of the timers, the account and --strict-aws stay, for all nodes.
 Variables take_variables() {
     Variables taken;
     for (char** at = environ; *at; ++at)
@@ -55,7 +55,7 @@ Variables take_variables() {
         }
     for (const auto& [name, value] : taken)
         if (name != "CMQ_ELECTION_TIMEOUT" && name != "CMQ_TIMER_SPEEDUP" &&
-            name != "CMQ_ACCOUNT_ID")
+            name != "CMQ_ACCOUNT_ID" && name != "CMQ_STRICT_AWS")
             ::unsetenv(name.c_str());
     return taken;
 }
@@ -228,6 +228,7 @@ struct With final : Command {
     fs::path data;
     std::optional<std::uint16_t> port, http_port;
     std::string account_id;
+    bool strict_aws = false;
     Words service_commands, ready;
     std::chrono::seconds ready_timeout{60};
     bool is_interrupted = false;
@@ -302,6 +303,9 @@ struct With final : Command {
                     "AWS account in the URLs and ARNs of SQS and SNS, 12 digits (default: "
                     "CMQ_ACCOUNT_ID, else 000000000000)")
             .placeholder("ID");
+        arguments.flag("--strict-aws", strict_aws,
+                       "refuse SQS and SNS requests as Amazon does, such as a second purge within "
+                       "60s; see cmq-sqs(7)");
         arguments.flag("--keep-on-failure", keeps,
                        "if the command fails, keep the data and logs and print their location");
         arguments.example("cmq with --queue orders -- sh -c 'cmq send orders hello'",
@@ -319,6 +323,7 @@ struct With final : Command {
                         "--dev --join");
         if (!data.empty()) data = fs::absolute(data).lexically_normal();
         if (!account_id.empty()) ::setenv("CMQ_ACCOUNT_ID", account_id.c_str(), 1);
+        if (strict_aws) ::setenv("CMQ_STRICT_AWS", "true", 1);
         auto given = take_variables();
         given.erase("CMQ_INVITE");
         given.erase("CMQ_CONTEXT");  // names another broker, as do those that are replaced below
