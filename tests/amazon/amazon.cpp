@@ -60,7 +60,7 @@ TEST_SUITE("amazon") {
         follow("man/tutorial.md");
     }
     SCENARIO("the manual's program for boto3 works") {
-        follow("man/programs.md Python", {"boto3"});
+        follow("man/programs.md Python", {"boto3", "pytest", "xdist"});
     }
     SCENARIO("the manual's program for Node.js works") {
         need_npm_packages();
