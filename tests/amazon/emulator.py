@@ -15,6 +15,8 @@ from xml.etree import ElementTree
 
 import botocore.session
 
+from waiting import wait_until
+
 CMQ = os.environ["CMQ_BINARY"]
 PAGE = "http://localhost:3000"
 CREATE = "/?Action=CreateQueue&QueueName=planted"
@@ -51,6 +53,24 @@ def value(at, target, element, body=None, **headers):
     status, _, text = ask(at, target, body, **headers)
     assert status == 200, (target, text)
     return ElementTree.fromstring(text).findtext(f".//{{*}}{element}")
+
+
+def ready_means_seeded(port, path):
+    at = f"http://127.0.0.1:{port}"
+
+    def is_ready():
+        with contextlib.suppress(ConnectionError):
+            return ask(at, path)[0] == 200
+
+    with tempfile.TemporaryDirectory() as data, tempfile.NamedTemporaryFile("w") as seed:
+        print(json.dumps({"queues": {f"q{number}": {} for number in range(150)}}), file=seed, flush=True)
+        with subprocess.Popen(serve(data, "--port", "0", "--listen", "127.0.0.1", "--http-port", str(port),
+                                    "--queue", "first", "--seed", seed.name)) as process:
+            try:
+                wait_until(path, is_ready)
+                assert ask(at, "/?Action=ListQueues")[2].count("<QueueUrl>") == 151, path
+            finally:
+                process.terminate()
 
 
 def sts_tells_the_account(at):
@@ -141,6 +161,8 @@ with socket.socket() as reserved:
     reserved.bind(("127.0.0.1", 0))
     chosen = reserved.getsockname()[1]
     wrong_options_are_refused(min(chosen, 65531))
+    for route in ("/readyz", "/servingz", "/health", "/_localstack/health"):
+        ready_means_seeded(chosen, route)
     with broker("--listen", "127.0.0.1", "--http-port", str(chosen), "--name", "queues.example") as endpoint:
         assert urlsplit(endpoint).port == chosen
         sts_tells_the_account(endpoint)

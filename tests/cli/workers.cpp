@@ -655,6 +655,45 @@ TEST_SUITE("cli") {
                   "3: exit status 3\n0: exited without a response\n");
     }
 
+    TEST_CASE("a function that returns a list has succeeded") {
+        create_jobs("listing", "a\nb\n", "1");
+        good(run_jobs("listing", {"--runtime=lambda"},
+                      bootstrap("next; post response '[null,{}]'; next")));
+        CHECK(counts_of("listing") == "0 0 0\n");
+    }
+
+    TEST_CASE("a function's own visibility timeout outlasts renewals and its failure") {
+        const std::string hide = R"sh(
+            ask "$at/" -d "Action=ChangeMessageVisibility&VisibilityTimeout=630&QueueUrl=$at/000000000000/$CMQ_QUEUE" \
+                --data-urlencode "ReceiptHandle=$(jq -r '.Records[0].receiptHandle' $event)";)sh";
+        const auto fail_after = [](const std::string& script) {
+            return run_jobs(
+                "backing-off", {"--runtime=lambda"},
+                bootstrap("at=" + broker().http() + "; next;" + script + "post error {}; next"));
+        };
+        create_jobs("backing-off", "a\n", "9");
+        check_said(fail_after(hide), "again in 10m");
+        good({"send", "backing-off", "b"});
+        check_said(fail_after(""), "ready again");
+        // The lease of a retry is first renewed after a third of a second.
+        check_said(fail_after("sleep 0.5;"), "ready again");
+        check_said(fail_after(hide + "sleep 0.5;"), "again in 10m");
+        CHECK(counts_of("backing-off") == "0 0 2\n");
+    }
+
+    TEST_CASE("with --lambda-timing a failed message waits as on Lambda") {
+        create_jobs("timed", "a\n", "3");
+        good({"queue", "set", "timed", "--visibility-timeout", "90m"});
+        const auto script = bootstrap("next; post error {}; next");
+        check_said(run_jobs("timed", {"--runtime=lambda", "--lambda-timing"}, script),
+                   "again in 1h");
+        good({"send", "timed", "b"});
+        check_said(
+            run_jobs("timed", {"--runtime=lambda", "--lambda-timing", "--sns-event"}, script),
+            "again in 1m)");
+        CHECK(counts_of("timed") == "0 0 2\n");
+    }
+
     TEST_CASE("a function that times out is replaced, and its start is not timed") {
         create_jobs("slow-function", "a\n", "2");
         const auto worked =
@@ -758,6 +797,9 @@ TEST_SUITE("cli") {
             {{"--output-to=plain"}, "need a program"},
             {{"--output-to=", "--", "true"}, "a value is needed"},
             {{"--arg", "--lambda-event", "--", "true"}, "leave out"},
+            {{"--lambda-timing", "--", "true"}, "are for --runtime lambda"},
+            {{"--runtime=scf", "--sns-event", "--", "true"}, "are for --runtime lambda"},
+            {{"--runtime=lambda", "--sns-event", "--batch-size=2", "--", "true"}, "one message"},
             {{"--runtime=lambda"}, "--runtime needs a program"},
             {{"--runtime=azure", "--", "true"}, "scf"},
             {{"--runtime=scf", "--arg", "--", "true"}, "--runtime works on batches"},

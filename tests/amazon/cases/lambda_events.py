@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tempfile
 
-from client import binary, bodies, cmq, number, only, string
+from client import arn_of, binary, bodies, cmq, fresh_name, number, only, string
 
 # Reports the messages whose bodies are its arguments, after a line of log.
 HANDLER = """
@@ -52,6 +52,21 @@ def a_notification_is_an_envelope_without_attributes(aws):
     topic.publish("news", MessageAttributes={"a": string("1")})
     [record] = _records(queue.arrived(1))
     assert (json.loads(record["body"])["Message"], record["messageAttributes"]) == ("news", {})
+
+
+@only("boto3")
+def a_subscribed_function_gets_the_event_of_sns(aws):
+    topic, name = aws.topic(), fresh_name()
+    arn = topic.call("Subscribe", Protocol="lambda", Endpoint=arn_of("lambda", f"function:{name}"))["SubscriptionArn"]
+    sent = topic.call("Publish", Message="news", MessageAttributes={"a": string("1")})
+    topic.publish("more")
+    event = cmq("receive", f"lambda-{name}", "--wait", "1m", "--lambda-event", "--sns-event", "--", "cat")
+    [record] = json.loads(event)["Records"]
+    assert record.items() >= {"EventSource": "aws:sns", "EventVersion": "1.0", "EventSubscriptionArn": arn}.items()
+    assert record["Sns"].items() >= {
+        "Type": "Notification", "MessageId": sent["MessageId"], "TopicArn": topic.arn, "Subject": None,
+        "Message": "news", "MessageAttributes": {"a": {"Type": "String", "Value": "1"}}}.items()
+    assert record["Sns"]["SigningCertUrl"] and record["Sns"]["UnsubscribeUrl"].endswith(arn)
 
 
 @only("boto3")
