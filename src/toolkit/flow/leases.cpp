@@ -81,16 +81,15 @@ std::optional<seconds> Leases::own_timeout(client::Client& client, const std::st
     lock.unlock();
     const auto page = client.find_messages(queue_, {&before.id, 1}, 0);
     lock.lock();
-    if (!held_.contains(handle)) return {};
+    if (!page || !held_.contains(handle)) return {};
     auto& lease = held_.at(handle);
-    lease.enqueued.reset();
-    if (!page) return {};
     for (const auto& one : page->messages) {
         if (one.copy != lease.copy || one.receives != lease.receives || one.phase != "inflight")
             continue;
-        lease.enqueued = one.enqueued;
-        if (one.visible && lease.age_at_end && lease.age_at_end == before.age_at_end &&
-            std::chrono::abs(*one.visible - one.enqueued - *lease.age_at_end) > seconds{1})
+        if (!one.visible || lease.age_at_end != before.age_at_end) break;
+        const auto age = *one.visible - one.enqueued;
+        if (!lease.age_at_end) lease.age_at_end = age;
+        if (std::chrono::abs(age - *lease.age_at_end) > seconds{1})
             return std::clamp(std::chrono::ceil<seconds>(*one.visible - client.broker_time()),
                               seconds{1}, seconds{broker::visibility_timeout.most});
     }
@@ -147,6 +146,8 @@ void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& ha
     lock.unlock();
     const auto asked = scheduler_.steady();
     const auto renewed = client_.change_visibility(queue_, handle, length);
+    // This records the new age. Under a frozen clock, the time in the answer does not tell it.
+    if (renewed) (void)own_timeout(client_, handle);
     lock.lock();
     const auto found = held_.find(handle);
     if (found == held_.end()) return;
@@ -157,7 +158,6 @@ void Leases::renew_one(std::unique_lock<std::mutex>& lock, const std::string& ha
         lease.renewed = asked;
         lease.renewed_on_wall = scheduler_.wall();
         lease.due = asked + renewed_after(length);
-        if (lease.enqueued) lease.age_at_end = *renewed - *lease.enqueued;
     }
     if (renewed || renewed.error().code != Code::not_found) return;
     lease.is_settled = is_in_time(lease);

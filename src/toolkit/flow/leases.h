@@ -59,7 +59,6 @@ private:
         // message, so the end of our lease is kept as an age. It is unknown during a renewal.
         std::string id{};
         std::uint64_t copy = 0, receives = 0;
-        std::optional<Stamp> enqueued{};  // as the broker has last shown it
         std::optional<Stamp::duration> age_at_end{};
     };
 
