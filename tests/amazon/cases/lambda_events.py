@@ -57,16 +57,19 @@ def a_notification_is_an_envelope_without_attributes(aws):
 @only("boto3")
 def a_subscribed_function_gets_the_event_of_sns(aws):
     topic, name = aws.topic(), fresh_name()
-    arn = topic.call("Subscribe", Protocol="lambda", Endpoint=arn_of("lambda", f"function:{name}"))["SubscriptionArn"]
+    topic.call("Subscribe", Protocol="lambda", Endpoint=arn_of("lambda", f"function:{name}"))
     sent = topic.call("Publish", Message="news", MessageAttributes={"a": string("1")})
     topic.publish("more")
     event = cmq("receive", f"lambda-{name}", "--wait", "1m", "--lambda-event", "--sns-event", "--", "cat")
     [record] = json.loads(event)["Records"]
-    assert record.items() >= {"EventSource": "aws:sns", "EventVersion": "1.0", "EventSubscriptionArn": arn}.items()
+    assert record.items() >= {"EventSource": "aws:sns", "EventVersion": "1.0"}.items()
+    arn = record["EventSubscriptionArn"]
     assert record["Sns"].items() >= {
         "Type": "Notification", "MessageId": sent["MessageId"], "TopicArn": topic.arn, "Subject": None,
         "Message": "news", "MessageAttributes": {"a": {"Type": "String", "Value": "1"}}}.items()
     assert record["Sns"]["SigningCertUrl"] and record["Sns"]["UnsubscribeUrl"].endswith(arn)
+    aws.sns("Unsubscribe", SubscriptionArn=arn)
+    assert not topic.call("ListSubscriptionsByTopic")["Subscriptions"]
 
 
 @only("boto3")
