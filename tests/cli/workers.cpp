@@ -681,6 +681,16 @@ TEST_SUITE("cli") {
         CHECK(counts_of("backing-off") == "0 0 2\n");
     }
 
+    TEST_CASE("under a frozen clock, a renewal is not taken for a handler's own timeout") {
+        const Broker frozen;
+        good(frozen.cmq({"queue", "create", "jobs", "--visibility-timeout", "1s"}));
+        good(frozen.cmq({"clock", "freeze"}));
+        good(frozen.cmq({"send", "jobs", "a"}));
+        check_said(
+            frozen.cmq({"receive", "jobs", "--lambda-event", "--", "sh", "-c", "sleep 2.5; false"}),
+            "ready again");
+    }
+
     TEST_CASE("with --lambda-timing a failed message waits as on Lambda") {
         create_jobs("timed", "a\n", "3");
         good({"queue", "set", "timed", "--visibility-timeout", "90m"});
