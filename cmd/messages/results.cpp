@@ -112,8 +112,8 @@ struct Results final : Command {
         Table table{"tickets", ticket_columns(), {}};
         CMQ_TRY(check_template_keys(form.pattern, keys_of(table.columns), "needs a TICKET"));
         auto client = CMQ_TRY(context.connect());
-        const auto tickets =
-            CMQ_TRY(explain(client, "list the tickets of", queue, client.tickets(queue)));
+        const auto tickets = CMQ_TRY(
+            explain(client, "list the tickets of", queue, client::Ticket::list(client, queue)));
         for (const auto& one : tickets)
             table.rows.push_back({one.name, one.succeeded, one.finished - one.succeeded,
                                   one.jobs - one.finished,

@@ -251,7 +251,7 @@ private:
         const bool is_named = !broker::is_ticket(common.ticket);
         // A broker of an earlier release fails here, before it has any job.
         if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered)
-            if (const auto tickets = client.tickets(target); !tickets)
+            if (const auto tickets = client::Ticket::list(client, target); !tickets)
                 return is_unknown_action(tickets.error())
                            ? fail(Code::invalid,
                                   "--ticket, --halt, --unordered and --redeliveries need a broker "

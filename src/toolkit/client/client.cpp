@@ -386,12 +386,13 @@ Stamp Client::broker_time() const { return session_->broker_time(); }
 
 void Client::cancel() { session_->cancel(); }
 
-Result<std::vector<broker::TicketCounts>> Client::tickets(std::string_view queue) {
+Result<std::vector<broker::TicketCounts>> Ticket::list(Client& client, std::string_view queue) {
     std::vector<broker::TicketCounts> all;
     for (std::optional<std::uint64_t> from = 0; from;) {
         auto parameters = of_queue(queue);
         parameters.emplace_back("startSequence", std::to_string(*from));
-        const auto answer = CMQ_TRY(session_->call("ListTickets", parameters, Repeat::elsewhere));
+        const auto answer =
+            CMQ_TRY(client.session_->call("ListTickets", parameters, Repeat::elsewhere));
         const auto page = CMQ_TRY(decode_tickets(answer));
         all.insert(all.end(), page.tickets.begin(), page.tickets.end());
         from = page.next;

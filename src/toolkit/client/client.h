@@ -182,8 +182,6 @@ public:
     /// errors  unavailable (11100): messages may have been missed.
     Result<Watched> watch(std::string_view queue, const WatchOptions& options);
     Status unwatch(std::string_view queue, const std::string& cursor);
-    /// Returns the tickets that the key may see, the oldest first.
-    Result<std::vector<broker::TicketCounts>> tickets(std::string_view queue);
 
     /// Opens a pipeline (client/pipeline.h) to the endpoint that worked last.
     Result<std::unique_ptr<Pipeline>> pipeline(Calls calls = Calls::usual) const;
@@ -208,6 +206,9 @@ class Ticket {
 public:
     /// `client` outlives this.
     Ticket(Client& client, std::string_view queue, std::string_view ticket);
+
+    /// Returns the tickets that the key may see, the oldest first.
+    static Result<std::vector<broker::TicketCounts>> list(Client& client, std::string_view queue);
 
     // For an unnamed ticket.
     /// Returns the first undeleted results, up to the first job that has not ended.

@@ -121,7 +121,7 @@ Status check_template_keys(const Template& pattern, const Words& keys, const std
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error) {
     if (error.cause != Error::Cause::other_quota) return error;
-    if (const auto tickets = client.tickets(queue); tickets && !tickets->empty())
+    if (const auto tickets = client::Ticket::list(client, queue); tickets && !tickets->empty())
         error.message += ". Kept results count towards the quota; delete them with: cmq results " +
                          queue + " TICKET --delete" + broker_options_of(context);
     return error;
