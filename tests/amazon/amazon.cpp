@@ -90,6 +90,11 @@ TEST_SUITE("amazon") {
                 python({"boto3"}), "tests/amazon/localstack.py"});
     }
 
+    SCENARIO("with --strict-aws a development broker refuses what Amazon refuses") {
+        passes({cmq_binary(), "with", "--strict-aws", "--queue", "seeded", "--", python({"boto3"}),
+                "tests/amazon/strict_aws.py"});
+    }
+
     SCENARIO("a broker in production guards the endpoints of SNS, and honours their links") {
         passes({python({"botocore"}), "tests/amazon/web_production.py"});
     }

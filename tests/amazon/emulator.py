@@ -131,7 +131,7 @@ def the_health_page_lists_the_services(at):
 
 def the_image_says_when_its_queues_are_ready():
     settings = {"PATH": os.path.dirname(CMQ), "CMQ_DEV": "true", "CMQ_LISTEN": "127.0.0.1", "CMQ_PORT": "0",
-                "CMQ_QUEUE": "jobs", "CMQ_ACCOUNT_ID": "123456789012"}
+                "CMQ_QUEUE": "jobs", "CMQ_ACCOUNT_ID": "123456789012", "CMQ_STRICT_AWS": "true"}
     start = ["/bin/sh", "src/packaging/image/usr/bin/cmq-start", "--print-env"]
     with tempfile.TemporaryDirectory() as home, subprocess.Popen(
             start, env={**settings, "HOME": home}, stdout=subprocess.PIPE, text=True) as process:
@@ -140,6 +140,7 @@ def the_image_says_when_its_queues_are_ready():
             assert exported["export CMQ_ACCOUNT_ID="] == "123456789012"
             at = exported["export CMQ_HTTP_ENDPOINT="]
             assert value(at, "/?Action=ListQueues", "QueueUrl") == at + "/123456789012/jobs"
+            assert [ask(at, "/123456789012/jobs?Action=PurgeQueue")[0] for _ in range(2)] == [200, 403]
         finally:
             process.terminate()
 

@@ -8,7 +8,7 @@ SQS_CODES = {
     "QueueNameExists": "QueueAlreadyExists",
     **{name: f"AWS.SimpleQueueService.{name}" for name in (
         "BatchEntryIdsNotDistinct", "BatchRequestTooLong", "EmptyBatchRequest", "InvalidBatchEntryId",
-        "TooManyEntriesInBatchRequest", "UnsupportedOperation")},
+        "PurgeQueueInProgress", "QueueDeletedRecently", "TooManyEntriesInBatchRequest", "UnsupportedOperation")},
 }
 
 # Cases name these two by their code. The SDK reports that or, in newer versions, the type of the JSON protocol.
@@ -20,6 +20,7 @@ SNS_EXCEPTIONS = {"ParameterValueInvalid": "InvalidParameterValueException"}
 
 # Any other has status 400. For the last two, AWS's reference says 400 and its service models say 404.
 STATUSES = {
+    "PurgeQueueInProgress": {403},
     "NotFound": {404},
     "ResourceNotFound": {404},
     "ReceiptHandleIsInvalid": {400, 404},

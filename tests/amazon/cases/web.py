@@ -365,6 +365,25 @@ def the_delivery_policy_of_a_topic_reaches_its_subscriptions(aws):
         assert shown["rate"] and not shown["content_type"]
 
 
+def the_effective_policy_has_only_what_is_applied(aws):
+    def effective(owner):
+        return json.loads(owner.attributes()["EffectiveDeliveryPolicy"])
+
+    given = {"minDelayTarget": 1, "maxDelayTarget": 9, "numRetries": 101, "backoffFunction": "EXPONENTIAL", "jitter": 1}
+    applied = {"minDelayTarget": 1, "maxDelayTarget": 9, "numRetries": 3, "backoffFunction": "exponential",
+               "numNoDelayRetries": 0, "numMinDelayRetries": 0, "numMaxDelayRetries": 0}
+    topic = aws.topic(DeliveryPolicy={"http": {"defaultHealthyRetryPolicy": given}})
+    assert effective(topic)["http"]["defaultHealthyRetryPolicy"] == applied
+    with WebServer() as server:
+        subscription = _confirmed(topic, server, DeliveryPolicy={"throttlePolicy": {"maxReceivesPerSecond": 2}})
+        assert effective(subscription).items() >= {
+            "healthyRetryPolicy": applied, "throttlePolicy": {"maxReceivesPerSecond": 2},
+            "requestPolicy": {"headerContentType": "text/plain; charset=UTF-8"}}.items()
+        assert _shown(subscription)["retry_delays"] == "1,3,9,end"
+        cmq("subscription", "set", topic.name, subscription.arn.split(":")[-1], "--retry", "decay")
+        assert effective(subscription)["healthyRetryPolicy"] is None
+
+
 def the_retries_in_force_are_shown_and_survive_a_repeated_set_up(aws):
     topic = aws.topic()
     with WebServer() as server, tempfile.NamedTemporaryFile("w", suffix=".yaml") as seed:
