@@ -76,6 +76,11 @@ TEST_SUITE("amazon") {
         passes({cmq_binary(), "with", "--", "node", "tests/amazon/worker.mjs"});
     }
 
+    SCENARIO("a strict flow test passes a sound shop, and explains planted bugs") {
+        need_npm_packages();
+        passes({python({"boto3"}), "tests/amazon/shop/run.py", cmq_binary(), "sample"});
+    }
+
     SCENARIO("a broker in production takes only what is signed with one of its keys") {
         passes({python({"botocore"}), "tests/amazon/signatures.py"});
     }

@@ -7,7 +7,8 @@ if [ $# = 0 ]; then
         never-starts) sleep 3600 ;;
         starts-late-and-fails) sleep 3 ;;
     esac
-    cmq receive orders.fifo --follow -- sh "$0" job || [ "$BUG" = dies ] || exit
+    cmq receive orders.fifo --follow -- sh "$0" job && status=0 || status=$?
+    [ "$BUG" = dies ] || exit "$status"
     echo 'out of memory' >&2
     exit 3
 fi
