@@ -1,5 +1,7 @@
 // tests/simulation/job_sender.h: sends jobs under a ticket, runs them and collects their results,
 // one call after the other. Each job must have exactly one result, which is its worker's.
+// With a named ticket it repeats unanswered sends, retries and cancels, and only a success is
+// final.
 #pragma once
 
 #include <chrono>
@@ -17,13 +19,15 @@ namespace cmq::simulation {
 
 class JobSender {
 public:
-    JobSender(std::uint64_t seed, Counter& counter) : counter_(counter), chance_(seed) {}
+    JobSender(std::uint64_t seed, Counter& counter, bool is_named)
+        : counter_(counter), chance_(seed), is_named_(is_named) {}
 
     void act() {
         if (waiting_ || draining_since_) return;
         if (stage_ == Stage::no_queue) return create();
         const auto chosen = chance_() % 6;
         if (chosen == 0) return collect();
+        if (is_named_ && chance_() % 10 == 0) return retry_or_cancel();
         chosen == 1 ? send() : work();
     }
 
@@ -34,6 +38,8 @@ public:
         if (waiting_ || counter_.now() - *draining_since_ < std::chrono::seconds{30}) return false;
         if (stage_ == Stage::purged) {
             collect();
+        } else if (stage_ == Stage::checked) {
+            delete_ticket();
         } else {
             call(Operation::purge, request_of(broker::ClearQueue{queue}),
                  [this](const broker::Answer& answer) {
@@ -46,8 +52,9 @@ public:
     const std::optional<std::string>& problem() const { return problem_; }
 
 private:
-    enum class Stage : std::uint8_t { no_queue, open, purged, drained };
+    enum class Stage : std::uint8_t { no_queue, open, purged, checked, drained };
     static constexpr auto queue = "jobs", ticket = "0123456789abcdef0123456789abcdef";
+    static constexpr auto name = "friday";
     static constexpr std::uint32_t attempts = 2;
 
     static bool says(const broker::Answer& answer, broker::Reason reason) {
@@ -80,8 +87,14 @@ private:
         broker::Send command{queue, 0, {}, {"one", "two"}};
         command.ticket = ticket;
         command.attempts = attempts;
+        if (is_named_) {
+            command.ticket = name;
+            command.first_job = sent_ + 1;
+        }
         call(Operation::send_batch, request_of(command), [this](const broker::Answer& answer) {
             if (!answer.outcome) return;
+            sent_ += 2;
+            if (is_named_) return;
             const auto first = std::get<broker::Sent>(*answer.outcome).first.value;
             awaited_.insert({first, first + 1});
         });
@@ -107,12 +120,58 @@ private:
         const broker::DeleteMessages deletion{
             queue, {job.handle.value}, false, broker::Report{{0}, {output}, "errors"}};
         call(Operation::remove, request_of(deletion), [this, id](const broker::Answer& answer) {
+            if (is_named_) return;  // If a full disk has cut its output, a retry runs it again.
             if (answer.outcome && std::get<broker::Deleted>(*answer.outcome).failed.empty())
                 succeeded_.insert(id);
         });
     }
 
+    void retry_or_cancel() {
+        using enum broker::TicketOperation;
+        const broker::ChangeTicket command{queue, name, chance_() % 4 == 0 ? cancel : retry};
+        call(Operation::move_back, request_of(command), [](const broker::Answer&) {});
+    }
+
+    void delete_ticket() {
+        const broker::ChangeTicket command{queue, name, broker::TicketOperation::remove, read_};
+        call(Operation::purge, request_of(command), [this](const broker::Answer& answer) {
+            if (answer.outcome || read_ == 0 || says(answer, broker::Reason::ticket_missing))
+                stage_ = Stage::drained;
+        });
+    }
+
+    /// After the purge, it reads the whole ticket page by page.
+    void reread() {
+        const broker::Query query{broker::Namespace{1}, broker::ReadTicket{queue, name, read_}};
+        call(Operation::describe_queue, engine::Look{query, {}},
+             [this](const broker::Answer& answer) {
+                 if (!answer.outcome && !says(answer, broker::Reason::ticket_missing) &&
+                     !says(answer, broker::Reason::format_too_old))
+                     return;
+                 const auto page =
+                     answer.outcome ? std::get<broker::Peeked>(*answer.outcome) : broker::Peeked{};
+                 for (std::size_t at = 0; at < page.items.size(); at += 2) {
+                     const auto& item = page.items.at(at + 1);
+                     const auto& input = answer.bodies.at(at);
+                     expect(input.is_damaged() ||
+                                input.text == (item.sequence.value % 2 == 0 ? "one" : "two"),
+                            "a job has another input");
+                     check_result(item, answer.bodies.at(at + 1));
+                     if (item.result->outcome != broker::JobOutcome::succeeded ||
+                         item.result->run.value_or(broker::JobRun{}).is_cut)
+                         seen_.erase(item.id.value);
+                 }
+                 if (stage_ != Stage::purged) return;
+                 read_ += page.items.size() / 2;
+                 if (!page.items.empty()) return;
+                 expect(read_ == sent_ || read_ == sent_ + 2,
+                        "a job is missing, or is stored twice");
+                 stage_ = Stage::checked;
+             });
+    }
+
     void collect() {
+        if (is_named_) return reread();
         const broker::Query query{broker::Namespace{1}, broker::GetResults{queue, ticket}};
         call(Operation::describe_queue, engine::Look{query, {}},
              [this](const broker::Answer& answer) {
@@ -155,6 +214,8 @@ private:
 
     Counter& counter_;
     std::mt19937_64 chance_;
+    bool is_named_;
+    std::uint64_t sent_ = 0, read_ = 0;  // jobs
     Stage stage_ = Stage::no_queue;
     bool waiting_ = false;
     std::set<std::uint64_t> awaited_, succeeded_;  // ids whose send, or delete, was acknowledged
