@@ -58,6 +58,7 @@ std::vector<Command> one_of_each() {
         {{}, RunSchedule{7, stamp_of(5), stamp_of(5), {}, "no such zone"}},
         {Namespace{1}, MoveClock{3'600'000, {}}},
         {Namespace{1}, MoveClock{0, true}},
+        {Namespace{1}, MoveClock{5, {}, false, 10'000}},
         {Namespace{1}, ClearQueue{"queue", true}},
         {Namespace{1}, EndTransactions{"queue", {1, 2}, {3}}},
         {Namespace{1}, Receive{"queue", 1, 5}},

@@ -113,6 +113,7 @@ TEST_SUITE("unit/broker") {
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
+        CHECK(version_with<MoveClock>([](auto& c) { c.hold = 0; }) == 17);
         CHECK(version_with<SetNode>([](auto& c) { c.key = "k"; }) == 2);
         CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.rewind = 1; }) == 1);
         CHECK(version_with<CreateQueue>([](auto& c) { c.attributes.fifo = false; }) == 3);

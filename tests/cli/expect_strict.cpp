@@ -1,0 +1,136 @@
+// `cmq expect --strict`, and the warnings that name it.
+#include <doctest/doctest.h>
+
+#include "tests/support/await.h"
+#include "tests/support/broker.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+class StrictTest {
+public:
+    explicit StrictTest(const std::string& more_seed = {}) {
+        const auto seed = files_.write(
+            "seed.yaml",
+            "queues:\n  jobs: {visibility_timeout: 5m, max_receives: 2, dead_letter: failed}\n"
+            "  out:\n  failed:\n  ticks:\n" +
+                more_seed);
+        const auto applied = broker.cmq({"apply", seed.string()});
+        REQUIRE_MESSAGE(applied.status == 0, applied.err);
+    }
+
+    Outcome shell(const std::string& script) const {
+        return run({"/bin/sh", "-ec", "cmq() { \"$0\" \"$@\"; }; " + script, cmq_binary()},
+                   broker.options());
+    }
+    /// Returns the command that checks a file with this text.
+    std::string expect(const std::string& text) const {
+        return "cmq expect --file " + files_.write("test.yaml", text).string();
+    }
+    std::string strict(const std::string& entries) const {
+        return expect("{strict: true, quiet_period: 50ms, expect: [" + entries + "]}");
+    }
+    void check(const std::string& script, int status, const std::vector<std::string>& texts) const {
+        const auto outcome = shell(script);
+        INFO(script, "\n", outcome.out, outcome.err);
+        CHECK(outcome.status == status);
+        for (const auto& text : texts) CHECK_MESSAGE(has(outcome.out + outcome.err, text), text);
+    }
+    bool is_frozen() const {
+        return has(shell("cmq expect out --within 0s").err, "the clock is frozen");
+    }
+
+    Broker broker;
+
+private:
+    TemporaryDirectory files_;
+};
+
+constexpr auto ticking_seed = "schedules:\n  tick: {to: ticks, every: 10m, body: tick}\n";
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("strict mode sees a message that arrives after its entry was met") {
+        const StrictTest test(ticking_seed);
+        const std::string entries =
+            "{queue: ticks, none: true, within: 0s}, {queue: ticks, count: 6, advance: 1h}";
+        test.check(test.strict(entries), 11, {"found 6 messages", "ok: nothing is dropped"});
+        test.check("cmq queue purge ticks --yes; " + test.expect('[' + entries + ']'), 0,
+                   {"a later message broke this expectation", "--strict"});
+    }
+
+    SCENARIO("strict mode waits for a worker, however a schedule ticks") {
+        const StrictTest test(ticking_seed);
+        const std::string entry = "{queue: failed, none: true, advance: 1h, within: '${W}'}";
+        test.check("cmq send jobs a; " + test.expect('[' + entry + ']') + " --var W=0s", 0,
+                   {"(jobs: 1 message ready, no consumer); --strict"});
+        test.check(test.strict(entry) + " --var W=0s", 11,
+                   {"left over: jobs: 1 message ready, no consumer\n"});
+        test.check(test.strict(entry) + " --var W=0s --ignore jobs", 0, {});
+        test.check("(sleep 0.5; cmq receive jobs) & " + test.strict(entry) +
+                       " --var W=1m --lease-grace 1m",
+                   0, {});
+        test.check("cmq send ticks stray; " + test.strict(entry) + " --var W=0s", 11,
+                   {"left over: ticks"});
+    }
+
+    SCENARIO("strict mode fails for the drops and refusals of its own run") {
+        const StrictTest test("  brief: {retention: 1m}\n");
+        const auto command =
+            test.strict("{queue: brief, count: 1, advance: 1h, within: 0s}, {queue: out}");
+        test.check(
+            "cmq send brief a; cmq send out b --delay 10m; " + command +
+                " -- sh -c '! \"$0\" send typo c' \"$0\"",
+            11,
+            {"dropped: brief: 1 message (retention)", "refused: typo: 1 send (it does not exist)"});
+        test.check("cmq send brief a; " + command, 0, {});
+    }
+
+    SCENARIO("strict mode passes an untouched lease, and reports its later use") {
+        const StrictTest test;
+        const std::string take = "cmq receive jobs --wait 30s --no-ack -o 'template={handle}'";
+        const std::string command = " --lease-grace 100ms";
+        test.check("cmq send jobs a; (" + take + "; " + take + ") & " +
+                       test.strict("{queue: failed, advance: 10m, within: 1m}") + command,
+                   0, {});
+        test.check(
+            "cmq send jobs b; first=$(" + take + "); (" + take +
+                "; cmq delete jobs $first || cmq send out done) & " +
+                test.strict("{queue: failed, count: 2, advance: 1h}, {queue: out, within: 1m}") +
+                command,
+            11, {"too late: jobs", "raise --lease-grace"});
+    }
+
+    SCENARIO("strict mode holds the clock until it ends or dies") {
+        const StrictTest test;
+        test.check("cmq send jobs a; cmq expect jobs --strict --quiet-period 1ms", 0, {});
+        CHECK_FALSE(test.is_frozen());
+        const auto waiting = test.broker.start_cmq({"expect", "out", "--strict", "--within", "5m"});
+        await("the hold", [&] { return test.is_frozen(); });
+        waiting->signal(SIGKILL);
+        test.check("cmq send ticks later --delay 1s; cmq receive ticks --wait 1m", 0, {"later"});
+        test.check("cmq clock freeze; cmq expect jobs --strict --quiet-period 1ms", 0, {});
+        CHECK(test.is_frozen());
+    }
+
+    SCENARIO("strict mode checks that values are unique and that a queue ends empty") {
+        const StrictTest test;
+        test.check(R"(printf '{"id":%s,"n":%s}\n' 1 1 2 2 1 3 | cmq send out --lines)", 0, {});
+        test.check("cmq expect out --unique-by /id", 11, {"not unique: ", "/id is 1, as in "});
+        test.check("cmq expect out --unique-by /other", 11, {"/other is missing"});
+        test.check(test.strict("{queue: out, unique_by: /n}, {queue: out, unique_by: body}, "
+                               "{queue: jobs, ends_empty: true}"),
+                   0, {"ok: nothing left in \"jobs\""});
+        test.check(test.strict("{queue: out, ends_empty: true, within: 0s}"), 11,
+                   {"left over: out: 3 messages ready"});
+        for (const std::string option :
+             {"--ends-empty", "--ignore a", "--lease-grace 1s", "--quiet-period 1s"})
+            test.check("cmq expect out " + option, 2, {"need --strict"});
+        test.check("cmq expect out --strict --lease-grace 2h", 2, {"from 1ms to 1h"});
+        test.check("cmq expect out --var A=b", 2, {"--var is for --file"});
+        test.check(test.expect("{strikt: true, expect: [{queue: out}]}"), 2, {"did you mean"});
+    }
+}
