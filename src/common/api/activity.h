@@ -69,6 +69,7 @@ struct Activity {
     /// Changes when a message is received, or enters or leaves an outbox.
     std::uint64_t progress = 0;
     std::vector<Incident> incidents{};
+    bool is_held = false;  // the clock; only then do clients get `progress` and `incidents`
 
     bool is_idle() const { return std::ranges::none_of(items, &ActivityItem::is_work); }
 

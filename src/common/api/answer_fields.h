@@ -448,8 +448,12 @@ void fields(auto& visit, Extends<Activity> auto& activity) {
     visit("idle", activity.is_idle());
     visit(2, "frozen", activity.is_frozen);
     visit(1, "activityList", activity.items);
-    visit(3, "progress", activity.progress, Shown::added);
-    visit({4, Since{16}}, "incidentList", activity.incidents);
+    visit(3, activity.progress);
+    visit({4, Since{16}}, activity.incidents);
+    visit({5, Since{16}}, "held", activity.is_held, Shown::if_set);
+    if (!visit.has("held", activity.is_held)) return;
+    visit("progress", activity.progress);
+    visit("incidentList", activity.incidents);
 }
 
 void fields(auto& visit, Extends<Finding> auto& finding) {

@@ -56,6 +56,7 @@
 //         moves of oversized messages; a FIFO queue postpones where the order is kept
 //         the audit log records that an operator read a team's messages
 //         named tickets, owners of tickets, redeliveries of jobs; the quota limits results
+//         a hold on the clock
 //         the burst of a rate
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a

@@ -102,7 +102,7 @@ Status StrictRun::start() {
     CMQ_TRY(client_.admin().hold_clock(clock_hold_time));
     renewed_ = Clock::now();
     const auto activity = CMQ_TRY(client_.admin().activity());
-    if (!activity.is_frozen)
+    if (!activity.is_held)
         return fail(Code::invalid, "this broker is too old for --strict; upgrade it");
     for (const auto& one : activity.incidents) incidents_before_[incident_key(one)] = one.count;
     return {};
@@ -161,7 +161,7 @@ Result<std::optional<StrictRun::Duration>> StrictRun::next_round(const broker::A
     const auto progress = activity.progress + watched.arrivals;
     const bool has_changed = std::exchange(progress_, progress) != progress;
     auto next = Next::wait;
-    if (is_busy(activity) || has_changed) {
+    if (!activity.is_held || is_busy(activity) || has_changed) {
         active_ = now_;
     } else {
         next = CMQ_TRY(when_idle(activity, watched));

@@ -54,6 +54,7 @@ public:
                 activity_.incidents.push_back(
                     {full_name(space, name), "refused", cause_of_refusal(reason), count});
             }
+        activity_.is_held = core_.hold.has_value();
         return std::move(activity_);
     }
 

@@ -355,6 +355,7 @@ broker::Activity merged_activity(PartAnswers& answers) {
         auto& part = std::get<broker::Activity>(*answer.outcome);
         std::ranges::move(part.items, std::back_inserter(all.items));
         std::ranges::move(part.incidents, std::back_inserter(all.incidents));
+        all.is_held |= part.is_held;
         all.is_frozen |= part.is_frozen;
         all.progress += part.progress;
     }

@@ -94,6 +94,7 @@ Continuation Receives::marking_consumers(Continuation done) const {
             if (item.kind == broker::ActivityKind::ready && has_consumer({item.queue}))
                 item.kind = broker::ActivityKind::receiving;
         activity->is_frozen = group_.time.stands_still();
+        activity->is_held &= activity->is_frozen;  // A hold may have lapsed.
         activity->keep_first();
         done(std::move(answer));
     };
