@@ -466,6 +466,7 @@ void fields(auto& visit, Extends<Finding> auto& finding) {
     visit(7, "subject", finding.subject, Shown::free_text);
     visit(8, "namespace", finding.namespace_name);
     visit(9, "more", finding.more);
+    visit({10, Since{16}}, "attention", finding.attention);
 }
 
 void fields(auto& visit, Extends<Diagnosis> auto& diagnosis) {

@@ -55,6 +55,7 @@ struct AttributeChanges {
     std::optional<bool> results{};  // see Attributes. Since version 16
     std::optional<std::int64_t> max_in_flight{}, rate{}, pause{};  // since version 16
     std::optional<std::int64_t> burst{};                           // since version 17
+    std::optional<std::string_view> accepted{};                    // likewise
 };
 /// The oldest version that can express `changes`.
 FormatVersion version_of(const AttributeChanges& changes);
@@ -86,6 +87,7 @@ struct SubscriptionChanges {
     std::optional<std::int64_t> rate{}, pause{};     // as in Attributes. Since version 16
     std::optional<std::string_view> retry_delays{};  // broker/catalog/retry.h. Since version 16
     std::optional<std::int64_t> burst{};             // as in Attributes. Since version 17
+    std::optional<std::string_view> accepted{};      // likewise
     friend bool operator==(const SubscriptionChanges&, const SubscriptionChanges&) = default;
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
@@ -120,6 +122,7 @@ struct Attributes {
     /// the value that was last set, and goes by the queue's Throttle.
     std::int64_t pause = 0;
     std::int64_t burst = 0;  // deliveries that `rate` allows at once; 0: one second's worth
+    std::string accepted{};  // kinds of finding that are not reported, separated by commas
     friend bool operator==(const Attributes&, const Attributes&) = default;
 };
 
@@ -140,6 +143,7 @@ struct SubscriptionAttributes {
     std::int64_t rate = 0, pause = 0;  // as in Attributes
     std::string retry_delays{};
     std::int64_t burst = 0;  // as in Attributes
+    std::string accepted{};  // likewise
 };
 
 /// The former secret of a webhook, which signs its pushes beside the present one.

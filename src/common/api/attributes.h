@@ -83,10 +83,16 @@ inline constexpr std::array queue_numbers{
     QueueNumber{"maxRetryDelaySeconds", "", "", "", Unit::seconds, retry_delay,
                 &AttributeChanges::max_retry_delay, &Attributes::max_retry_delay, topic_format, 7},
 };
+inline constexpr std::size_t accepted_bytes_max = 512;
+inline constexpr std::string_view accept_help =
+    "findings that cmq doctor does not report here, such as no-consumer,paused, or '' for none";
 inline constexpr std::array queue_texts{
     // It must name a queue, which limits its size. The API and the options have their own rules.
     QueueText{"deadLetterQueueName", "", "", "", SIZE_MAX, Secrecy::open,
               &AttributeChanges::dead_letters, &Attributes::dead_letters, topic_format, 11},
+    QueueText{"acceptedFindings", "--accept", "accepted findings", accept_help, accepted_bytes_max,
+              Secrecy::open, &AttributeChanges::accepted, &Attributes::accepted, successor_format,
+              54},
 };
 inline constexpr std::array queue_booleans{
     QueueBoolean{"fifo", "", "", "", &AttributeChanges::fifo, &Attributes::fifo, topic_format, 12},
@@ -220,6 +226,9 @@ inline constexpr std::array subscription_texts{
     SubscriptionText{"snsRetryDelays", "", "", "", sns_setting_bytes_max, Secrecy::open,
                      &SubscriptionChanges::retry_delays, &SubscriptionAttributes::retry_delays,
                      ledger_format, 49},
+    SubscriptionText{"acceptedFindings", "--accept", "accepted findings", accept_help,
+                     accepted_bytes_max, Secrecy::open, &SubscriptionChanges::accepted,
+                     &SubscriptionAttributes::accepted, successor_format, 54},
 };
 inline constexpr std::array subscription_booleans{
     SubscriptionBoolean{"final4xx", "--final-4xx", "4xx is final",

@@ -34,8 +34,9 @@ struct Finding {
     std::string severity = "warning";  // or "critical", or "suggestion"
     std::string subject_type{}, subject{}, namespace_name{};
     std::uint64_t more = 0;  // findings of this kind that are left out after this one
+    bool attention = false;  // not all is well, but only `cmq doctor --strict` fails for it
 
-    bool is_problem() const { return severity != "suggestion"; }
+    bool is_problem() const { return severity != "suggestion" && !attention; }
 };
 
 struct Diagnosis {
@@ -53,6 +54,15 @@ struct RecentDrop {
     std::string reason{};
     std::uint64_t messages = 0;   // since the last `drop_window` without any
     std::chrono::seconds ago{0};  // of the last one
+};
+
+/// The message of a queue whose first attempt lies furthest back.
+struct OldestAttempt {
+    enum class State : std::uint8_t { ready, in_flight, retrying };
+
+    std::uint64_t id = 0, receives = 0;
+    State state = State::ready;
+    std::chrono::seconds age{0};  // without pauses and the first retry delay
 };
 
 /// Describes whatever holds messages or passes them on.
@@ -78,6 +88,11 @@ struct QueueFacts {
     bool blocks_group = false;                          // others wait behind that message
     std::vector<std::uint64_t> damaged{};               // ids of messages
     std::vector<RecentDrop> drops{};
+    // Since version 17:
+    std::string accepted{};        // as in Attributes
+    bool waits_by_design = false;  // for the end of a timed pause, for its rate, or behind a delay
+    OldestAttempt attempt{};
+    std::optional<std::chrono::seconds> consumer_seen{};  // so long ago; nothing: none is listed
 };
 
 struct ShardFacts {

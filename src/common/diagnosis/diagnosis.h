@@ -24,8 +24,10 @@ using Findings = std::vector<Finding>;
 
 struct Rule {
     std::string_view kind, severity;
+    bool attention = false;  // as in Finding
 };
-/// In the order of an answer.
+/// In the order of an answer. A warning fails scripts and raises alerts, so a new kind is a
+/// suggestion, with `attention` if something is wrong.
 inline constexpr auto rules = std::to_array<Rule>({
     {"shard-down", "critical"},
     {"shard-recovering", "critical"},
@@ -40,8 +42,8 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"subscription-fails", "critical"},
     {"schedule-fails", "critical"},
     {"rewind-holds-space", "warning"},
-    {"messages-dropped", "warning"},
-    {"messages-refused", "warning"},
+    {"messages-dropped", "warning", true},
+    {"messages-refused", "warning", true},
     {"faults-pending", "warning"},
     {"clock-stopped", "warning"},
     {"dead-letter-queue-missing", "warning"},
@@ -59,11 +61,12 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"node-behind", "warning"},
     {"zone-critical", "warning"},
     {"versions-differ", "warning"},
-    {"settings-differ", "warning"},
     {"certificate-ends", "warning"},
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},
-    {"seed-not-in-force", "warning"},
+    {"no-progress", "suggestion", true},
+    {"settings-differ", "suggestion", true},
+    {"seed-not-in-force", "suggestion", true},
     {"namespace-suspended", "suggestion"},
     {"quota-reached", "suggestion"},
     {"no-subscriber", "suggestion"},

@@ -154,7 +154,10 @@ broker::Diagnosis diagnose(const Facts& facts) {
     Findings sorted;
     for (const auto& rule : rules)
         for (const auto& finding : report.findings)
-            if (finding.kind == rule.kind) sorted.emplace_back(finding).severity = rule.severity;
+            if (finding.kind == rule.kind) {
+                sorted.emplace_back(finding).severity = rule.severity;
+                sorted.back().attention = rule.attention;
+            }
     CMQ_CHECK(sorted.size() == report.findings.size());
     return {abridged(std::move(sorted), findings_of_a_kind_max), facts.unchecked};
 }

@@ -119,6 +119,10 @@ auto members(is<broker::QueueFacts> auto& r) {
                     r.message_bytes_max, r.bytes_max, r.in_flight_max, r.receives_max,
                     r.most_received, r.receives, r.blocks_group, r.damaged, r.drops);
 }
+auto successor_members(is<broker::QueueFacts> auto& r) {
+    return std::tie(r.accepted, r.waits_by_design, r.attempt.id, r.attempt.receives,
+                    r.attempt.state, r.attempt.age, r.consumer_seen);
+}
 auto members(is<broker::ShardFacts> auto& r) {
     return std::tie(r.queues, r.next, r.is_partial, r.namespaces, r.key_warnings, r.file_operators);
 }
