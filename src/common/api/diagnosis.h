@@ -22,6 +22,7 @@ struct Diagnose {
     std::chrono::seconds idle{unattended_time.usual};  // for which messages may go unreceived
     Namespace space{};                                 // of the caller
     Rights rights{};
+    std::vector<std::string> subjects{};  // whose findings are never left out
 
     bool is_for_operator() const { return rights.role == Role::cluster_operator; }
 };

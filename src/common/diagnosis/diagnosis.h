@@ -92,7 +92,9 @@ struct Facts {
 broker::Diagnosis diagnose(const Facts& facts);
 
 /// Keeps the first `most` findings of each run of one kind, and counts the others in Finding::more.
-Findings abridged(Findings findings, std::size_t most);
+/// Findings about `subjects` are always kept.
+Findings abridged(Findings findings, std::size_t most,
+                  const std::vector<std::string>& subjects = {});
 
 /// Returns the zones without which some shard has no quorum, sorted; "" stands for the nodes that
 /// name no zone. Empty for a single node, and if no node names a zone.

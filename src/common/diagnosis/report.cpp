@@ -132,12 +132,15 @@ Finding about(std::string type, std::string subject, Finding finding) {
     return finding;
 }
 
-Findings abridged(Findings findings, std::size_t most) {
+Findings abridged(Findings findings, std::size_t most, const std::vector<std::string>& subjects) {
     Findings kept;
     std::size_t run = 0;
     for (auto& finding : findings) {
         run = !kept.empty() && kept.back().kind == finding.kind ? run + 1 : 1;
-        if (run > most) {
+        const auto is_subject = [&](const auto& name) {
+            return equal_ignoring_case(name, finding.subject);
+        };
+        if (run > most && std::ranges::none_of(subjects, is_subject)) {
             kept.back().more += 1 + finding.more;
         } else {
             kept.push_back(std::move(finding));
@@ -159,7 +162,8 @@ broker::Diagnosis diagnose(const Facts& facts) {
                 sorted.back().attention = rule.attention;
             }
     CMQ_CHECK(sorted.size() == report.findings.size());
-    return {abridged(std::move(sorted), findings_of_a_kind_max), facts.unchecked};
+    return {abridged(std::move(sorted), findings_of_a_kind_max, facts.asked.subjects),
+            facts.unchecked};
 }
 
 }  // namespace cmq::diagnosis

@@ -185,8 +185,14 @@ Decoded<Call> list_outboxes(const Fields&, broker::Namespace space) {
 
 Decoded<Call> diagnose(const Fields& fields, broker::Namespace space) {
     const auto idle = CMQ_TRY(within(fields, "idleSeconds", broker::unattended_time));
-    return cluster_call(broker::Diagnose{
-        std::chrono::seconds{idle.value_or(broker::unattended_time.usual)}, space});
+    constexpr std::size_t subjects_max = 200;
+    const auto subjects = CMQ_TRY(fields.list("subject"));
+    if (subjects.size() > subjects_max) return refuse(Row::out_of_range, "subject");
+    return cluster_call(
+        broker::Diagnose{std::chrono::seconds{idle.value_or(broker::unattended_time.usual)},
+                         space,
+                         {},
+                         {subjects.begin(), subjects.end()}});
 }
 
 Decoded<Call> describe_activity(const Fields&, broker::Namespace space) {

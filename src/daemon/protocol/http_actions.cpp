@@ -1,9 +1,15 @@
 #include "protocol/http_actions.h"
 
+#include <rapidjson/document.h>
+
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <map>
 
 #include "api/attributes.h"
 #include "api/trace_context.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "protocol/action_table.h"
 #include "protocol/decoding.h"
@@ -152,6 +158,50 @@ std::optional<broker::Reply> narrowed(const Requested& asked, const broker::Repl
     return seen;
 }
 
+constexpr std::size_t item_digest_bytes = 8, item_digests_max = 1000;
+
+/// Returns the digests of the list items that the client has; nothing: it wants a plain answer.
+std::optional<std::string_view> known_digests(const Requested& asked) {
+    const auto decode = asked.action->decode;
+    const bool is_offered = decode == in::list_queue || decode == in::list_topic ||
+                            decode == in::list_subscription_by_topic || decode == in::diagnose;
+    if (!is_offered || !asked.parameters) return std::nullopt;
+    const Fields fields(*asked.parameters);
+    if (!fields.names("knownDigests")) return std::nullopt;
+    return fields.find("knownDigests").value_or("");
+}
+
+std::string serialized(const rapidjson::Value& value) {
+    rapidjson::StringBuffer text;
+    rapidjson::Writer<rapidjson::StringBuffer> writer(text);
+    value.Accept(writer);
+    return {text.GetString(), text.GetSize()};
+}
+
+/// Replaces each list item that is `known` by its position there, and gives the others a digest.
+std::string without_known_items(std::string answer, std::string_view known) {
+    std::map<std::string_view, std::uint64_t> positions;
+    for (std::size_t at = 0; at < known.size(); at += item_digest_bytes)
+        positions.emplace(known.substr(at, item_digest_bytes), at / item_digest_bytes);
+    rapidjson::Document json;
+    CMQ_CHECK(!json.ParseInsitu(answer.data()).HasParseError());
+    auto& pool = json.GetAllocator();
+    for (auto& member : json.GetObject()) {
+        if (!member.value.IsArray()) continue;
+        for (auto& item : member.value.GetArray()) {
+            if (!item.IsObject()) continue;
+            const auto hash = std::bit_cast<std::array<char, 8>>(xxh3(serialized(item)));
+            const auto digest = base64url_encode({hash.data(), item_digest_bytes * 3 / 4});
+            if (const auto found = positions.find(digest); found != positions.end()) {
+                item.SetUint64(found->second);
+            } else {
+                item.AddMember("digest", rapidjson::Value(digest.c_str(), pool), pool);
+            }
+        }
+    }
+    return serialized(json);
+}
+
 std::string encode_reply(const Requested& asked, const broker::Answer& answer,
                          const EncodeOptions& options) {
     if (asked.api == Api::v3) return v3::encode(asked, answer, options);
@@ -162,7 +212,8 @@ std::string encode_reply(const Requested& asked, const broker::Answer& answer,
     begin_envelope(json, asked.client_request_id, {}, options.request_id);
     asked.action->encode(json, answer, options);
     json.end_object();
-    return json.take();
+    const auto known = known_digests(asked);
+    return known ? without_known_items(json.take(), *known) : json.take();
 }
 
 /// Gives messages the trace context of their HTTP request, unless they have one.
@@ -299,6 +350,9 @@ std::optional<std::string_view> named_namespace(const Requested& asked) {
 Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view user_agent) {
     if (parsed.read) parsed.parameters = std::make_unique<auth::Parameters>(CMQ_TRY(parsed.read()));
     CMQ_TRY(decode_marked_bodies(*parsed.parameters));
+    if (const auto bytes = known_digests(parsed).value_or("").size();
+        bytes % item_digest_bytes != 0 || bytes > item_digests_max * item_digest_bytes)
+        return refuse(Row::out_of_range, "knownDigests");
     std::string_view trace_state;
     if (!parsed.trace_state.empty())  // the call points into the parameters, which outlive `parsed`
         trace_state = parsed.parameters->emplace_back("", std::move(parsed.trace_state)).second;
