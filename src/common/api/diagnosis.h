@@ -91,7 +91,7 @@ struct QueueFacts {
     std::vector<RecentDrop> drops{};
     // Since version 17:
     std::string accepted{};        // as in Attributes
-    bool waits_by_design = false;  // for the end of a timed pause, for its rate, or behind a delay
+    bool waits_by_design = false;  // for the end of a timed pause, or for its rate
     OldestAttempt attempt{};
     std::optional<std::chrono::seconds> consumer_seen{};  // so long ago; nothing: none is listed
 };

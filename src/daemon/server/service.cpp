@@ -229,7 +229,10 @@ void fit_to_format(broker::Action& action, const auto& router) {
     const auto fit = [&router](auto* command) {
         if (!command) return;
         auto& changes = command->attributes;
-        if (router.format() < broker::successor_format && changes.burst == 0) changes.burst.reset();
+        if (router.format() < broker::successor_format) {
+            if (changes.burst == 0) changes.burst.reset();
+            if (changes.accepted == "") changes.accepted.reset();
+        }
         fit_to_format(changes, router.format());
     };
     fit(std::get_if<broker::CreateQueue>(&action));
