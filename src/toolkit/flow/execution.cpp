@@ -1,5 +1,7 @@
 #include "flow/execution.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -136,6 +138,37 @@ Status Execution::take(const std::vector<client::Message>& received, const LastD
             "a job came again because its lease expired; it is still running, and is not started "
             "twice");
     if (messages.empty() || leave_to_others(messages)) return {};
+    const auto is_awaited = [](const auto& message) { return message.output_bytes_max > 0; };
+    if (messages.size() > 1 && std::ranges::any_of(messages, is_awaited))
+        return run_singly(messages, last);
+    CMQ_TRY(run_together(std::move(messages), last));
+    return {};
+}
+
+/// A sender reads the response and standard error of its job, so no other message shares that run.
+Status Execution::run_singly(const std::vector<client::Message>& messages, const LastDelete& last) {
+    std::set<std::string> blocked_groups;
+    std::vector<client::Message> unrun;
+    Result<bool> succeeded = true;
+    for (const auto& message : messages) {
+        if (!succeeded || blocked_groups.contains(message.group) ||
+            environment_.interrupt.happened() || now() >= options_.deadline) {
+            unrun.push_back(message);
+            continue;
+        }
+        const bool is_last = unrun.empty() && &message == &messages.back();
+        succeeded = run_together({message}, is_last ? last : LastDelete{});
+        if (options_.attributes.fifo && !succeeded.value_or(false))
+            blocked_groups.insert(message.group);
+    }
+    release_unrun(unrun);
+    CMQ_TRY(succeeded);
+    return {};
+}
+
+/// Returns whether all have succeeded.
+Result<bool> Execution::run_together(std::vector<client::Message> messages,
+                                     const LastDelete& last) {
     const auto started = environment_.scheduler.wall();
     auto run = run_job(options_.job, environment_, messages, warm_function());
     for (auto& message : messages) message = account_.running.end(message);
@@ -162,7 +195,8 @@ Status Execution::take(const std::vector<client::Message>& received, const LastD
     note_health(messages.front(), *run);
     CMQ_TRY(run->printed);
     CMQ_TRY(stored);
-    return logged;
+    CMQ_TRY(logged);
+    return !has_failures;
 }
 
 /// A batch counts as one job.
@@ -220,13 +254,17 @@ bool Execution::leave_to_others(const std::vector<client::Message>& messages) {
     };
     if (!retries() || std::ranges::none_of(messages, is_avoided) || !has_healthier_peer({}))
         return false;
+    release_unrun(messages);
+    health.others_work_until = now() + std::chrono::milliseconds{250};
+    health.backs_off_until = std::max<Steady>(health.backs_off_until, now() + seconds{1});
+    return true;
+}
+
+void Execution::release_unrun(const std::vector<client::Message>& messages) {
     std::vector<std::string> handles;
     handles.reserve(messages.size());
     for (const auto& message : messages) handles.push_back(account_.running.end(message).handle);
     (void)give_back(client_, queue(), handles, Returned::unseen, &leases_);
-    health.others_work_until = now() + std::chrono::milliseconds{250};
-    health.backs_off_until = std::max<Steady>(health.backs_off_until, now() + seconds{1});
-    return true;
 }
 
 /// Returns null if each job starts a program.
@@ -326,10 +364,7 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
         const bool was_in_time = lease != Leases::State::lapsed;
         const bool is_dead = !found && is_dead_by_timeout(message);
         if (!found && !is_dead && (was_in_time || deleted)) {
-            if (!deleted && message.output_bytes_max > 0)
-                environment_.progress.say("warning: the output of job " + job_name(message) +
-                                          " was not stored: during its run the job was deleted or "
-                                          "cancelled, or its last lease expired");
+            if (!deleted && message.output_bytes_max > 0) print_unstored(message, run);
             return;
         }
         if (found && was_in_time && !was_taken_back(message, *found)) {
@@ -355,6 +390,21 @@ void Execution::remove(const client::Message& message, const JobRun& run, const 
     ++account_.undeleted;
     environment_.progress.say("message " + message.id + " was processed but " + outcome + " (job " +
                               job_name(message) + ')');
+}
+
+/// The output cannot reach its sender, so it goes where that of other messages goes.
+void Execution::print_unstored(const client::Message& message, const JobRun& run) const {
+    auto text = "warning: the output of job " + job_name(message) +
+                " was not stored: during its run the job was deleted or cancelled, or its last "
+                "lease expired";
+    const auto& rules = options_.job.rules;
+    if (!run.report.output.empty() && rules.output_to.empty() && !rules.lambda)
+        environment_.progress.print_above([&] {
+            const auto printed = options_.job.write(STDOUT_FILENO, run.report.output);
+            text += printed ? "; it is printed here instead"
+                            : "; it cannot be printed either: " + printed.error().message;
+        });
+    environment_.progress.say(text);
 }
 
 /// For a message that has left its queue. A worker's key need not have a right on the dead-letter

@@ -136,6 +136,9 @@ private:
     Steady now() const { return environment_.scheduler.steady(); }
     bool has_healthier_peer(std::optional<Stamp> time) const;
     bool leave_to_others(const std::vector<client::Message>& messages);
+    void release_unrun(const std::vector<client::Message>& messages);
+    Status run_singly(const std::vector<client::Message>& messages, const LastDelete& last);
+    Result<bool> run_together(std::vector<client::Message> messages, const LastDelete& last);
     void note_health(const client::Message& first, const JobRun& run);
     WarmFunction* warm_function();
     Status while_leased(const std::string& handle, const std::string& what,
@@ -146,6 +149,7 @@ private:
     void count_run(const client::Message& message);
 
     void remove(const client::Message& message, const JobRun& run, const LastDelete& last);
+    void print_unstored(const client::Message& message, const JobRun& run) const;
     bool is_dead_by_timeout(const client::Message& message) const;
     bool was_taken_back(const client::Message& message, const client::PeekedMessage& found) const;
     std::vector<client::PeekedMessage> head() const;
