@@ -96,24 +96,22 @@ struct Results final : Command {
         connection.patience = stream_patience;
         auto client = CMQ_TRY(client::Client::open(std::move(connection)));
         CMQ_TRY(explain(client, "collect results from", queue, client.queue(queue)));
-        if (retries) {
-            const auto count = client::Ticket(client, queue, *ticket).retry();
-            if (!count)
-                return explained(client, "retry all jobs in", queue,
-                                 with_quota_advice(context, client, queue, count.error()));
-            context.err << "cmq: retrying " << counted(*count, "job") << '\n';
-        }
+        // A broker of an earlier release fails here, before any result is deleted.
+        if (!broker::is_ticket(*ticket) || options.halt || options.is_unordered)
+            CMQ_TRY(list_tickets(client, queue, "collect results from",
+                                 "named tickets, --halt and --unordered"));
         const Interrupt interrupt([&client] { client.cancel(); });
-        return ResultCollector(context, std::move(form), client, interrupt, queue, *ticket, options)
-            .finish();
+        ResultCollector results(context, std::move(form), client, interrupt, queue, *ticket,
+                                options);
+        return retries ? results.retry() : results.finish();
     }
 
     Status list(Context& context, const Form& form) const {
         Table table{"tickets", ticket_columns(), {}};
         CMQ_TRY(check_template_keys(form.pattern, keys_of(table.columns), "needs a TICKET"));
         auto client = CMQ_TRY(context.connect());
-        const auto tickets = CMQ_TRY(
-            explain(client, "list the tickets of", queue, client::Ticket::list(client, queue)));
+        const auto tickets =
+            CMQ_TRY(list_tickets(client, queue, "list the tickets of", "lists of tickets"));
         for (const auto& one : tickets)
             table.rows.push_back({one.name, one.succeeded, one.finished - one.succeeded,
                                   one.jobs - one.finished,
@@ -127,10 +125,11 @@ struct Results final : Command {
         CMQ_TRY(check_template_keys(form.pattern, {"ticket", "cancelled"},
                                     "does not go with --cancel or --delete"));
         auto client = CMQ_TRY(context.connect());
+        const auto* attempt = deletes ? "delete a ticket of" : "cancel jobs in";
+        CMQ_TRY(list_tickets(client, queue, attempt, "--cancel and --delete"));
         client::Ticket batch(client, queue, name);
         const auto count =
-            CMQ_TRY(explain(client, deletes ? "delete a ticket of" : "cancel jobs in", queue,
-                            deletes ? batch.remove() : batch.cancel()));
+            CMQ_TRY(explain(client, attempt, queue, deletes ? batch.remove() : batch.cancel()));
         print(context.out,
               (deletes ? "deleted " + name + "; cancelled " : "cancelled ") + counted(count, "job"),
               Record{{{{"ticket", ""}, name}, {{"cancelled", ""}, count}}}, form);

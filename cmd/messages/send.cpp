@@ -188,10 +188,11 @@ struct Putting : Command {
     }
 
     Status run(Context& context) override {
+        if (body == "-0" || target == "-0")
+            context.err << "cmq: warning: \"-0\" is taken as the "
+                        << (body == "-0" ? "body" : "name")
+                        << ", not as an option; for input that is separated by NUL, use --null\n";
         CMQ_TRY(check(context));
-        if (body == "-0")
-            context.err << "cmq: warning: \"-0\" is sent as the body, and the input is not read; "
-                           "for input that is separated by NUL, use --null\n";
         add_trace();
         CMQ_TRY(split_types(common.attributes));
         auto form = CMQ_TRY(context.form());
@@ -251,12 +252,8 @@ private:
         const bool is_named = !broker::is_ticket(common.ticket);
         // A broker of an earlier release fails here, before it has any job.
         if (is_named || common.redeliveries || result_options.halt || result_options.is_unordered)
-            if (const auto tickets = client::Ticket::list(client, target); !tickets)
-                return is_unknown_action(tickets.error())
-                           ? fail(Code::invalid,
-                                  "--ticket, --halt, --unordered and --redeliveries need a broker "
-                                  "of release 0.4.0 or later")
-                           : explained(client, "send to", target, tickets.error());
+            CMQ_TRY(list_tickets(client, target, "send to",
+                                 "--ticket, --halt, --unordered and --redeliveries"));
         const Interrupt interrupt([&client] { client.cancel(); });
         const bool is_json = form.format == Format::json;
         ResultCollector results(context, std::move(form), client, interrupt, target, common.ticket,

@@ -240,6 +240,50 @@ TEST_SUITE("cli") {
         }
     }
 
+    TEST_CASE("--unordered finds a result behind several pages of unfinished jobs") {
+        create("overtaken", {"--priorities"});
+        std::string jobs;
+        for (int job = 1; job <= 900; ++job)
+            jobs += job == 600 ? "{\"body\":\"x\",\"priority\":9}\n" : "{\"body\":\"x\"}\n";
+        good({"send", "overtaken", "--ndjson", "--results", "--ticket=t", "--detach"}, jobs);
+        const auto reader = broker().start_cmq(
+            {"results", "overtaken", "t", "--unordered", "-o", "template={job}"});
+        good({"receive", "overtaken"});
+        CHECK(reader->read_line() == "600");
+        good({"receive", "overtaken", "--drain"});
+        CHECK(count(good(reader->finish()).out, "\n") == 899);
+    }
+
+    TEST_CASE("--retry waits for room, and queues each failed job once") {
+        create("narrow");
+        good({"send", "narrow", "--lines", "--results", "--ticket=t", "--detach", "--attempts=1"},
+             numbered_lines(9));
+        good({"results", "narrow", "t", "--cancel"});
+        good({"queue", "set", "narrow", "--max-messages=2"});
+        const auto worker =
+            broker().start_cmq({"receive", "narrow", "--follow", "--", "grep", "-v", "1"});
+        CHECK(failing({"results", "narrow", "t", "--retry"}, 10, "retrying 9 jobs\n") ==
+              numbered_lines(9).substr(2));
+    }
+
+    TEST_CASE("a function's batch is split, so that no sender reads about another message") {
+        create("split.fifo");
+        good({"send", "split.fifo", "job-plain", "--group=other"});
+        for (const std::string name : {"a", "bad", "c"})
+            good({"send", "split.fifo", "job-" + name, "--group=g", "--results", "--detach",
+                  "--ticket", name});
+        const auto run = [](const std::string& end) {
+            return broker().cmq(
+                {"receive", "split.fifo", "--lambda-event", "--", "sh", "-c",
+                 R"(all=$(grep -o 'job-[a-z]*' | xargs); echo $all >&2; echo "\"$all\""; )" + end});
+        };
+        CHECK(run("[ $all != job-bad ]").out == "\"job-plain\"\n\"job-a\"\n\"job-bad\"\n");
+        for (const auto* job : {"job-bad", "job-c"}) REQUIRE(has(good(run("true")).out, job));
+        for (const std::string name : {"a", "c"})
+            CHECK(good({"results", "split.fifo", name, "-o", "template={stderr}{output}{attempts}"})
+                      .out == "job-" + name + "\n\"job-" + name + "\"\n1\n");
+    }
+
     TEST_CASE("an unnamed ticket is listed, and the command to resume keeps its options") {
         create("resumed");
         good({"context", "add", "other"});
@@ -264,6 +308,8 @@ TEST_SUITE("cli") {
         failing({"results", "unfit", "--delete"}, 2, "TICKET");
         failing({"results", "unfit", "t", "--retry", "--delete"}, 2, "only one");
         failing({"results", "unfit", "-o", "template={job}"}, 2, "{job}");
+        failing({"send", "-0", "unfit"}, 3, "--null");
+        failing({"send", "unfit", "-0", "--lines"}, 2, "--null");
         CHECK(has(good({"send", "unfit", "-0"}).err, "--null"));
         CHECK(good({"receive", "unfit", "--drain"}).out == "-0\n");
     }

@@ -335,6 +335,28 @@ TEST_SUITE("cli") {
                 .err.empty());
     }
 
+    TEST_CASE("a worker warns of an expired last lease even if it can see no dead letter") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "dead"}));
+        good(own.cmq({"queue", "create", "hidden", "--dead-letter=dead", "--max-receives=1"}));
+        good(own.cmq({"send", "hidden", "job"}));
+        const auto id = good(own.cmq({"key", "create", "worker", "--allow=receive:hidden",
+                                      "--save-secret=worker.key", "-o", "template={secret_id}"}))
+                            .out;
+        const Words key{"--secret-id", id.substr(0, id.size() - 1), "--secret-key-file=worker.key"};
+        const std::string script = "$0 clock advance 1m >&2; cat";
+        check_said(good(run(worker_words("hidden", key, script), own.options())),
+                   R"(its last lease expired and it is a dead letter in "dead")");
+
+        good(own.cmq({"queue", "create", "dropped", "--results=on"}));
+        const auto sender = own.start_cmq({"send", "dropped", "job", "--results", "--attempts=1"});
+        const auto worked =
+            good(run(worker_words("dropped", {"--wait=2m"}, script), own.options()));
+        check_said(worked, "its last lease expired; it is printed here instead");
+        CHECK(worked.out == "job");
+        CHECK(sender->finish().status == 1);
+    }
+
     TEST_CASE("a job that comes again while it runs is not started twice") {
         const Broker own;
         auto options = own.options();
@@ -414,9 +436,13 @@ TEST_SUITE("cli") {
         CHECK(result["output_open"] == true);
     }
 
-    TEST_CASE("a worker says that a job which deleted its message has no output") {
-        check_said(run_for_result("hasty", {}, "$0 delete hasty $CMQ_MESSAGE_HANDLE; cat").first,
-                   R"(the output of job "job" was not stored)");
+    TEST_CASE("the worker prints the output of a job that deleted its message, and both warn") {
+        const auto [worked, sent] =
+            run_for_result("hasty", {}, "$0 delete hasty $CMQ_MESSAGE_HANDLE >&2; cat");
+        check_said(worked, R"(the output of job "job" was not stored)");
+        CHECK(worked.out == "job");
+        check_said(sent, "deleted by the job's own program");
+        check_said(sent, "the first is job 1 (job)");
     }
 
     TEST_CASE("the response of a function is its result, without its log") {

@@ -426,19 +426,22 @@ Status Ticket::end_input(std::uint64_t jobs) {
     return {};
 }
 
-Result<std::uint64_t> Ticket::retry() { return change("retry"); }
-Result<std::uint64_t> Ticket::cancel() { return change("cancel"); }
-Result<std::uint64_t> Ticket::remove() { return change("delete"); }
+Result<Moved> Ticket::retry(std::uint64_t after) { return change("retry", after); }
+Result<std::uint64_t> Ticket::cancel() { return change_all("cancel"); }
+Result<std::uint64_t> Ticket::remove() { return change_all("delete"); }
 
-Result<std::uint64_t> Ticket::change(std::string_view operation, std::uint64_t after) {
+Result<Moved> Ticket::change(std::string_view operation, std::uint64_t after) {
     const auto repeat = operation == "retry" ? Repeat::never : Repeat::once;
+    auto parameters = parameters_;
+    parameters.emplace_back("operation", operation);
+    parameters.emplace_back("afterJob", std::to_string(after));
+    return decode_moved(CMQ_TRY(session_.call("ChangeTicket", parameters, repeat)));
+}
+
+Result<std::uint64_t> Ticket::change_all(std::string_view operation) {
     std::uint64_t count = 0;
-    for (std::optional next = after; next;) {
-        auto parameters = parameters_;
-        parameters.emplace_back("operation", operation);
-        parameters.emplace_back("afterJob", std::to_string(*next));
-        const auto answer = CMQ_TRY(session_.call("ChangeTicket", parameters, repeat));
-        const auto step = CMQ_TRY(decode_moved(answer));
+    for (std::optional<std::uint64_t> next = 0; next;) {
+        const auto step = CMQ_TRY(change(operation, *next));
         count += step.count;
         next = step.next;
     }

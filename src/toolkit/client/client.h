@@ -221,8 +221,8 @@ public:
     /// Stores those of the jobs from SendOptions::first_job on that the ticket lacks.
     Status send(std::span<const std::string> bodies, SendOptions options);
     Status end_input(std::uint64_t jobs);
-    /// Queues the jobs again that have ended without success. Returns how many.
-    Result<std::uint64_t> retry();
+    /// Queues some of the jobs behind `after` again that have ended without success.
+    Result<Moved> retry(std::uint64_t after);
 
     // For both kinds.
     Result<ResultPage> results_after(std::uint64_t job);  // up to the first that has not ended
@@ -233,7 +233,8 @@ public:
     Result<std::uint64_t> remove();  // with all its jobs
 
 private:
-    Result<std::uint64_t> change(std::string_view operation, std::uint64_t after = 0);
+    Result<Moved> change(std::string_view operation, std::uint64_t after);
+    Result<std::uint64_t> change_all(std::string_view operation);
     Status delete_with(std::string name, std::string value);
 
     Session& session_;

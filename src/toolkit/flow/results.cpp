@@ -49,8 +49,10 @@ std::string complaint_about(const client::JobResult& result) {
     if (result.outcome == "succeeded")
         return result.run.is_cut
                    ? "had its output cut at " + counted(result.run.output.size(), "byte") +
-                         (result.run.output.empty() ? ": the broker had no room for it"
-                                                    : ", the queue's --max-message-size")
+                         (result.run.output.empty()
+                              ? ": the broker had no room for it, on its disk or in the quota that "
+                                "kept results count towards"
+                              : ", the queue's --max-message-size")
                    : "";
     if (result.outcome == "cancelled") return "was cancelled";
     if (result.outcome == "moved") return "was moved to another queue";
@@ -116,6 +118,16 @@ Status check_template_keys(const Template& pattern, const Words& keys, const std
         return std::string();
     });
     return checked;
+}
+
+Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
+                                                       const std::string& queue,
+                                                       std::string_view attempt,
+                                                       const std::string& features) {
+    auto tickets = client::Ticket::list(client, queue);
+    if (!tickets && is_unknown_action(tickets.error()))
+        return fail(Code::invalid, features + " need a broker of release 0.4.0 or later");
+    return explain(client, attempt, queue, std::move(tickets));
 }
 
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
@@ -212,8 +224,23 @@ void ResultCollector::explain_stall() {
 }
 
 Result<client::ResultPage> ResultCollector::read_page() {
-    if (!window_.empty()) return ticket_.results_of(std::vector(window_.begin(), window_.end()));
-    return is_named_ ? ticket_.results_after(through_) : ticket_.results();
+    if (window_.empty()) return is_named_ ? ticket_.results_after(through_) : ticket_.results();
+    std::vector<std::uint64_t> jobs;
+    for (page_end_ = page_after_; jobs.size() < broker::result_page_max;) {
+        if (page_end_ == window_end_) window_.insert(++window_end_);
+        jobs.push_back(page_end_ = *window_.upper_bound(page_end_));
+    }
+    return ticket_.results_of(jobs);
+}
+
+/// Moves through the window while the counts show finished jobs that are not printed. Those that
+/// finish meanwhile may be in an earlier part, so they wait for the next round.
+bool ResultCollector::look_further(bool has_printed) {
+    if (page_after_ == 0) finished_before_ = counts_.finished;
+    const bool goes_on = finished_before_ > window_end_ - window_.size() &&
+                         page_end_ < std::min(counts_.jobs, printable_);
+    if (!goes_on || !has_printed) page_after_ = goes_on ? page_end_ : 0;
+    return goes_on;
 }
 
 /// Returns whether more results may be there already. The first page is always read in order, as
@@ -238,16 +265,15 @@ Result<bool> ResultCollector::take_page() {
         }
         through_ = page.through;
     }
-    if (options_.is_unordered && window_.empty())
-        for (window_end_ = through_; window_.size() < broker::result_page_max;)
-            window_.insert(++window_end_);
+    if (options_.is_unordered && window_.empty()) window_.insert(window_end_ = through_ + 1);
     CMQ_TRY(acknowledge());
     is_waiting_ = std::max(through_, counts_.collected) < std::min(counts_.jobs, printable_);
     const auto done = std::max(counts_.finished, through_);
     progress_.show(done, share_of(done, counts_.jobs),
                    std::to_string(counts_.jobs - done) + " to go, " +
                        std::to_string(done - counts_.succeeded) + " failed");
-    return printed_ - before == broker::result_page_max;
+    return (options_.is_unordered && look_further(printed_ > before)) ||
+           printed_ - before == broker::result_page_max;
 }
 
 /// The counts include failures behind an unfinished job, which are not printed yet.
@@ -289,16 +315,16 @@ Status ResultCollector::print_result(const client::JobResult& result) {
     }
     CMQ_TRY(context_.flush());
     ++printed_;
+    const auto name =
+        "job " + std::to_string(result.job) + " (" + printable(result.body_start) + ')';
     if (result.run.is_open)
-        progress_.say("warning: job " + std::to_string(result.job) + " (" +
-                      printable(result.body_start) +
-                      ") left its output pipe open, so later output is missing");
+        progress_.say("warning: " + name +
+                      " left its output pipe open, so later output is missing");
     const auto complaint = complaint_about(result);
     ++(complaint.empty() ? good_ : bad_);
-    if (result.ran_no_program()) ++without_program_;
+    if (result.ran_no_program() && ++without_program_ == 1) first_without_program_ = name;
     if (!complaint.empty() && !(is_halted_ && result.outcome == "cancelled"))
-        progress_.say("job " + std::to_string(result.job) + " (" + printable(result.body_start) +
-                      ") " + complaint);
+        progress_.say(name + ' ' + complaint);
     return {};
 }
 
@@ -306,8 +332,11 @@ void ResultCollector::end_output() {
     if (form_.format == Format::json && !options_.is_detached)
         context_.out << (printed_ == 0 ? "{\"version\":1,\"results\":[]}\n" : "]}\n");
     if (without_program_ > 0)
-        progress_.say("warning: no output for " + counted(without_program_, "job") +
-                      " taken by a consumer that ran no program, such as a plain cmq receive");
+        progress_.say(
+            "warning: no output and no exit status for " + counted(without_program_, "job") +
+            " taken by a consumer that ran no program, such as a plain cmq receive, or deleted by "
+            "the job's own program, whose worker then prints the output; the first is " +
+            first_without_program_);
 }
 
 Status ResultCollector::finish() {
@@ -315,6 +344,8 @@ Status ResultCollector::finish() {
         say_how_to_resume();
         return {};
     }
+    if (is_halted_)  // More jobs may have been on their way.
+        if (const auto cancelled = ticket_.cancel(); !cancelled) failure_ = cancelled.error();
     is_waiting_ = is_waiting_ || is_named_ || sent_ == 0;  // The latest page may be outdated.
     poll([] { return false; });
     auto collected = failure_ ? Status(tl::unexpected(*failure_)) : Status();
@@ -340,6 +371,45 @@ Status ResultCollector::finish() {
     if (!stop_.happened()) return collected;
     context_.status = exit_code::interrupted;
     return {};
+}
+
+Status ResultCollector::retry() {
+    std::uint64_t count = 0;
+    Status queued;
+    for (std::optional<std::uint64_t> next = 0; next && queued;)
+        queued = when_room([&, after = *next]() -> Status {
+            const auto step = CMQ_TRY(ticket_.retry(after));
+            count += step.count;
+            next = step.next;
+            stalled_since_ = Clock::now();
+            return {};
+        });
+    if (queued || count > 0 || stop_.happened())
+        progress_.say("retrying " + counted(count, "job") +
+                      (queued ? "" : "; repeat the command to retry the rest"));
+    if (queued) return finish();
+    if (!stop_.happened())
+        return explained(client_, "retry all jobs in", queue_,
+                         with_quota_advice(context_, client_, queue_, queued.error()));
+    context_.status = exit_code::interrupted;
+    return {};
+}
+
+/// Gives up when an empty queue refuses the request: then no job that ends can make room.
+Status ResultCollector::when_room(const std::function<Status()>& request) {
+    bool was_empty = false;
+    for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
+        auto done = request();
+        if (done || !lacks_room(done.error())) return done;
+        if (was_empty && done.error().cause != Error::Cause::none) return done;
+        was_empty = CMQ_TRY(client_.queue(queue_)).undeleted() == 0;
+        if (!was_empty && !std::exchange(has_lacked_room_, true))
+            progress_.say("waiting for room: " + done.error().message);
+        if (was_empty) next_look_ = {};
+        CMQ_TRY(collect([] { return true; }));
+        explain_stall();
+        if (stop_.wait_for(pause)) return done;
+    }
 }
 
 void ResultCollector::say_how_to_resume() {
@@ -382,7 +452,12 @@ Status BatchSender::flush() {
         auto sent = send(jobs);
         if (sent || (sent.error().code != Code::invalid && !lacks_room(sent.error()))) return sent;
     }
-    for (const auto& job : jobs) CMQ_TRY(send_when_room(job));
+    for (const auto& job : jobs) {
+        const auto sent = results_.when_room([&] { return send({&job, 1}); });
+        if (!sent && sent.error().code == Code::invalid && job.line > 0)
+            return fail_in("line " + std::to_string(job.line), sent.error());
+        CMQ_TRY(sent);
+    }
     return {};
 }
 
@@ -400,25 +475,6 @@ Status BatchSender::send(std::span<const OutgoingMessage> jobs) {
     results_.is_waiting_ = true;
     results_.stalled_since_ = ResultCollector::Clock::now();
     return {};
-}
-
-/// Gives up when an empty queue refuses the job: then no job that ends can make room.
-Status BatchSender::send_when_room(const OutgoingMessage& job) {
-    bool was_empty = false;
-    for (auto pause = result_pause_min;; pause = std::min(pause * 2, result_pause_max)) {
-        auto sent = send({&job, 1});
-        if (!sent && sent.error().code == Code::invalid && job.line > 0)
-            return fail_in("line " + std::to_string(job.line), sent.error());
-        if (sent || !lacks_room(sent.error())) return sent;
-        if (was_empty && sent.error().cause != Error::Cause::none) return sent;
-        was_empty = CMQ_TRY(results_.client_.queue(results_.queue_)).undeleted() == 0;
-        if (!was_empty && !std::exchange(has_waited_, true))
-            results_.progress_.say("waiting for room: " + sent.error().message);
-        if (was_empty) results_.next_look_ = {};
-        CMQ_TRY(results_.collect([] { return true; }));
-        results_.explain_stall();
-        if (results_.stop_.wait_for(pause)) return sent;
-    }
 }
 
 Status BatchSender::finish(const Status& read) {

@@ -12,6 +12,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "api/results.h"
@@ -27,6 +28,11 @@ namespace cmq::cmd {
 std::vector<std::string> result_keys();  // for templates
 /// errors  invalid: `pattern` has a key that is not in `keys`; the message ends with `reason`.
 Status check_template_keys(const Template& pattern, const Words& keys, const std::string& reason);
+/// errors  invalid: the broker is too old for `features`, a plural; those of the broker.
+Result<std::vector<broker::TicketCounts>> list_tickets(client::Client& client,
+                                                       const std::string& queue,
+                                                       std::string_view attempt,
+                                                       const std::string& features);
 /// Adds what to do if `error` is a quota, and the queue has tickets that count towards it.
 Error with_quota_advice(const Context& context, client::Client& client, const std::string& queue,
                         Error error);
@@ -53,6 +59,8 @@ public:
     /// Prints the remaining results. If it cannot, it says how to go on.
     /// errors  partial: some jobs did not succeed; internal: none did; those of the broker.
     Status finish();
+    /// Queues the jobs again that did not succeed, waiting while the queue is full, and finishes.
+    Status retry();
     void say_how_to_resume();
 
 private:
@@ -62,6 +70,8 @@ private:
     void poll(const std::function<bool()>& has_other_work);
     Result<client::ResultPage> read_page();
     Result<bool> take_page();
+    bool look_further(bool has_printed);
+    Status when_room(const std::function<Status()>& request);
     Status acknowledge();
     Status halt_if_due();
     void explain_stall();
@@ -81,13 +91,16 @@ private:
     broker::TicketCounts counts_{};  // of the latest page
     std::uint64_t sent_ = 0, last_id_ = 0;
     std::uint64_t printed_ = 0, good_ = 0, bad_ = 0, without_program_ = 0;
+    std::string first_without_program_;
     std::uint64_t through_ = 0;             // All jobs up to this one are printed.
     std::uint64_t printable_ = UINT64_MAX;  // Later jobs are not yet compared with the input.
     std::set<std::uint64_t> window_{};      // --unordered: the first jobs that are not printed
     std::uint64_t window_end_ = 0;          // the last job that entered it
-    std::uint64_t unacknowledged_ = 0;      // the last job that was printed; 0: the broker knows
-    bool is_waiting_ = false;               // for any result
-    bool is_halted_ = false;
+    std::uint64_t page_after_ = 0, page_end_ = 0;  // the part of it that a page asks for
+    std::uint64_t finished_before_ = 0;            // counts_.finished at its first page
+    std::uint64_t unacknowledged_ = 0;  // the last job that was printed; 0: the broker knows
+    bool is_waiting_ = false;           // for any result
+    bool is_halted_ = false, has_lacked_room_ = false;
     Clock::time_point next_look_{};  // while there is other work
     Clock::time_point stalled_since_ = Clock::now();
     std::optional<Error> failure_{};  // that ended the collecting
@@ -107,12 +120,10 @@ public:
 
 private:
     Status send(std::span<const OutgoingMessage> jobs);
-    Status send_when_room(const OutgoingMessage& job);
 
     ResultCollector& results_;
     std::vector<OutgoingMessage> waiting_{};
     std::size_t waiting_bytes_ = 0;
-    bool has_waited_ = false;
 };
 
 }  // namespace cmq::cmd
