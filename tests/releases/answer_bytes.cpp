@@ -13,7 +13,7 @@ namespace {
 
 /// An answer may gain keys. These are the ones that 676c683c lacks, with their values when not set.
 std::string without_added_keys(std::string json) {
-    for (const std::string_view added : {R"(,"maxBurst":0)"})
+    for (const std::string_view added : {R"(,"maxBurst":0)", R"(,"attention":false)"})
         for (auto at = json.find(added); at != std::string::npos; at = json.find(added, at))
             json.erase(at, added.size());
     return json;
