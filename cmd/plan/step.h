@@ -31,6 +31,7 @@ struct Step {
     std::filesystem::path new_secret{};  // where it saves one, relative to --save-secrets
     std::string conflict{};              // why the file's entry is skipped
     bool has_unchecked_secret = false;
+    std::string loss{};  // with `change`: see LossCheck::forecast
 };
 using Steps = std::vector<Step>;
 

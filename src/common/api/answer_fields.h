@@ -272,6 +272,13 @@ void fields(auto& visit, Extends<RewindPeeked> auto& peeked) {
     visit(2, "rewindMsgNum", peeked.count);
 }
 
+void fields(auto& visit, Extends<LossPeeked> auto& loss) {
+    visit(1, "msgNum", loss.stored);
+    visit(2, "droppedMsgNum", loss.dropped);
+    visit(3, "rewindMsgNum", loss.rewindable);
+    visit(4, "outlastedSeconds", loss.outlasted);
+}
+
 void fields(auto& visit, Extends<TraceEntry> auto& entry) {
     visit("time", entry.at);
     visit("event", entry.event);

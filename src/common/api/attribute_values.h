@@ -92,6 +92,19 @@ struct SubscriptionChanges {
 };
 FormatVersion version_of(const SubscriptionChanges& changes);
 
+/// Asks what new settings of a queue or subscription would drop. Since version 17.
+struct PeekLoss {
+    std::string queue{};
+    std::optional<std::int64_t> retention{}, rewind{}, pause{}, max_age{};  // s
+    std::optional<std::int64_t> max_messages{}, max_bytes{};                // of a subscription
+    std::optional<bool> has_dead_letters{};
+};
+struct LossPeeked {
+    std::uint64_t stored = 0, dropped = 0;  // undeleted messages
+    std::uint64_t rewindable = 0;  // deleted messages that no rewind could restore afterwards
+    std::int64_t outlasted = 0;  // the retention in s, if new messages expire in the pause; else 0
+};
+
 /// Texts that a queue keeps for its clients, by name. They mean nothing to the broker.
 using Labels = std::map<std::string, std::string, std::less<>>;
 

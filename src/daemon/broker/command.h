@@ -722,6 +722,7 @@ struct Watch {
 };
 /// Ours: what a rewind to a time, or to the time of a message, would bring back.
 struct PeekRewind {
+    static constexpr Stamp oldest{std::chrono::milliseconds{-1}};  // as `to`: all that is kept
     std::string_view queue;
     std::variant<Stamp, MessageId> to;
 };
@@ -796,7 +797,8 @@ using AnyQuestion =
                  ListSubscriptions, Describe, ListSchedules, CountQueues, Watch, ListSchedulePage,
                  FindMessages, ListNamespaces, ListKeys, ListAudit, ReadOutbox, MatchSubscriptions,
                  ListOutboxes, ListKeyLinks, ProbeTargets, GetResults, DescribeActivity,
-                 ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets>;
+                 ListConsumers, CollectFacts, GetTraffic, SumTraffic, ReadTicket, ListTickets,
+                 PeekLoss>;
 struct Question : LargeVariant<AnyQuestion> {
     using LargeVariant::LargeVariant;
 };

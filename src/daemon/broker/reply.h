@@ -149,7 +149,7 @@ using AnyReply =
                  TrackFound, ScheduleList, QueuesCounted, Watched, NamespaceList, KeyList,
                  KeyChanged, KeysDeclared, AuditPage, Rotated, ShardState, ShardPlan, OutboxList,
                  TargetsProbed, Activity, ShardContents, ConsumerList, ShardFacts, Diagnosis,
-                 TrafficHistory, TicketList>;
+                 TrafficHistory, TicketList, LossPeeked>;
 struct Reply : LargeVariant<AnyReply> {
     using LargeVariant::LargeVariant;
 };

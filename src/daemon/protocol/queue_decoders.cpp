@@ -118,12 +118,28 @@ Decoded<Call> rewind_queue(const Fields& fields, broker::Namespace space) {
 Decoded<Call> peek_rewind(const Fields& fields, broker::Namespace space) {
     broker::PeekRewind question{CMQ_TRY(queue_name(fields)), {}};
     const auto message = CMQ_TRY(message_id_in(fields, "startMessageId"));
-    if (message) {
+    if (CMQ_TRY(truth(fields, "oldest")).value_or(false)) {
+        question.to = broker::PeekRewind::oldest;
+    } else if (message) {
         question.to = *message;
     } else {
         question.to = CMQ_TRY(time_of(fields, "startConsumeTime"));
     }
     return call_of(space, broker::Question{question});
+}
+
+Decoded<Call> peek_loss(const Fields& fields, broker::Namespace space) {
+    constexpr broker::Range any_time{0, broker::forever, 0};
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::PeekLoss question{std::string(place.queue)};
+    question.retention = CMQ_TRY(within(fields, "msgRetentionSeconds", broker::retention));
+    question.rewind = CMQ_TRY(within(fields, "rewindSeconds", broker::rewind));
+    question.pause = CMQ_TRY(within(fields, "pauseSeconds", any_time));
+    question.max_age = CMQ_TRY(within(fields, "maxTimeToLive", any_time));
+    question.max_messages = CMQ_TRY(within(fields, "maxMsgHeapNum", broker::backlog_messages));
+    question.max_bytes = CMQ_TRY(within(fields, "maxMsgHeapBytes", broker::backlog_bytes));
+    question.has_dead_letters = CMQ_TRY(truth(fields, "withDeadLetters"));
+    return call_of(place.space, broker::Question{question});
 }
 
 Decoded<Call> query_queue_route(const Fields& fields, broker::Namespace) {

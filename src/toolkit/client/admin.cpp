@@ -93,6 +93,28 @@ Result<broker::OutboxList> Admin::outboxes() {
     return decode_outboxes(CMQ_TRY(session_.call("ListOutboxes", {}, Session::Repeat::elsewhere)));
 }
 
+Result<broker::LossPeeked> Admin::peek_loss(const broker::PeekLoss& change) {
+    auto parameters = of_queue(change.queue);
+    for (const auto& [name, value] : {std::pair{"msgRetentionSeconds", change.retention},
+                                      {"rewindSeconds", change.rewind},
+                                      {"pauseSeconds", change.pause},
+                                      {"maxTimeToLive", change.max_age},
+                                      {"maxMsgHeapNum", change.max_messages},
+                                      {"maxMsgHeapBytes", change.max_bytes}})
+        if (value) parameters.emplace_back(name, std::to_string(*value));
+    if (change.has_dead_letters)
+        add_choice(parameters, "withDeadLetters", *change.has_dead_letters);
+    return decode_loss(CMQ_TRY(session_.call("PeekLoss", parameters, Session::Repeat::elsewhere)));
+}
+
+Result<RewindPeeked> Admin::oldest_rewind(std::string_view queue, Stamp estimate) {
+    auto parameters = of_queue(queue);
+    add_choice(parameters, "oldest", true);
+    parameters.emplace_back("startConsumeTime", std::to_string(milliseconds_of(estimate)));
+    return decode_rewind_peeked(
+        CMQ_TRY(session_.call("PeekRewind", parameters, Session::Repeat::elsewhere)));
+}
+
 Result<broker::ConsumerList> Admin::consumers(std::string_view queue) {
     const auto answer =
         CMQ_TRY(session_.call("ListConsumers", of_queue(queue), Session::Repeat::elsewhere));

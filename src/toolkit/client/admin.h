@@ -58,6 +58,9 @@ public:
     Result<broker::Diagnosis> diagnose(std::chrono::seconds idle);
     Result<broker::Activity> activity();  // of all namespaces and shards, at one moment
 
+    Result<broker::LossPeeked> peek_loss(const broker::PeekLoss& change);
+    /// Returns the earliest possible rewind. An older broker answers for `estimate` instead.
+    Result<RewindPeeked> oldest_rewind(std::string_view queue, Stamp estimate);
     Result<broker::ConsumerList> consumers(std::string_view queue);
     /// The latest events of a message, or of a queue or topic since `from`.
     Result<std::vector<TrackEvent>> track(const std::string& id, std::string_view queue, Stamp from,

@@ -62,7 +62,7 @@ broker::FormatVersion format_needed_by(const broker::Question& question) {
     if (is_any_of<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
     if (is_any_of<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question))
         return ledger_format;
-    if (is_any_of<ReadTicket, ListTickets>(question)) return successor_format;
+    if (is_any_of<ReadTicket, ListTickets, PeekLoss>(question)) return successor_format;
     if (is_any_of<MatchSubscriptions>(question)) return shard_format;
     if (is_any_of<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
         return ledger_format;
