@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { load } from "../amazon/packages.mjs";
 import * as actions from "./actions.mjs";
+import * as findings from "./findings.mjs";
 import * as keyboard from "./keyboard.mjs";
 import * as keys from "./keys.mjs";
 import * as markup from "./markup.mjs";
@@ -80,6 +81,7 @@ const files = {
   screens,
   actions,
   repairs,
+  findings,
   keyboard,
   markup,
   keys,

@@ -126,7 +126,7 @@ function pause(context, name) {
 }
 
 /** @param {Context} context @param {string} name */
-function resume(context, name) {
+export function resume(context, name) {
   openAction(context, {
     title: `Resume ${name}?`,
     confirm: "Resume",

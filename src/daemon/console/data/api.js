@@ -9,6 +9,17 @@ import { signedForm } from "./signing.js";
 const url = new URL("../v2/index.php", import.meta.url); // It keeps the prefix of a proxy.
 // These answer for all that the key may see; to some, `namespace` would be a filter.
 const acrossNamespaces = /^(Describe(Cluster|Node)|Diagnose|GetKey|List(Audit|Keys|Namespaces))$/;
+/**
+ * The lists from which the broker leaves out the items that the page has, by action.
+ * @type {Record<string, string>}
+ */
+const cachedLists = {
+  ListQueue: "queueList",
+  ListTopic: "topicList",
+  ListSubscriptionByTopic: "subscriptionList",
+  Diagnose: "findingList",
+};
+const cachedItemsMax = 1000;
 const timeoutMs = 20_000;
 const throttledAttemptsMax = 4;
 const clockToleranceMs = 3_000; // The Date header has whole seconds, and takes time to arrive.
@@ -29,6 +40,8 @@ export class Api {
   #credentials;
   #aheadMs = 0;
   #namespace = "";
+  /** @type {Map<string, {digest?: string}[]>} */
+  #cachedPages = new Map();
 
   /** @param {Credentials} credentials */
   constructor(credentials) {
@@ -75,6 +88,7 @@ export class Api {
     for (let attempt = 1; ; attempt++) {
       await untilVisible(signal);
       try {
+        if (action in cachedLists) return await this.#readList(action, params, signal);
         return await this.#call(action, params, signal);
       } catch (error) {
         const isThrottled = error instanceof ApiError && error.isThrottled;
@@ -97,6 +111,19 @@ export class Api {
       if (error instanceof ApiError && error.needsUpgrade) return undefined;
       throw error;
     }
+  }
+
+  /** @param {string} action @param {Params} params @param {AbortSignal} signal */
+  async #readList(action, params, signal) {
+    const [member, page] = [cachedLists[action], `${action} ${params.offset}`];
+    const known = this.#cachedPages.get(page) ?? [];
+    const knownDigests = known.map((item) => item.digest).join(""); // An older node gives none.
+    const answer = await this.#call(action, { ...params, knownDigests }, signal);
+    /** @type {(number | object)[]} */
+    const given = answer[member];
+    const items = given.map((item) => (typeof item === "number" ? known[item] : item));
+    this.#cachedPages.set(page, items.slice(0, cachedItemsMax));
+    return { ...answer, [member]: items.map((item) => ({ ...item })) }; // Callers may change them.
   }
 
   /** @param {string} action @param {Params} params @param {AbortSignal} [signal] */

@@ -55,6 +55,7 @@
  * @property {boolean} trace
  * @property {boolean} [priorities]
  * @property {boolean} [fair]
+ * @property {boolean} [results]
  * @property {{deadLetterQueueName: string}} [deadLetterPolicy]
  * @property {{queueName: string}[]} [deadLetterSource]
  */
@@ -113,6 +114,7 @@
  * @property {string} [originalQueueName]
  * @property {number} [originalDequeueCount]
  * @property {string} [deadLetterReason]
+ * @property {string} [deadLetterStderr]
  * @property {number} [msgCopy]
  * @property {boolean} [blocked]
  * @property {Holder} [holder]
@@ -121,6 +123,16 @@
 /** @typedef {{consumerName: string, address: string, keyId: string, program: string}} Holder */
 
 /** @typedef {{msgInfoList: Message[], nextSequence?: number}} MessagePage */
+
+/**
+ * @typedef {Record<"jobNum" | "finishedJobNum" | "succeededJobNum" | "collectedJobNum", number>
+ *   & {ticket: string, owner?: string, storedBytes?: number, ageSeconds?: number}} Ticket
+ */
+
+/**
+ * @typedef {Record<"bodyStart" | "outcome" | "reason", string>
+ *   & {job: number, attempts: number, outputCut?: boolean, stderr?: string}} JobResult
+ */
 
 /**
  * @typedef {object} TraceEvent
@@ -198,6 +210,7 @@
  * @typedef {object} Finding
  * @property {string} finding
  * @property {"critical" | "warning" | "suggestion"} severity
+ * @property {boolean} [attention] Not all is well, whatever the severity.
  * @property {string} what
  * @property {string} why
  * @property {string} remedy

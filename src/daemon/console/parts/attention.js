@@ -6,11 +6,11 @@ import { count, counted } from "./format.js";
 import { href, hrefWith, param } from "./router.js";
 import { badge, card, commandLine, link } from "./widgets.js";
 
+/** @import { Child } from "./dom.js" */
 /** @import { Context, Finding } from "./types.js" */
 /** @typedef {{findingList: Finding[], unchecked: string[]}} Diagnosis */
 
 const collapsedMax = 4;
-const tones = /** @type {const} */ ({ critical: "bad", warning: "warning", suggestion: "info" });
 
 /** @param {string} reason @returns {Diagnosis} */
 const nothingChecked = (reason) => ({ findingList: [], unchecked: [`anything. ${reason}`] });
@@ -19,11 +19,12 @@ const nothingChecked = (reason) => ({ findingList: [], unchecked: [`anything. ${
  * A refusal becomes a diagnosis, too, so that an earlier "all is well" does not stay on the page.
  * @param {Context} context
  * @param {AbortSignal} signal
+ * @param {string[]} subject The names whose findings the broker must not leave out.
  * @returns {Promise<Diagnosis>}
  */
-export async function diagnose({ api }, signal) {
+export async function diagnose({ api }, signal, subject) {
   try {
-    const diagnosis = await api.readIfOffered("Diagnose", {}, signal);
+    const diagnosis = await api.readIfOffered("Diagnose", { subject }, signal);
     return diagnosis ?? nothingChecked("A node runs an older release.");
   } catch (error) {
     if (error instanceof ApiError) return nothingChecked(explain(error));
@@ -32,7 +33,20 @@ export async function diagnose({ api }, signal) {
 }
 
 /** @param {Finding} finding */
-const isProblem = (finding) => finding.severity !== "suggestion";
+const isProblem = (finding) => finding.severity !== "suggestion" || Boolean(finding.attention);
+
+/** @param {Finding} finding */
+function kindBadge(finding) {
+  const tone = finding.severity === "critical" ? "bad" : isProblem(finding) ? "warning" : "info";
+  return h("span", { title: `${finding.severity}: ${finding.what}` }, badge(finding.finding, tone));
+}
+
+/** @param {Finding} finding */
+const remedyLine = ({ remedy }) => remedy && commandLine(remedy.replace("   # ", "\n# "));
+
+/** @param {string} what */
+const uncheckedItem = (what) =>
+  h("li", h("span", badge("not checked", "warning")), h("p", `Could not check ${what}`));
 
 /** @param {Diagnosis} diagnosis */
 const isCalm = ({ findingList, unchecked }) =>
@@ -66,11 +80,11 @@ function pathOf({ subjectType, subject }) {
 
 /** @param {Context} context @param {Finding} finding @param {boolean} isExpanded */
 function findingItem(context, finding, isExpanded) {
-  const { what, why, remedy, namespace, more } = finding;
+  const { what, why, namespace, more } = finding;
   const isElsewhere = namespace !== "" && namespace !== context.namespace;
   return h(
     "li",
-    h("span", { title: finding.severity }, badge(finding.finding, tones[finding.severity])),
+    kindBadge(finding),
     h(
       "div",
       { title: isExpanded ? undefined : `${what}: ${why}` },
@@ -79,7 +93,7 @@ function findingItem(context, finding, isExpanded) {
       more > 0 && ` and ${count(more)} more`,
       " ",
       h("span.muted", why),
-      isExpanded && remedy && commandLine(remedy.replace("   # ", "\n# ")),
+      isExpanded && remedyLine(finding),
     ),
   );
 }
@@ -112,10 +126,84 @@ export function attentionCard(context, diagnosis) {
     h(
       "ul.findings",
       { class: !isExpanded && "collapsed" },
-      unchecked.map((what) =>
-        h("li", h("span", badge("not checked", "warning")), h("p", `Could not check ${what}`)),
-      ),
+      unchecked.map(uncheckedItem),
       shown.map((finding) => findingItem(context, finding, isExpanded)),
     ),
   );
+}
+
+/** @param {Context} context @param {string} type @param {string} name */
+const isAbout = (context, type, name) => (/** @type {Finding} */ finding) =>
+  finding.namespace === context.namespace &&
+  finding.subjectType === type &&
+  finding.subject.toLowerCase() === name.toLowerCase();
+
+/**
+ * Returns a badge for each kind of problem of a row. Rows show a pause by themselves.
+ * @param {Context} context
+ * @param {Diagnosis} diagnosis
+ * @param {string} type
+ * @param {string} name
+ */
+export const findingBadges = (context, { findingList }, type, name) =>
+  findingList
+    .filter(isAbout(context, type, name))
+    .filter((each, at, all) => isProblem(each) && each.finding !== all[at - 1]?.finding)
+    .map((each) => each.finding !== "paused" && [" ", kindBadge(each)]);
+
+/**
+ * Returns the buttons for those commands of a remedy that act on the finding's subject. Options
+ * could make a command differ from its dialog, except in `set`, where the user enters them.
+ * @param {Finding} finding
+ * @param {Record<string, Child>} buttons By the verb of a command, such as "resume".
+ */
+function remedyButtons({ remedy, subject, subjectType }, buttons) {
+  const commands = remedy.replace(/ --namespace \S+/g, "").matchAll(/cmq (\w+) (\w+) (\S+)( -)?/g);
+  const verbs = [...commands]
+    .filter(([, noun, , name]) => name === subject && (noun === "topic") === (subjectType === "topic"))
+    .flatMap(([, , verb, , options]) => (verb === "set" || !options ? verb : []));
+  return [...new Set(verbs)].map((verb) => buttons[verb]);
+}
+
+/**
+ * The findings on the page of a queue, topic or subscription.
+ * @param {Context} context
+ * @param {string} type
+ * @param {string} name
+ */
+export function ownFindings(context, type, name) {
+  /** @type {Diagnosis} */
+  let diagnosis = { findingList: [], unchecked: [] };
+  /** @type {AbortSignal | undefined} */
+  let pending;
+  return {
+    /**
+     * The page does not wait for the answer, which takes seconds while any shard is down.
+     * @param {AbortSignal} signal
+     */
+    request(signal) {
+      if (pending === signal) return;
+      pending = signal;
+      diagnose(context, signal, [name]).then(
+        (answer) => {
+          [diagnosis, pending] = [answer, undefined];
+          context.redraw();
+        },
+        (error) => signal.aborted || reportError(error),
+      );
+    },
+    /** @param {Record<string, Child>} buttons As for `remedyButtons`. */
+    draw(buttons) {
+      const { unchecked } = diagnosis;
+      const findingList = diagnosis.findingList.filter(isAbout(context, type, name));
+      if (findingList.length + unchecked.length === 0) return false;
+      const items = findingList.map((each) => {
+        const text = h("p", h("strong", each.what), " ", h("span.muted", each.why));
+        const actions = h("div.actions", remedyButtons(each, buttons));
+        return h("li", kindBadge(each), h("div", text, remedyLine(each), actions));
+      });
+      const title = isCalm({ findingList, unchecked }) ? "Suggestions" : "Needs attention";
+      return card(title, {}, h("ul.findings", unchecked.map(uncheckedItem), items));
+    },
+  };
 }

@@ -105,6 +105,12 @@ function body({ msgBody, msgBodyBase64, phase }) {
   return h("div.body", h("p.muted", `${kind} · ${bytes(size)}`), h("pre", props, content));
 }
 
+/** @param {string} text What a failed job wrote last. */
+export function standardError(text) {
+  const props = { tabindex: 0, role: "group", "aria-label": "Standard error" };
+  return h("div.body.stderr", h("p.muted", "Standard error"), h("pre", props, text));
+}
+
 /**
  * Shows the types of SQS and SNS beside their attributes.
  * @param {Record<string, string>} all
@@ -142,5 +148,6 @@ export function messageDetails(message) {
       ["Attempts there", message.originalDequeueCount],
       ["Last failure", message.deadLetterReason],
     ]),
+    message.deadLetterStderr && standardError(message.deadLetterStderr),
   );
 }

@@ -249,7 +249,7 @@ function propertyColumns({ queueName, priorities, fifo, fair }, messages, now) {
       class: "mono id",
       cell: ({ msgId, msgCopy = 0 }) => link(messageHref(msgId, queueName, msgCopy), msgId),
     },
-    { title: "State", class: "wide", cell: phaseBadge },
+    { title: "State", cell: phaseBadge },
     Boolean(priorities) && {
       title: "Priority",
       class: "number wide",

@@ -1,6 +1,6 @@
 // The overview: what needs attention, then all queues, topics and subscriptions.
 
-import { attentionCard, calmBadge, diagnose } from "./attention.js";
+import { attentionCard, calmBadge, diagnose, findingBadges } from "./attention.js";
 import { sparkline, trafficCharts } from "./charts.js";
 import { h } from "./dom.js";
 import { count, span } from "./format.js";
@@ -27,9 +27,11 @@ import {
 } from "./widgets.js";
 
 /** @import { Diagnosis } from "./attention.js" */
+/** @import { Child } from "./dom.js" */
 /** @import { Inventory } from "./inventory.js" */
 /** @import { Column } from "./table.js" */
 /** @import { Context, Queue, Topic, View } from "./types.js" */
+/** @typedef {(type: string, name: string) => Child} BadgesOf */
 
 /**
  * @template Row
@@ -122,28 +124,34 @@ function topicColumns({ rates }, { subscriptions }) {
  * @param {(Column<Row> | false)[]} columns
  * @param {Row[]} rows
  * @param {(row: Row) => string} nameOf
+ * @param {BadgesOf} badgesOf
  */
-function listCard(title, columns, rows, nameOf) {
+function listCard(title, columns, rows, nameOf, badgesOf) {
+  const [first, ...others] = columns.filter((column) => column !== false);
+  const type = first.title.toLowerCase();
+  const cell = (/** @type {Row} */ row) => [first.cell(row), badgesOf(type, nameOf(row))];
+  const marked = [{ ...first, cell }, ...others];
   const found = rows.filter((row) => contains(nameOf(row), param("search").trim()));
   const note =
     found.length < rows.length
       ? `${count(found.length)} of ${count(rows.length)}`
       : count(rows.length);
-  return found.length > 0 && card(title, { note }, pagedTable(title, columns, found, nameOf));
+  return found.length > 0 && card(title, { note }, pagedTable(title, marked, found, nameOf));
 }
 
-/** @param {Context} context @param {Inventory} inventory */
-function lists(context, inventory) {
+/** @param {Context} context @param {Inventory} inventory @param {BadgesOf} badgesOf */
+function lists(context, inventory, badgesOf) {
   const { queues, topics, subscriptions } = inventory;
   const cards = [
-    listCard("Queues", queueColumns(context), queues, (queue) => queue.queueName),
+    listCard("Queues", queueColumns(context), queues, (queue) => queue.queueName, badgesOf),
     !param("search") && queues.length > 0 && trafficCharts(context.rates.points("queue", "")),
-    listCard("Topics", topicColumns(context, inventory), topics, (topic) => topic.topicName),
+    listCard("Topics", topicColumns(context, inventory), topics, (t) => t.topicName, badgesOf),
     listCard(
       "Subscriptions",
       subscriptionColumns(context),
       subscriptions,
       (each) => each.subscriptionName,
+      badgesOf,
     ),
   ];
   if (cards.some(Boolean)) return cards;
@@ -175,6 +183,13 @@ export function overviewView(context) {
   /** @type {Diagnosis | undefined} */
   let diagnosis;
   let isTooLarge = false; // If so, the broker does the search.
+  /** @type {string[]} */
+  let shownNames = [];
+  /** @type {BadgesOf} */
+  const badgesOf = (type, name) => {
+    shownNames.push(name);
+    return diagnosis && findingBadges(context, diagnosis, type, name);
+  };
   const resets = ["queues-page", "topics-page", "subscriptions-page"];
   return {
     title: "Overview",
@@ -183,7 +198,7 @@ export function overviewView(context) {
     },
     async load(signal) {
       // This comes first, as it explains why the lists fail when a shard is down.
-      diagnosis = await diagnose(context, signal);
+      diagnosis = await diagnose(context, signal, shownNames);
       if (diagnosis.unchecked.length > 0) context.redraw(); // The lists may take long to fail.
       inventory = await loadInventory(
         context,
@@ -195,6 +210,7 @@ export function overviewView(context) {
       await rates.recall("topic", "", signal);
     },
     draw() {
+      shownNames = [];
       const isSearching = param("search") !== "";
       const actions = [
         paramInput("search", "Search", { resets, placeholder: "Search names" }),
@@ -211,7 +227,7 @@ export function overviewView(context) {
             "p.note",
             `Only the first ${count(listedMax)} of each kind are listed. Search to find others.`,
           ),
-        inventory ? h("div.view.dense", lists(context, inventory)) : loading,
+        inventory ? h("div.view.dense", lists(context, inventory, badgesOf)) : loading,
       ];
     },
   };

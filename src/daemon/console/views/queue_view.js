@@ -1,5 +1,6 @@
 // The page of a queue: counts, charts, messages, consumers and settings.
 
+import { ownFindings } from "./attention.js";
 import { trafficCharts } from "./charts.js";
 import { consumerCard, loadConsumers } from "./consumers.js";
 import { h } from "./dom.js";
@@ -12,11 +13,13 @@ import {
   pauseBadge,
   pauseButton,
   purgeQueue,
+  resume,
   rewindQueue,
 } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
 import { deadLetterQueue, describe, queueSettings } from "./settings.js";
+import { ticketParams, Tickets } from "./tickets.js";
 import { badge, button, card, facts, heading, link, loading, none, stats } from "./widgets.js";
 
 /** @import { Consumers } from "./consumers.js" */
@@ -42,6 +45,17 @@ function actions(context, queue) {
     ],
   ];
 }
+
+/** @param {Context} context @param {QueueDetails} queue */
+const remedies = (context, queue) => ({
+  redrive:
+    context.rights.mayRedrive(queue.queueName) &&
+    button("Redrive them", () => redriveAll(context, queue)),
+  ...(context.rights.may("manage", queue.queueName) && {
+    set: button("Change settings", () => editQueue(context, queue)),
+    resume: button("Resume deliveries", () => resume(context, queue.queueName)),
+  }),
+});
 
 /** @param {QueueDetails} queue @param {number} now */
 function counts(queue, now) {
@@ -89,15 +103,18 @@ function settings(queue) {
 export function queueView(context, queueName) {
   const { api, rates } = context;
   const messages = new MessageList(context);
+  const findings = ownFindings(context, "queue", queueName);
+  const tickets = new Tickets();
   /** @type {QueueDetails | undefined} */
   let queue;
   /** @type {Consumers | undefined} */
   let consumers;
   return {
     title: queueName,
-    loadsOn: messageParams,
-    invalidate: () => messages.invalidate(),
+    loadsOn: [...messageParams, ...ticketParams],
+    invalidate: () => [messages, tickets].forEach((part) => part.invalidate()),
     async load(signal) {
+      findings.request(signal);
       queue = /** @type {QueueDetails} */ (
         await api.read("GetQueueAttributes", { queueName, anyRange: true }, signal)
       );
@@ -105,6 +122,7 @@ export function queueView(context, queueName) {
       await rates.recall("queue", queue.queueName, signal);
       consumers = await loadConsumers(context, queueName, signal);
       await messages.load(queue, signal);
+      await tickets.load(context, queue, signal);
     },
     draw() {
       if (!queue) return [heading({ kind: "Queue", title: queueName }), loading];
@@ -128,8 +146,10 @@ export function queueView(context, queueName) {
           ),
           actions: actions(context, queue),
         }),
+        findings.draw(remedies(context, queue)),
         counts(queue, api.now()),
         trafficCharts(rates.points("queue", queue.queueName)),
+        tickets.draw(context, queue.queueName),
         messages.draw(queue),
         consumers && consumerCard(consumers, api.now()),
         settings(queue),

@@ -1,11 +1,12 @@
 // The page of a subscription: its deliveries, its last error, and the messages of its backlog.
 
+import { ownFindings } from "./attention.js";
 import { trafficCharts } from "./charts.js";
 import { consumerCard, loadConsumers } from "./consumers.js";
 import { h } from "./dom.js";
 import { count, relative, span } from "./format.js";
 import { MessageList, messageParams } from "./message_list.js";
-import { pauseBadge, pauseButton, purgeQueue } from "./queue_actions.js";
+import { pauseBadge, pauseButton, purgeQueue, resume } from "./queue_actions.js";
 import { heldBy } from "./rates.js";
 import { queueHref, topicHref } from "./router.js";
 import { describe, subscriptionSettings } from "./settings.js";
@@ -64,12 +65,20 @@ function actions(context, subscription, backlog) {
   ];
 }
 
+/** @param {Context} context @param {Subscription} subscription */
+const remedies = (context, subscription) => ({
+  set: button("Change settings", () => editSubscription(context, subscription)),
+  test: button("Test the endpoint", () => testSubscription(context, subscription)),
+  resume: button("Resume deliveries", () => resume(context, subscription.subscriptionName)),
+});
+
 /** @param {Context} context @param {{topic: string, name: string}} names @returns {View} */
 export function subscriptionView(context, { topic, name }) {
   const { api, rates } = context;
   const title = `${topic}.${name}`;
   const kind = ["Subscription of ", link(topicHref(topic), topic)];
   const messages = new MessageList(context);
+  const findings = ownFindings(context, "subscription", title);
   /** @type {{subscription: Subscription, backlog: QueueDetails} | undefined} */
   let loaded;
   /** @type {Consumers | undefined} */
@@ -79,6 +88,7 @@ export function subscriptionView(context, { topic, name }) {
     loadsOn: messageParams,
     invalidate: () => messages.invalidate(),
     async load(signal) {
+      findings.request(signal);
       const names = { topicName: topic, subscriptionName: name };
       const attributes = await api.read("GetSubscriptionAttributes", names, signal);
       const backlog = await api.read("GetQueueAttributes", { queueName: title }, signal);
@@ -99,6 +109,7 @@ export function subscriptionView(context, { topic, name }) {
       const settings = describe(subscriptionSettings(subscription.protocol), subscription);
       return [
         heading({ kind, title, badges, actions: actions(context, subscription, backlog) }),
+        findings.draw(context.rights.may("manage", title) ? remedies(context, subscription) : {}),
         stats([
           ["Backlog", count(subscription.msgCount)],
           [

@@ -1,5 +1,6 @@
 // The page of a topic: its subscriptions, and a way to see who would get a message.
 
+import { ownFindings } from "./attention.js";
 import { chart } from "./charts.js";
 import { command } from "./command.js";
 import { h, valueOf } from "./dom.js";
@@ -196,11 +197,13 @@ export function topicView(context, topicName) {
   const { api, rates } = context;
   /** @type {Loaded | undefined} */
   let loaded;
+  const findings = ownFindings(context, "topic", topicName);
   return {
     title: topicName,
     loadsOn: trialParams,
     async load(signal) {
       if (loaded) await sleep(typingPauseMs, signal);
+      findings.request(signal);
       /** @type {TopicDetails} */
       const topic = await api.read("GetTopicAttributes", { topicName }, signal);
       rates.addTopic(topic);
@@ -215,6 +218,7 @@ export function topicView(context, topicName) {
     draw() {
       if (!loaded) return [heading({ kind: "Topic", title: topicName }), loading];
       const { topic, subscriptions, receivers } = loaded;
+      const set = button("Change settings", () => editTopic(context, topic));
       return [
         heading({
           kind: ["Topic · ", link(href("/flow", { name: topic.topicName }), "show in the flow")],
@@ -222,6 +226,7 @@ export function topicView(context, topicName) {
           badges: badge(hasRoutingKeys(topic) ? "by routing key" : "by tags"),
           actions: actions(context, topic),
         }),
+        findings.draw(context.rights.may("manage", topicName) ? { set } : {}),
         subscriptionCard(context, topic, subscriptions),
         h(
           "div.columns",

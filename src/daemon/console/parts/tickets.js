@@ -1,0 +1,132 @@
+// The tickets of a queue (man/jobs.md), and the failed jobs of the one that the URL names.
+
+import { standardError } from "./body.js";
+import { command } from "./command.js";
+import { h } from "./dom.js";
+import { ApiError } from "./errors.js";
+import { bytes, count, span } from "./format.js";
+import { hrefWith, numberParam, param } from "./router.js";
+import { pagedTable, pager, table } from "./table.js";
+import { button, card, commandLine, link, none, number } from "./widgets.js";
+
+/** @import { Column } from "./table.js" */
+/** @import { Context, JobResult, QueueDetails, Ticket } from "./types.js" */
+
+export const ticketParams = ["ticket", "after-job"];
+const jobsPerRequest = 256;
+const requestsMax = 20;
+const failuresMax = 50;
+
+/** @param {Ticket} ticket */
+const failedIn = (ticket) => ticket.finishedJobNum - ticket.succeededJobNum;
+
+/** @param {Ticket} ticket */
+function failureLink(ticket) {
+  const href = hrefWith({ ticket: ticket.ticket, "after-job": undefined });
+  return failedIn(ticket) > 0 ? link(href, `${count(failedIn(ticket))} failed`) : number(0);
+}
+
+/** @type {Column<Ticket>[]} */
+const ticketColumns = [
+  { title: "Ticket", class: "name", sortBy: (t) => t.ticket, cell: (t) => t.ticket },
+  { title: "Done", class: "number", cell: (t) => number(t.succeededJobNum) },
+  { title: "Failed", class: "number", sortBy: failedIn, cell: failureLink },
+  { title: "Waiting", class: "number", cell: (t) => number(t.jobNum - t.finishedJobNum) },
+  { title: "Size", class: "number wide", cell: (t) => bytes(t.storedBytes ?? 0) },
+  { title: "Age", class: "number wide", cell: (t) => span(t.ageSeconds ?? 0) },
+  { title: "Owner", class: "mono wide", cell: (t) => t.owner ?? none },
+];
+
+/** @type {Column<JobResult>[]} */
+const jobColumns = [
+  { title: "Job", cell: (job) => count(job.job) },
+  { title: "Input", class: "mono wraps", cell: (job) => job.bodyStart },
+  { title: "Attempts", class: "number wide", cell: (job) => number(job.attempts) },
+  {
+    title: "Reason",
+    class: "wraps",
+    cell: (job) => job.reason || (job.outputCut ? "its output was cut" : job.outcome),
+  },
+];
+
+/** @param {Context} context @param {string} queueName @param {Ticket} of @param {AbortSignal} signal */
+async function findFailures({ api }, queueName, of, signal) {
+  /** @type {JobResult[]} */
+  const jobs = [];
+  let after = Math.max(numberParam("after-job"), of.collectedJobNum);
+  for (let requests = 0; requests < requestsMax && after < of.jobNum; requests++) {
+    // Jobs are asked for by number, because reading in order stops at one that is unfinished.
+    const job = Array.from({ length: jobsPerRequest }, (_, at) => after + at + 1);
+    /** @type {{resultList: JobResult[]}} */
+    const page = await api.read("ReadTicket", { queueName, ticket: of.ticket, job }, signal);
+    jobs.push(...page.resultList.filter((each) => each.outcome !== "succeeded" || each.outputCut));
+    if (jobs.splice(failuresMax).length > 0) return { jobs, next: jobs.at(-1)?.job };
+    if (jobs.length >= failedIn(of)) return { jobs };
+    after = page.resultList.at(-1)?.job ?? after + jobsPerRequest;
+  }
+  return { jobs, next: after < of.jobNum ? after : undefined };
+}
+
+export class Tickets {
+  /** @type {{ticketList: Ticket[], nextSequence?: number} | ApiError | undefined} */
+  #list;
+  /** @type {{ticket: string, jobs: JobResult[], next?: number} | undefined} */
+  #failures;
+  /** What `#failures` answers. Results include the output, so not every refresh reads them. */
+  #search = "";
+
+  invalidate() {
+    this.#search = "";
+  }
+
+  /** @param {Context} context @param {QueueDetails} queue @param {AbortSignal} signal */
+  async load(context, { queueName, results }, signal) {
+    if (!results || !context.rights.may("manage", queueName)) return void (this.#list = undefined);
+    try {
+      /** @type {{ticketList: Ticket[]}} */
+      const list = (this.#list = await context.api.read("ListTickets", { queueName }, signal));
+      const open = list.ticketList.find(({ ticket }) => ticket === param("ticket"));
+      const search = JSON.stringify([ticketParams.map(param), open && failedIn(open)]);
+      if (search === this.#search) return;
+      this.#failures = open && { ...open, ...(await findFailures(context, queueName, open, signal)) };
+      this.#search = search;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#list = error; // The rest of the page still works, as during an upgrade.
+    }
+  }
+
+  /** @param {Context} context @param {string} queueName */
+  draw(context, queueName) {
+    return [this.#listCard(queueName), this.#list && this.#failureCard(context)];
+  }
+
+  /** @param {string} queueName */
+  #listCard(queueName) {
+    if (!this.#list) return false;
+    if (this.#list instanceof ApiError)
+      return card("Tickets", { note: `Unknown. ${this.#list.message}` });
+    const { ticketList: all, nextSequence } = this.#list;
+    const note = `${nextSequence ? "The oldest " : ""}${count(all.length)}`;
+    const tools = commandLine(command("results", [queueName]));
+    const rows = all.length > 0 && pagedTable("Tickets", ticketColumns, all, (t) => t.ticket);
+    return card("Tickets", { note, tools }, rows);
+  }
+
+  /** @param {Context} context */
+  #failureCard({ refresh }) {
+    if (this.#failures?.ticket !== param("ticket")) return false;
+    const { ticket, jobs, next } = this.#failures;
+    const errors = (/** @type {JobResult} */ job) =>
+      job.stderr && h("div.message", standardError(job.stderr));
+    return card(
+      "Failed jobs",
+      { note: ticket, tools: button("Refresh", refresh) },
+      jobs.length > 0 && table("Failed jobs", jobColumns, jobs, ({ job }) => job, errors),
+      pager("Failed jobs", `Found ${count(jobs.length)}${next ? ` up to job ${count(next)}` : ""}`, {
+        First: numberParam("after-job") > 0 && hrefWith({ "after-job": undefined }),
+        Next: next !== undefined && hrefWith({ "after-job": next }),
+      }),
+    );
+  }
+}
