@@ -62,6 +62,7 @@ MadeCommand make_import();
 MadeCommand make_receive();
 MadeCommand make_delete_messages();
 MadeCommand make_release();
+MadeCommand make_edit();
 MadeCommand make_extend();
 MadeCommand make_cancel();
 MadeCommand make_transaction_list();

@@ -1,4 +1,4 @@
-// `cmq delete`, `release`, `extend`, `cancel` and `transaction`: commands about single messages.
+// `cmq delete`, `release`, `extend`, `cancel`, `edit` and `transaction`: about single messages.
 #include <algorithm>
 #include <functional>
 #include <set>
@@ -7,9 +7,11 @@
 #include <vector>
 
 #include "api/limits.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "cli/cli.h"
 #include "cli/errors.h"
+#include "cli/input.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
 #include "cmd/commands.h"
@@ -366,6 +368,65 @@ struct Cancel final : Command {
     }
 };
 
+struct EditBody final : Command {
+    EditBody() : Command("edit", "Replace the body of a message that is not in flight") {}
+    std::string queue, id, body;
+    std::optional<std::string> old_sha256;
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "The message keeps its id, attributes, position, delay, receive count and ticket. "
+            "Other copies of a published message do not change. The old body is not kept. The key "
+            "needs the rights manage and peek, and the audit log records the edit.");
+        arguments.about(
+            "The exit status is 3 if the id is not found. It is 7 if the message is in flight, is "
+            "an SNS envelope, is on its way to another shard, or does not match --if-sha256.");
+        arguments.queue(queue);
+        arguments.all().back().help = "queue name, or TOPIC.SUBSCRIPTION";
+        arguments.required("id", id, "message id, as printed by cmq send or cmq peek");
+        arguments.required("body", body, "new body, or - for the exact bytes of standard input");
+        arguments
+            .option("--if-sha256", old_sha256,
+                    "edit only if the present body has this SHA-256, in lower-case hex")
+            .placeholder("DIGEST");
+        arguments.output({Format::plain, Format::json}, keys_of(messages_record({}, {})));
+        arguments.connects_to_namespace();
+        arguments.example("cmq edit orders $(cmq send orders --delay 1h remnider) reminder",
+                          "correct a delayed message");
+    }
+
+    Status run(Context& context) override {
+        const auto form = CMQ_TRY(context.form());
+        if (!amazon::parse_message_id(id))
+            return fail(Code::invalid, in_quotes(id) + " is not a message id");
+        if (body == "-") body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
+        auto client = CMQ_TRY(context.connect());
+        const auto old = CMQ_TRY(find(client));
+        auto done = client::edit_message(client, queue, {old.sequence, old.id},
+                                         old_sha256.value_or(hex_sha256(old.body)), body);
+        CMQ_TRY(explain(client, "edit a message of", queue, std::move(done)));
+        print(context.out, "edited " + old.id, messages_record(queue, old.id), form);
+        return {};
+    }
+
+    Result<client::PeekedMessage> find(client::Client& client) const {
+        auto wanted = CMQ_TRY(WantedIds::parse({id}));
+        std::vector<client::PeekedMessage> found;
+        CMQ_TRY(wanted.look_up(client, queue, 0, [&](const auto& message) -> Result<bool> {
+            if (wanted.take(message)) found.push_back(message);
+            return found.size() < broker::selected_max;
+        }));
+        if (found.empty()) return fail(Code::not_found, in_quotes(queue) + " has no message " + id);
+        if (found.size() == 1) return std::move(found.front());
+        std::string ids;
+        for (const auto& one : found)
+            ids += ' ' + amazon::message_id_of({parse_digits(one.id).value_or(0)}, 0,
+                                               static_cast<std::uint16_t>(one.copy));
+        return fail(Code::invalid, in_quotes(queue) + " has several copies of message " + id +
+                                       "; name one of them:" + ids);
+    }
+};
+
 /// `transaction commit` and `transaction rollback`.
 struct TransactionEnd : Command {
     using Decision = client::Client::Decision;
@@ -487,6 +548,7 @@ MadeCommand make_transaction_commit() { return std::make_unique<TransactionCommi
 MadeCommand make_transaction_rollback() { return std::make_unique<TransactionRollback>(); }
 MadeCommand make_delete_messages() { return std::make_unique<DeleteMessages>(); }
 MadeCommand make_release() { return std::make_unique<Release>(); }
+MadeCommand make_edit() { return std::make_unique<EditBody>(); }
 MadeCommand make_extend() { return std::make_unique<Extend>(); }
 MadeCommand make_cancel() { return std::make_unique<Cancel>(); }
 

@@ -172,6 +172,7 @@ constexpr auto error_rows = std::to_array<ErrorRow>({
      "ticket does not exist: its results were collected, or have expired or been deleted"},
     {too_many_tickets, 4450, 11161, Code::throttled, "too many tickets have uncollected results"},
     {ticket_conflict, 4460, 11162, Code::exists, "the input does not match the ticket"},
+    {cannot_edit, 4460, 11170, Code::exists, "the message cannot be edited"},
     {Row::parameter_format, 4000, 10310, Code::invalid, "error: parameter %s key format error"},
     {Row::not_repeatable, 4000, 10330, Code::invalid, "parameter %s is NOT a repeatable parameter"},
     {Row::out_of_range, 4000, 10350, Code::invalid, "parameter %s value or length is out of range"},

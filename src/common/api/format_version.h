@@ -58,6 +58,7 @@
 //         named tickets, owners of tickets, redeliveries of jobs; the quota limits results
 //         a hold on the clock
 //         the burst of a rate
+//         EditMessage; ReleaseSelected::attempts
 //
 // Each command and each row also begins with a version: the oldest that can express it. So a
 // command without new fields is encoded as before, and the previous release can read it; and the

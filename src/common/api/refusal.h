@@ -101,9 +101,10 @@ enum class Reason : std::uint8_t {
     cannot_remove,    // a shard; field: why
     removal_waits,    // the same, but it will pass
     ticket_conflict,  // field: why
+    cannot_edit,      // a message; field: why
 };
 /// Nodes send each other the numbers, so a new reason goes to the end, and here.
-inline constexpr auto last_reason = Reason::ticket_conflict;
+inline constexpr auto last_reason = Reason::cannot_edit;
 
 struct Refusal {
     Reason reason = Reason::out_of_range;

@@ -115,7 +115,8 @@ WireError wire_error(const broker::Refusal& refusal) {
                           refusal.reason == too_many_keys || refusal.reason == not_permitted ||
                           refusal.reason == no_spares || refusal.reason == cannot_split ||
                           refusal.reason == shard_unavailable || refusal.reason == cannot_remove ||
-                          refusal.reason == removal_waits || refusal.reason == ticket_conflict;
+                          refusal.reason == removal_waits || refusal.reason == ticket_conflict ||
+                          refusal.reason == cannot_edit;
     if (explains && !refusal.field.empty()) text += ": " + refusal.field;
     if (refusal.reason == dead_letters) text += ": " + refusal.field;
     return {row.code, row.number, std::move(text)};

@@ -78,6 +78,7 @@ enum Tag : std::uint8_t {
     tag_reset_queue = 98,
     tag_release_selected = 99,
     tag_change_ticket = 100,
+    tag_edit_message = 101,
 };
 
 constexpr unsigned trace_given = 1U << 6;
@@ -385,6 +386,12 @@ struct Put : PutFields {
         put(tag(tag_release_selected).text(command.queue), command.messages);
         FieldWriter{out}.put(command.delay);
         FieldWriter{out}.put(command.only_delayed);
+        if (version >= successor_format) put(out, command.attempts);
+    }
+    void operator()(const EditMessage& edit) const {
+        tag(tag_edit_message).text(edit.queue).varint(edit.message.sequence.value);
+        put(out.varint(edit.message.id.value), edit.bodies);
+        out.varint(edit.replaced.index.value).u32(edit.replaced.slot).text(edit.block);
     }
     void operator()(const RedriveSelected& command) const {
         put(tag(tag_redrive_selected).text(command.queue), command.messages);
@@ -623,7 +630,17 @@ Action get_selected(Decoder& in, FormatVersion version, Field WithSelected::*...
         command.messages.push_back({sequence, MessageId{in.varint()}});
     }
     if (version >= ledger_format) (FieldReader{in}.get(command.*last), ...);
+    if constexpr (std::is_same_v<WithSelected, ReleaseSelected>)
+        if (version >= successor_format) command.attempts = get_handles(in);
     return command;
+}
+
+Result<Action> get_edit(Decoder& in) {
+    EditMessage edit{in.text(), {{in.varint()}, {in.varint()}}, get_texts(in)};
+    edit.replaced = {{in.varint()}, in.u32()};
+    edit.block = in.text();
+    CMQ_TRY(decode_properties(edit.block));
+    return edit;
 }
 
 Action get_add_node(Decoder& in, FormatVersion version) {
@@ -944,6 +961,8 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
             return get_selected(in, version, &RedriveSelected::targets);
         case tag_delete_results:
             return Action{DeleteResults{in.text(), in.text(), in.varint(), in.u8() != 0}};
+        case tag_edit_message:
+            return get_edit(in);
         case tag_change_ticket:
             return Action{
                 ChangeTicket{in.text(), in.text(), TicketOperation{in.u8()}, in.varint()}};

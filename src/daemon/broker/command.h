@@ -9,6 +9,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -335,12 +336,36 @@ struct ReleaseSelected {
     std::optional<std::int64_t> delay{};  // s; nothing: after a lease, the queue's retry delay
     /// Takes only delayed messages, also those that were never received. Goes without `delay`.
     bool only_delayed = false;
+    /// Unless empty, the receive count that each message must have. Without `only_delayed`, the
+    /// message must also be in flight. Since version 17.
+    std::vector<std::uint64_t> attempts{};
 
     Traits traits() const {
-        return Traits(ledger_format, Repetition::harmful, Issuer::client, Cost::control,
-                      Effect::other, queue, no_payload, Verb::receive);
+        return Traits(attempts.empty() ? ledger_format : successor_format, Repetition::harmful,
+                      Issuer::client, Cost::control, Effect::other, queue, no_payload,
+                      Verb::receive);
     }
 };
+/// Ours: replaces the body of a message that is not in flight, if that body is still at `replaced`.
+/// The state has no bodies or properties, so the node that takes the request first reads the
+/// message, and fills in `replaced` and `block`. Since version 17.
+struct EditMessage {
+    std::string_view queue{};
+    Selected message{};
+    std::vector<std::string_view> bodies{};  // one
+    BodyAt replaced{};
+    std::string_view block{};  // the message's properties, encoded
+    // These are not in the log.
+    std::string_view old_sha256{};  // of the body that the client saw
+    std::shared_ptr<const void> block_owner{};
+
+    Traits traits() const {
+        return Traits(successor_format, Repetition::harmful, Issuer::client, Cost::control,
+                      Effect::uses_ids, queue, {&bodies, block},
+                      Needs(Verb::manage).and_also(Verb::browse));
+    }
+};
+inline constexpr auto body_has_changed = "its body has changed since it was read";
 /// Ours: moves dead letters in any phase back to where they came from. Since version 12.
 struct RedriveSelected {
     std::string_view queue;
@@ -649,7 +674,7 @@ using AnyAction =
           DeclareKeys, SetAuditRetention, RecordCall, AdvanceRotation, Reseal, SetScale,
           ChangeLayout, AdoptDirectory, BeginSplit, DecideSplit, BecomeShard, TrimShard, BeginEpoch,
           EndRecovery, PauseShard, DeliverOutbox, ConfirmOutbox, ReleaseSelected, DeleteResults,
-          RetireShard, DropShard, NoteUsage, ChangeTicket>;
+          RetireShard, DropShard, NoteUsage, ChangeTicket, EditMessage>;
 struct Action : LargeVariant<AnyAction> {
     using LargeVariant::LargeVariant;
 };

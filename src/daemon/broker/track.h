@@ -37,6 +37,7 @@ enum class Happening : std::uint8_t {
     dropped = 19,  // for a subscription
     waits = 20,    // for its endpoint, or its consumer
     arrived = 21,  // from another queue
+    edited = 22,
 };
 
 struct TrackEvent {

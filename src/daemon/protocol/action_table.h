@@ -56,7 +56,7 @@ Decoder create_queue, set_queue_attributes, get_queue_attributes, list_queue, de
     describe_cluster, create_join_token, remove_node, transfer_lead, drain_node, unbind_dead_letter,
     cancel_message, move_messages, confirm_transaction, list_transactions, query_message_trace,
     create_schedule, delete_schedule, list_schedule, move_clock, inject_fault, watch_messages,
-    find_messages, delete_by_id, release_by_id, redrive_by_id, unwatch_messages;
+    find_messages, delete_by_id, release_by_id, redrive_by_id, edit_message, unwatch_messages;
 Decoder create_namespace, set_namespace, delete_namespace, get_namespace, list_namespaces,
     create_key, import_key, set_key, rotate_key, delete_key, get_key, list_keys, list_audit,
     set_audit_retention;
@@ -122,6 +122,7 @@ inline constexpr auto table = std::to_array<ActionRow>({
     {"DeleteMessagesById", in::delete_by_id, out::deleted_count},
     {"ReleaseMessagesById", in::release_by_id, out::released_count},
     {"RedriveMessagesById", in::redrive_by_id, out::listed},
+    {"EditMessage", in::edit_message, out::nothing},
     {"ConfirmTransaction", in::confirm_transaction, out::nothing},
     {"ListTransactions", in::list_transactions, out::peeked},
     {"GetResults", in::get_results, out::results},

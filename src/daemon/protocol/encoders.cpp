@@ -80,6 +80,8 @@ std::string_view name_of(broker::Happening what) {
             return "wait";
         case arrived:
             return "arrive";
+        case edited:
+            return "edit";
     }
     return "";
 }

@@ -290,7 +290,25 @@ Decoded<Call> release_by_id(const Fields& fields, broker::Namespace space) {
     constexpr broker::Range delays{0, broker::visibility_timeout.most, 0};
     const auto delay = CMQ_TRY(within(fields, "delaySeconds", delays));
     const bool only_delayed = CMQ_TRY(truth(fields, "delayed")).value_or(false);
-    return with_selected(fields, space, broker::ReleaseSelected{{}, {}, delay, only_delayed});
+    broker::ReleaseSelected command{{}, {}, delay, only_delayed};
+    command.attempts = CMQ_TRY(unsigned_list(fields, "dequeueCount"));
+    return with_selected(fields, space, std::move(command));
+}
+
+Decoded<Call> edit_message(const Fields& fields, broker::Namespace space) {
+    const auto place = CMQ_TRY(place_of(fields, space));
+    broker::EditMessage edit{place.queue};
+    for (const auto* name : {"msgId", "sequence"}) CMQ_TRY(fields.required(name));
+    edit.message.id = *CMQ_TRY(message_id_in(fields, "msgId"));
+    edit.message.sequence.value = CMQ_TRY(unsigned_or_zero(fields, "sequence"));
+    edit.old_sha256 = CMQ_TRY(fields.required("oldBodySha256"));
+    if (edit.old_sha256.size() != 64 ||
+        edit.old_sha256.find_first_not_of("0123456789abcdef") != std::string_view::npos)
+        return refuse(Row::wrong_type, "oldBodySha256");
+    edit.bodies = CMQ_TRY(bodies_of(fields, Bodies::one));
+    if (!CMQ_TRY(properties_of(fields)).empty())
+        return refuse(broker::Reason::cannot_edit, "its attributes, group and priority are fixed");
+    return call_of(place.space, broker::Action{std::move(edit)});
 }
 
 Decoded<Call> redrive_by_id(const Fields& fields, broker::Namespace space) {

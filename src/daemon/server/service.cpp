@@ -5,10 +5,13 @@
 
 #include "api/attributes.h"
 #include "api/webhook.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "broker/codec.h"
 #include "net/call/http_client.h"
 #include "server/next_receive.h"
+#include "wire/sqs_message.h"
 
 namespace cmq::server {
 namespace {
@@ -247,6 +250,8 @@ void fit_to_format(broker::Action& action, const auto& router) {
     fit_quotas(std::get_if<broker::SetNamespace>(&action));
     auto* move = std::get_if<broker::MoveMessages>(&action);
     if (move && router.format() < broker::ledger_format) move->allows_oversize = false;
+    auto* release = std::get_if<broker::ReleaseSelected>(&action);
+    if (release && router.format() < broker::successor_format) release->attempts.clear();
 }
 
 /// Returns null unless `call` changes a subscription's URL to one that ends in `redacted`.
@@ -281,6 +286,56 @@ void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::
     };
     service.router.ask(
         std::make_shared<cluster::OwnErrand>(service.clock.steady(), std::move(look_up), compare),
+        exchange->session.get());
+}
+
+broker::EditMessage* edit_in(cluster::Call& call) {
+    auto* command = std::get_if<broker::Command>(&call.what);
+    return command ? std::get_if<broker::EditMessage>(&command->action) : nullptr;
+}
+
+/// Completes `edit` from a peek at its message. Nothing: it may be proposed.
+std::optional<broker::Refusal> complete_edit(broker::EditMessage& edit,
+                                             const broker::Answer& peeked) {
+    using broker::Reason, broker::Refusal;
+    if (!peeked.outcome) return peeked.outcome.error();
+    const auto& items = std::get<broker::Peeked>(*peeked.outcome).items;
+    if (items.empty() || items[0].sequence != edit.message.sequence ||
+        items[0].id != edit.message.id)
+        return Refusal{Reason::message_missing, {}};
+    const auto& old = peeked.bodies.at(0);
+    const auto properties = broker::decode_properties(old.properties);
+    if (old.is_damaged() || !properties) return Refusal{Reason::cannot_edit, "it is damaged"};
+    if (const auto id = properties->find(broker::notification_note); !id.empty())
+        for (const auto body : {old.text, edit.bodies.front()})
+            if (body.starts_with(amazon::envelope_head(id)))
+                return Refusal{Reason::cannot_edit, "the body is an SNS envelope"};
+    if (hex_sha256(old.text) != edit.old_sha256)
+        return Refusal{Reason::cannot_edit, broker::body_has_changed};
+    edit.replaced = items[0].body;
+    edit.block = old.properties;
+    edit.block_owner = old.owner;
+    return std::nullopt;
+}
+
+void submit_edit(const std::shared_ptr<Exchange>& exchange, cluster::Call call) {
+    auto& service = exchange->service;
+    const auto& command = std::get<broker::Command>(call.what);
+    if (const auto refusal = service.router.objection_to(call.client, broker::demand_of(command)))
+        return exchange->answered({tl::unexpected(*refusal), {}});
+    const auto& edit = *edit_in(call);
+    auto look_up = call;
+    look_up.what = broker::Query{
+        command.space, broker::Peek{edit.queue, {}, edit.message.sequence.value, 1, false}};
+    const auto propose = [exchange, call](const broker::Answer& answer) {
+        auto completed = call;
+        if (const auto refusal = complete_edit(*edit_in(completed), answer))
+            return exchange->answered({tl::unexpected(*refusal), {}});
+        exchange->set_call(std::move(completed));
+        exchange->service.router.ask(exchange, exchange->session.get());
+    };
+    service.router.ask(
+        std::make_shared<cluster::OwnErrand>(service.clock.steady(), std::move(look_up), propose),
         exchange->session.get());
 }
 
@@ -418,6 +473,7 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     exchange->crosses_namespaces = namespace_of_call(asked) != request.client->space;
     if (call.for_development) reported_reads_.clear();  // It may advance the clock.
     if (redacted_change_in(asked)) return submit_redacted_change(exchange, std::move(asked));
+    if (edit_in(asked)) return submit_edit(exchange, std::move(asked));
     exchange->set_call(std::move(asked));
     if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
         return options_.on_tenants(*exchange->call(), done);

@@ -4,6 +4,7 @@
 #include "client/answer.h"
 #include "client/attributes.h"
 #include "client/session.h"
+#include "wire/form_content.h"
 
 namespace cmq::client {
 namespace {
@@ -293,6 +294,16 @@ Result<std::uint64_t> Client::release_selected(std::string_view queue,
     if (delay) parameters.emplace_back("delaySeconds", std::to_string(delay->count()));
     const auto answer = CMQ_TRY(session_->call("ReleaseMessagesById", parameters));
     return decode_count(answer, "releasedMsgNum");
+}
+
+Status edit_message(Client& client, std::string_view queue, const Selected& message,
+                    std::string_view old_sha256, std::string_view body) {
+    auto parameters = of_queue(queue);
+    parameters.emplace_back("msgId", message.id);
+    parameters.emplace_back("sequence", std::to_string(message.sequence));
+    parameters.emplace_back("oldBodySha256", old_sha256);
+    protocol::add_content(parameters, protocol::BodyNames::single, {&body, 1}, {});
+    return decode_done(CMQ_TRY(client.session_->call("EditMessage", parameters)));
 }
 
 Result<Moved> Client::redrive_selected(std::string_view queue, std::span<const Selected> messages) {

@@ -198,8 +198,15 @@ public:
 
 private:
     friend class Ticket;
+    friend Status edit_message(Client& client, std::string_view queue, const Selected& message,
+                               std::string_view old_sha256, std::string_view body);
     std::unique_ptr<Session> session_;
 };
+
+/// Replaces the body of a message, if the present one has the digest `old_sha256`.
+/// errors  exists: it has another body, is in flight, or cannot be edited; not_found; invalid.
+Status edit_message(Client& client, std::string_view queue, const Selected& message,
+                    std::string_view old_sha256, std::string_view body);
 
 /// The results of the jobs that were sent with one SendOptions::ticket.
 class Ticket {

@@ -653,12 +653,18 @@ Outcome on(Core& core, const Context& context, const ReleaseSelected& command) {
     const seconds wait{command.delay.value_or(0)};
     if (wait.count() < 0 || wait.count() > (command.only_delayed ? 0 : visibility_timeout.most))
         return refuse(Reason::delay_out_of_range, "delaySeconds");
+    const auto& attempts = command.attempts;
+    if (!attempts.empty() && attempts.size() != command.messages.size())
+        return refuse(Reason::out_of_range, "dequeueCount");
     std::set<std::uint64_t> sequences;
-    for (const auto& selected : command.messages) {
+    for (std::size_t at = 0; at < command.messages.size(); ++at) {
+        const auto& selected = command.messages[at];
         if (!is_there(core.store, queue, selected)) continue;
         const auto* held = queue.held.find(selected.sequence.value);
         const auto wanted = command.only_delayed ? HeldPhase::delayed : HeldPhase::leased;
         if (!held || (held->phase != wanted && !held->is_retrying())) continue;
+        if (!attempts.empty() && (held->phase != wanted || held->receives != attempts[at]))
+            continue;
         if (wait.count() > 0 && !queue.keeps_expired &&
             expires_by(core, *held, queue.attributes.retention, core.clock + wait))
             return refuse(Reason::delay_out_of_range, "retention");

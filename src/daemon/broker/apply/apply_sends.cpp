@@ -21,6 +21,7 @@
 #include "broker/catalog/confirmation.h"
 #include "broker/catalog/policy.h"
 #include "broker/catalog/routes.h"
+#include "broker/codec.h"
 
 namespace cmq::broker {
 namespace {
@@ -568,6 +569,22 @@ std::size_t count_subscriptions(const std::vector<Copy>& copies, std::uint32_t p
     return static_cast<std::size_t>(std::ranges::count(copies, place, &Copy::place));
 }
 
+/// Checks a message that an edit makes larger by `growth` bytes. The API that sent it is not known,
+/// so the limit is the highest that the queue or topic has.
+tl::expected<void, Refusal> check_growth(Core& core, const Queue& queue, const Send& edited,
+                                         std::uint64_t growth) {
+    const auto* subscription = core.topics.subscription(queue.id());
+    const auto& limiting = subscription ? core.queues.at(subscription->topic().value) : queue;
+    const auto beside = CMQ_TRY(check(edited.properties, limits_of(core, queue, edited)));
+    if (std::ssize(edited.bodies.front()) + beside > sqs_message_bytes_max(limiting.attributes))
+        return refuse(Reason::body_too_large, "msgBody");
+    if (!fits_backlog(core, queue, growth))
+        return refuse(Reason::cannot_edit,
+                      "the subscription's backlog would exceed its size limit");
+    if (quota_allows_bytes(core, queue.space, growth)) return {};
+    return refuse(Reason::queue_full, std::string(quota_field));
+}
+
 }  // namespace
 
 tl::expected<std::vector<QueueId>, Refusal> subscribers_of(Core& core, Topic& topic,
@@ -718,6 +735,36 @@ Outcome on(Core& core, const Context& context, const Send& send) {
     remember(core, queue, context, send, sent);
     core.reschedule(queue);
     return sent;
+}
+
+Outcome on(Core& core, const Context& context, const EditMessage& edit) {
+    core.next_id(edit.bodies.size());  // A repair expects an id for each slot of a log entry.
+    auto& queue = *CMQ_TRY(core.reach(context, edit.queue));
+    if (edit.bodies.size() != 1) return refuse(Reason::batch_size, "msgBody");
+    const auto body = edit.bodies.front();
+    if (body.empty()) return refuse(Reason::body_empty, "msgBody");
+    const auto sequence = edit.message.sequence.value;
+    if (sequence >= outbox_sequences)
+        return refuse(Reason::cannot_edit, "it is on its way to another shard");
+    if (!is_there(core.store, queue, edit.message)) return refuse(Reason::message_missing);
+    if (const auto* held = queue.held.find(sequence); held && held->phase == HeldPhase::leased)
+        return refuse(Reason::cannot_edit, "it is in flight; pause delivery and release it first");
+    auto& block = core.store.blocks.get(queue.id(), sequence / block_messages);
+    if (block.stored(sequence).body != edit.replaced)
+        return refuse(Reason::cannot_edit, body_has_changed);
+    // Decoding the command has checked the properties.
+    const Send edited{{}, 0, {}, {body}, {}, decode_properties(edit.block).value_or(Properties{})};
+    const auto size = stored_size(body, edited.properties);
+    if (const auto before = block.bytes_of(block.bit(sequence)); size > before)
+        CMQ_TRY(check_growth(core, queue, edited, size - before));
+    replace_body(core.store, queue, sequence, {context.index, context.slot}, size);
+    auto admission = block.admission(sequence);
+    admission.extra_bytes = stored_size({}, edited.properties);
+    admission.publisher =
+        is_notification(edited) ? Admission::Publisher::sns : Admission::Publisher::cmq;
+    block.set_admission(sequence, admission);
+    core.track(queue, edit.message.id, Happening::edited);
+    return Done{};
 }
 
 Outcome on(Core& core, const Context& context, const Publish& publish) {

@@ -261,6 +261,7 @@ Outcome on(Core& core, const Context& context, const CancelMessage& command);
 Outcome on(Core& core, const Context& context, const MoveMessages& command);
 Outcome on(Core& core, const Context& context, const DeleteSelected& command);
 Outcome on(Core& core, const Context& context, const ReleaseSelected& command);
+Outcome on(Core& core, const Context& context, const EditMessage& edit);
 Outcome on(Core& core, const Context& context, const RedriveSelected& command);
 Outcome on(Core& core, const Context& context, const EndTransactions& command);
 Outcome on(Core& core, const Context& context, const AddSchedule& command);

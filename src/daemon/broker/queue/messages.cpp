@@ -169,6 +169,10 @@ void replace_body(Store& store, Queue& queue, std::uint64_t sequence, BodyAt bod
         *sum = *sum + bytes - block.bytes_of(block.bit(sequence));
     block.set_size(sequence, bytes);
     block.set_body(sequence, body);
+    if (auto* held = queue.held.find(sequence)) {
+        store.flush.touch(*held);
+        held->stored.body = body;
+    }
 }
 
 std::optional<std::uint64_t> next_fresh(Store& store, Queue& queue, std::uint64_t from,

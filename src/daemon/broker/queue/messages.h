@@ -71,7 +71,7 @@ struct Arrival {
 /// Puts them at the end of `queue`; their sequences begin at its former `next`.
 void append(Store& store, Queue& queue, const Arrival& arrival);
 
-/// Gives a message that is neither held nor gone another body, of `bytes`. Touches its block.
+/// Gives a message that is not gone another body, of `bytes`. Touches its block.
 void replace_body(Store& store, Queue& queue, std::uint64_t sequence, BodyAt body,
                   std::uint32_t bytes);
 

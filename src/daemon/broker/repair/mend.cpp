@@ -261,7 +261,7 @@ private:
                     if (!block.results.empty()) break;  // An output has the id of its job.
                     const auto* send = send_at({extent.index, extent.slot});
                     const bool is_envelope = send && send->has_envelope && extent.slot > send->slot;
-                    if (send ? !send->is_delivery : extent.earlier == 0)
+                    if (send ? !send->is_delivery && !send->edited : extent.earlier == 0)
                         first_ids[extent.index] =
                             extent.shown().value - (extent.slot - is_envelope);
                     last_id_ = std::max(last_id_, extent.first.value + extent.count - 1);
@@ -409,7 +409,7 @@ private:
         for (const auto& send : evidence_.sends) {
             const auto owner = owner_of(core_.shards.owners(), core_.shards.layout(),
                                         owned_name(send.space, send.queue));
-            if (send.over || send.is_publish() || owner != core_.shards.id() ||
+            if (send.over || send.is_publish() || send.edited || owner != core_.shards.id() ||
                 !known.emplace(send.space, send.queue).second)
                 continue;
             const Key key{core_.next_queue++, 0};
@@ -465,7 +465,7 @@ private:
             const auto* through = subscription_to(at, queue);
             const bool was_sent =
                 !send.is_publish() && send.space == queue.space && send.queue == queue.name;
-            if (send.over || !(through || was_sent)) continue;
+            if (send.over || send.edited || !(through || was_sent)) continue;
             if (send.born < queue.created || send.born < queue.floor_born) continue;
             const auto first = send.slot + (send.has_envelope && through->wants_envelope());
             for (std::uint32_t body = 0; body < send.count - send.has_envelope; ++body) {
@@ -505,9 +505,13 @@ private:
         auto first = all.begin();
         auto sequence = from;
         for (const auto& [number, block] : found.blocks) {
-            if (block.extents.empty()) continue;
-            const auto& next = block.extents.front();
-            const auto& last = block.extents.back();
+            auto extents = block.extents;  // An edited body is out of order in the log.
+            std::erase_if(extents, [this](const Extent& one) {
+                return is_edit({one.index, one.slot});
+            });
+            if (extents.empty()) continue;
+            const auto& next = extents.front();
+            const auto& last = extents.back();
             const auto before = std::lower_bound(
                 first, all.end(), BodyAt{next.index, next.slot},
                 [](const Stored& stored, BodyAt body) { return lies_before(stored.body, body); });
@@ -522,9 +526,58 @@ private:
         } else {
             place(found, sequence, queue.next, {first, all.end()}, surplus);
         }
+        account_for_edits(found, surplus);
         found.blocks.merge(found.filled);
         for (const auto& stored : surplus) append(found, stored);
         queue.due.retention = core_.clock;  // the next tick finds the right time
+    }
+
+    bool is_edit(BodyAt body) const {
+        const auto* send = send_at(body);
+        return send != nullptr && send->edited;
+    }
+
+    BodyAt original_of(BodyAt body) const {
+        while (is_edit(body) && lies_before(send_at(body)->replaced, body))
+            body = send_at(body)->replaced;
+        return body;
+    }
+
+    /// Only a row proves that an edit was not refused. Without one, the message gets the oldest
+    /// body that the log still has, and the edit is reported.
+    void account_for_edits(const Found& found, std::vector<Stored>& surplus) {
+        const auto& queue = found.queue;
+        for (const auto& edit : evidence_.sends) {
+            if (!edit.edited || edit.over || edit.born < queue.created ||
+                space_of(edit.space, Kind::queue) != space_of(queue.space, Kind::queue))
+                continue;
+            const auto sequence = edit.edited->sequence.value;
+            const auto is_original = [&](const Stored& one) { return one.body == edit.replaced; };
+            const auto keeps = [&](const std::map<std::uint64_t, Block>& blocks) {
+                const auto at = blocks.find(sequence / block_messages);
+                return at != blocks.end() && at->second.extent(sequence) &&
+                       is_edit(at->second.stored(sequence).body);
+            };
+            const auto* original = send_at(edit.replaced);
+            if (edit.queue != queue.name || edit.space != queue.space) {
+                // A dead letter may have been redriven after its edit.
+                if (edit.queue == queue.attributes.dead_letters ||
+                    (original && original->queue == queue.name))
+                    report_edit(edit);
+            } else if (keeps(found.blocks) || keeps(found.filled)) {
+                std::erase_if(surplus, is_original);
+            } else if (sequence >= queue.floors.retention &&
+                       lacks(evidence_, found, sequence / block_messages)) {
+                report_edit(edit);
+                if (!original) surplus.push_back({{edit.index, edit.slot}, {}, core_.clock});
+            }
+        }
+    }
+
+    void report_edit(const LoggedSend& edit) {
+        auto loss = lost_edit(edit.queue, edit.edited.value().id);
+        if (std::ranges::count(mended_.forgotten, loss) == 0)
+            mended_.forgotten.push_back(std::move(loss));
     }
 
     /// Puts `stored` into the sequences [from, to). If they are as many, each gets its own again;
@@ -558,7 +611,7 @@ private:
         if (is_new) block.gone = found.existing(block);
         if (is_new) block.epoch = found.queue.rewinds.epoch();
         const auto held = found.held.find(sequence);
-        if (held != found.held.end() && held->second.stored.body == stored.body)
+        if (held != found.held.end() && original_of(held->second.stored.body) == stored.body)
             stored = held->second.stored;
         add(block, sequence, stored);
     }
@@ -799,6 +852,10 @@ private:
 };
 
 }  // namespace
+
+std::string lost_edit(std::string_view queue, MessageId id) {
+    return "possibly the edit of message " + std::to_string(id.value) + " in " + std::string(queue);
+}
 
 Result<Mended> mend(std::uint64_t group, RowMap& rows, const Evidence& evidence,
                     const Options& options) {

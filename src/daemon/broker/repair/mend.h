@@ -9,9 +9,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "broker/command.h"
 #include "broker/rows/row_map.h"
 
 namespace cmq::broker {
@@ -35,6 +37,9 @@ struct LoggedSend {
     std::uint8_t priority = 0;
     std::vector<std::uint32_t> sizes{};  // of each body, as stored_size counts it
     bool is_delivery = false;            // from an outbox: clients know its messages by other ids
+    // Of an EditMessage, which may have been refused:
+    std::optional<Selected> edited{};
+    BodyAt replaced{};
 
     bool is_publish() const { return kind_of(space) == Kind::topic; }
 };
@@ -66,6 +71,9 @@ struct Mended {
     std::uint64_t again = 0;             // messages that come again if they were deleted before
     std::vector<std::string> forgotten;  // "the settings of queue orders"
 };
+
+/// Returns an item for Mended::forgotten.
+std::string lost_edit(std::string_view queue, MessageId id);
 
 /// errors  corrupt: the rows about shards are damaged; or the rows still contradict each other,
 ///         which is a mistake of this program.

@@ -218,6 +218,9 @@ struct Summarize {
     Summary operator()(const ReleaseSelected& command) const {
         return of_moves("ReleaseMessagesById", command.queue);
     }
+    Summary operator()(const EditMessage& edit) const {
+        return own("EditMessage", edit.queue, "msgId=" + std::to_string(edit.message.id.value));
+    }
     Summary operator()(const RedriveSelected& command) const {
         return of_moves("RedriveMessagesById", command.queue);
     }

@@ -77,8 +77,8 @@ const broker::RunSchedule* run_in(const broker::Command& command) {
 }
 
 /// Decoding the command has checked them.
-broker::Properties properties_of(const broker::DeliverOutbox& delivery) {
-    return broker::decode_properties(delivery.block).value_or(broker::Properties{});
+broker::Properties properties_of(const auto& command) {
+    return broker::decode_properties(command.block).value_or(broker::Properties{});
 }
 
 /// Returns nothing unless the command has bodies for a queue or topic that is known.
@@ -114,6 +114,15 @@ std::optional<broker::LoggedSend> logged(const broker::Command& command,
         send.is_delivery = true;
         return send;
     }
+    if (const auto* edit = std::get_if<broker::EditMessage>(&command.action)) {
+        broker::LoggedSend send{
+            command.space, std::string(edit->queue), first.index, first.slot, count, born};
+        send.group = properties_of(*edit).group;
+        send.priority = properties_of(*edit).priority;
+        send.edited = edit->message;
+        send.replaced = edit->replaced;
+        return send;
+    }
     const auto* run = run_in(command);
     const auto found = run ? schedules.find(run->id) : schedules.end();
     if (found == schedules.end()) return std::nullopt;
@@ -128,6 +137,8 @@ std::vector<std::uint32_t> stored_sizes(const broker::Action& action) {
     if (const auto* sent = std::get_if<broker::Publish>(&action)) properties = sent->properties;
     if (const auto* delivery = std::get_if<broker::DeliverOutbox>(&action))
         properties = properties_of(*delivery);
+    if (const auto* edit = std::get_if<broker::EditMessage>(&action))
+        properties = properties_of(*edit);
     const auto& bodies = broker::bodies_of(action);
     std::vector<std::uint32_t> sizes;
     sizes.reserve(bodies.size());
@@ -515,6 +526,9 @@ private:
             if (!exact_) restore_queue(command, view.stamp, entry.index);
             const auto outcome = replayed_->apply(command, view.stamp, entry.index, slot);
             if (!exact_ && outcome) note_undeleted(*outcome);
+            const auto* edit = std::get_if<broker::EditMessage>(&command.action);
+            if (edit && !exact_ && !outcome)
+                plan_.forgotten.push_back(broker::lost_edit(edit->queue, edit->message.id));
         }
         return {};
     }
