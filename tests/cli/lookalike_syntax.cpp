@@ -85,7 +85,7 @@ TEST_SUITE("cli") {
                    {"/state ~= failed", "the operator is ~"},
                    {"! /state ~ ok", "is not negated"},
                    {"/id == \"${ID}\"", "${ID} is not replaced"},
-                   {"/sha ~ ${{ github.sha }}", "has no variables"},
+                   {"/sha ~ ${{ github.sha }}", "write ${NAME}, and give --var"},
                    {"~ order # a comment", ""},
                    {"/n == 1 #comment", ""},
                    {"'~ order #18 paid'", ""},
