@@ -139,7 +139,7 @@ TEST_SUITE("cli") {
             const auto outcome = run_line();
             INFO(outcome.out << outcome.err);
             CHECK(outcome.status == 0);
-            CHECK(has(read_file(home.path() / "out/r.xml"), "tests=\"5\" failures=\"0\""));
+            CHECK(has(read_file(home.path() / "out/r.xml"), "tests=\"6\" failures=\"0\""));
             CHECK(count(outcome.out, "hook ann 200") == 1);
             CHECK(count(outcome.out, "hook bob 503") == 2);
             CHECK(count(outcome.out, "hook bob 200") == 1);
