@@ -2,8 +2,9 @@
 
 import { command, quote } from "./command.js";
 import { openAction } from "./dialog.js";
+import { contentParams, editedBody, editorOf } from "./edit_body.js";
 import { explain } from "./errors.js";
-import { attributePairs, attributesField, bodyField, isBase64 } from "./message_actions.js";
+import { attributePairs, attributesField } from "./message_actions.js";
 import { splitSubscription, topicOf } from "./names.js";
 import { messageHref } from "./router.js";
 import { mayDelete, selectionOptions, selectionParams } from "./selection_actions.js";
@@ -17,16 +18,10 @@ const attributeLines = ({ msgAttributes = {} }) =>
   Object.entries(msgAttributes).map((pair) => pair.join("="));
 
 /** @param {Message} message @param {Values} values @returns {Message} */
-function edited(message, { body, base64, attributes }) {
-  // A text area turns CRLF into LF.
-  const hasCrLf = message.msgBody.includes("\r\n") && !/(?<!\r)\n/.test(message.msgBody);
-  const msgBodyBase64 = base64?.replace(/\s/g, "") ?? message.msgBodyBase64;
-  if (msgBodyBase64 !== undefined && !(msgBodyBase64 && isBase64(msgBodyBase64)))
-    throw new Error("Body: write padded base64.");
+function edited(message, { attributes, ...values }) {
   return {
     ...message,
-    msgBody: (hasCrLf ? body?.replace(/\r?\n/g, "\r\n") : body) ?? message.msgBody,
-    msgBodyBase64,
+    ...editedBody(message, values),
     ...(attributes !== undefined && {
       msgAttributes: Object.fromEntries(attributePairs(attributes)),
     }),
@@ -50,17 +45,8 @@ const recordOf = (message) =>
 
 /** @param {Message} message */
 function paramsOf(message) {
-  const { msgBodyBase64: base64, msgGroup, msgPriority, msgTag, routingKey } = message;
-  const pairs = Object.entries(message.msgAttributes ?? {});
-  if (base64) pairs.push(["cmq.encoding", "base64"]);
-  return {
-    ...{ msgGroup, msgPriority, msgTag, routingKey },
-    // The URL-safe alphabet keeps the largest body within the limit of a request.
-    msgBody: base64?.replaceAll("+", "-").replaceAll("/", "_") ?? message.msgBody,
-    literalBody: !base64,
-    msgAttributeName: pairs.map(([name]) => name),
-    msgAttributeValue: pairs.map(([, value]) => value),
-  };
+  const { msgGroup, msgPriority, msgTag, routingKey } = message;
+  return { msgGroup, msgPriority, msgTag, routingKey, ...contentParams(message) };
 }
 
 /**
@@ -76,7 +62,10 @@ function resend(context, queue, message, { title, fields, deletes }) {
   openAction(context, {
     title,
     confirm: "Send",
-    text: "The new message has a new id, and the same group, priority, tags and routing key.",
+    text:
+      "The new message has a new id, and the same group, priority, tags and routing key. It goes " +
+      "to the end of the queue, without the original's delay or ticket. To correct a message in " +
+      "place, use Edit body.",
     fields: [
       ...fields,
       mayDelete(rights, queue, message) && {
@@ -120,9 +109,7 @@ export function editAndResend(context, queue, message) {
     title: `Edit and resend ${message.msgId}`,
     deletes: "on",
     fields: [
-      message.msgBodyBase64
-        ? { ...bodyField, name: "base64", value: message.msgBodyBase64, hint: "In base64" }
-        : { ...bodyField, value: message.msgBody },
+      editorOf(message),
       // A value of several lines would not survive this field.
       !/[\r\n]/.test(lines.join()) && { ...attributesField, value: lines.join("\n") },
       {

@@ -16,6 +16,7 @@ import { button } from "./widgets.js";
  * @typedef {object} Operation
  * @property {string} label
  * @property {string} text
+ * @property {(messages: Message[]) => string} [scope] Precedes the text.
  * @property {boolean} [isDestructive]
  * @property {(rights: Rights, queue: string, message: Message) => boolean} applies
  * @property {(queue: string, messages: Message[]) => string} command
@@ -48,9 +49,10 @@ function releasing(phase) {
     command: (queue, messages) =>
       command("release", [queue], { "--delayed": delayed, ...selectionOptions(messages) }),
     async run(api, queue, messages) {
-      const params = { ...selectionParams(queue, messages), delayed };
+      const dequeueCount = messages.map((message) => message.dequeueCount);
+      const params = { ...selectionParams(queue, messages), delayed, dequeueCount };
       const { releasedMsgNum: released } = await api.change("ReleaseMessagesById", params);
-      const remark = goneRemark(messages.length - released, "that state");
+      const remark = goneRemark(messages.length - released, delayed ? "that state" : "that attempt");
       return `Released ${counted(released, "message")}.${remark}`;
     },
   };
@@ -90,6 +92,10 @@ const operations = [
   },
   {
     label: "Release",
+    scope: ([first, ...others]) =>
+      others.length > 0
+        ? "Only the listed attempts end, not later ones. "
+        : `Only attempt ${first.dequeueCount} ends, not a later one. `,
     text:
       "The consumer is not interrupted, but can no longer acknowledge. The attempt counts, so " +
       "the retry delay follows, or after the last attempt the dead-letter queue.",
@@ -141,7 +147,7 @@ export function selectionButtons(context, queue, messages, deselect) {
       openAction(context, {
         title: `${withObject(`${counted(some.length, "message")} of ${queue}`)}?`,
         confirm: label,
-        text,
+        text: (operation.scope?.(some) ?? "") + text,
         isDestructive,
         command: () => operation.command(queue, some),
         async run() {

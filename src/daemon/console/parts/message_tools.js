@@ -3,6 +3,7 @@
 import { messageDetails } from "./body.js";
 import { notify } from "./dialog.js";
 import { h } from "./dom.js";
+import { bodyBytes, editBody } from "./edit_body.js";
 import { explain } from "./errors.js";
 import { editAndResend, sendElsewhere } from "./resend.js";
 import { selectionButtons } from "./selection_actions.js";
@@ -21,10 +22,9 @@ function copyBody({ msgBody, msgBodyBase64 }) {
 }
 
 /** @param {Message} message */
-function download({ msgId, msgBody, msgBodyBase64 }) {
-  const content = msgBodyBase64
-    ? Uint8Array.from(atob(msgBodyBase64), (byte) => byte.charCodeAt(0))
-    : msgBody;
+function download(message) {
+  const { msgId, msgBodyBase64 } = message;
+  const content = bodyBytes(message);
   const anchor = document.createElement("a");
   anchor.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   anchor.download = `${msgId}.${msgBodyBase64 ? "bin" : "txt"}`;
@@ -37,7 +37,10 @@ export function messagePanel(context, queue, message) {
   const { usual, destructive } = selectionButtons(context, queue, [message]);
   // A copy of an undecided message would be delivered whatever its producer decides.
   const mayResend = context.rights.maySome("send") && message.phase !== "undecided";
+  const mayEdit =
+    context.rights.may("manage", queue) && ["ready", "delayed"].includes(message.phase);
   const onBody = message.phase !== "damaged" && [
+    mayEdit && button("Edit body", () => void editBody(context, queue, message)),
     mayResend && button("Edit and resend", () => editAndResend(context, queue, message)),
     mayResend && button("Send to another queue", () => sendElsewhere(context, queue, message)),
     button("Copy", () => copyBody(message)),

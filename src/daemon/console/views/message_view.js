@@ -30,6 +30,7 @@ const events = {
   unreceive: ["Receive undone in", "plain"],
   "visibility-timeout": ["Visibility timeout expired in", "warning"],
   delete: ["Deleted from", "good"],
+  edit: ["Edited in", "plain"],
   reschedule: ["Rescheduled in", "plain"],
   cancel: ["Cancelled in", "plain"],
   "dead-letter": ["Dead-lettered from", "bad"],
