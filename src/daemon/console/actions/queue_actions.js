@@ -3,7 +3,8 @@
 import { command } from "./command.js";
 import { openAction } from "./dialog.js";
 import { h } from "./dom.js";
-import { counted, span, time } from "./format.js";
+import { explain } from "./errors.js";
+import { count, counted, span, time } from "./format.js";
 import { isSqsId, splitSubscription, subscriptionParams } from "./names.js";
 import { heldBy } from "./rates.js";
 import { href, queueHref } from "./router.js";
@@ -11,6 +12,7 @@ import * as settings from "./settings.js";
 import { formatDuration, parseDuration, secondsIn } from "./values.js";
 import { badge, button } from "./widgets.js";
 
+/** @import { Params } from "./signing.js" */
 /** @import { Action, Values } from "./dialog.js" */
 /** @import { Context, QueueDetails } from "./types.js" */
 
@@ -79,6 +81,36 @@ function editCommand(queue, values) {
   return `${set([target], { [target.option]: "" })} &&\n${set([...again])}`;
 }
 
+/**
+ * Says what new attributes of a queue or subscription would drop; returns "" if nothing.
+ * @param {Context} context
+ * @param {string} queueName
+ * @param {Params} changes
+ * @param {AbortSignal} signal
+ */
+export async function lossWarning({ api }, queueName, changes, signal) {
+  const limits = Object.entries(changes).filter(([name]) =>
+    /^(msgRetention|rewind|pause|maxMsgHeap|maxTimeToLive)/.test(name),
+  );
+  if ("deadLetterQueueName" in changes)
+    limits.push(["withDeadLetters", Boolean(changes.deadLetterQueueName)]);
+  if (limits.length === 0) return "";
+  const params = { queueName, ...Object.fromEntries(limits) };
+  const loss = await api.readIfOffered("PeekLoss", params, signal);
+  if (!loss) return "This may drop messages, which cannot be counted until all nodes are upgraded.";
+  const { msgNum, droppedMsgNum, rewindMsgNum, outlastedSeconds } = loss;
+  const isOpenEnded = changes.pauseSeconds === settings.forever;
+  if (isOpenEnded && droppedMsgNum === 0) return "";
+  const parts = [
+    droppedMsgNum && `${count(droppedMsgNum)} of ${counted(msgNum, "message")}`,
+    rewindMsgNum && `${counted(rewindMsgNum, "deleted message")} that a rewind could restore`,
+    outlastedSeconds &&
+      `new messages, ${isOpenEnded ? "if" : "because"} the pause outlasts their retention of ` +
+        span(outlastedSeconds),
+  ].filter(Boolean);
+  return parts.length > 0 ? `This would drop ${parts.join(" and ")}.` : "";
+}
+
 /** @param {Context} context @param {QueueDetails} queue */
 export function editQueue(context, queue) {
   const { queueName } = queue;
@@ -88,6 +120,10 @@ export function editQueue(context, queue) {
     text: "Changes also apply to the messages that are already in the queue.",
     fields: settings.fieldsOf(settings.queueSettings, queue),
     command: (values) => editCommand(queue, values),
+    warning(values, signal) {
+      const changed = settings.changedIn(settings.queueSettings, queue, values);
+      return lossWarning(context, queueName, settings.paramsOf(changed, values), signal);
+    },
     async run(values) {
       const changed = settings.changedIn(settings.queueSettings, queue, values);
       if (changed.length === 0) return "Nothing was changed.";
@@ -110,14 +146,18 @@ const setPause = ({ api }, name, pauseSeconds) =>
 
 /** @param {Context} context @param {string} name */
 function pause(context, name) {
+  const secondsOf = (/** @type {string} */ length) =>
+    length ? parseDuration(length, "For") : settings.forever;
   openAction(context, {
     title: `Pause ${name}`,
     confirm: "Pause",
     text: "Nothing is delivered meanwhile. New messages are accepted, and old ones still expire.",
     fields: [{ name: "length", label: "For", hint: "Such as 10m; empty until it is resumed" }],
     command: ({ length }) => command("queue pause", [name], { "--for": length || undefined }),
+    warning: ({ length }, signal) =>
+      lossWarning(context, name, { pauseSeconds: secondsOf(length) }, signal),
     async run({ length }) {
-      const seconds = length ? parseDuration(length, "For") : settings.forever;
+      const seconds = secondsOf(length);
       if (seconds === 0) throw new Error("For: a pause lasts at least 1s.");
       await setPause(context, name, seconds);
       return `Paused ${name}.`;
@@ -200,14 +240,24 @@ export function deleteQueue(context, queue) {
 }
 
 /**
- * Turns a time as the page displays it, local or "3m 20s ago", into what `cmq rewind --to` takes.
+ * Turns a local time, or "3m 20s ago", into what `cmq rewind --to` takes in any zone.
  * @param {string} text
  */
 function portableTime(text) {
   if (/^(\d+[dhms] ?)+(ago)?$/.test(text)) return text.replace(/ |ago/g, "");
-  if (!/^\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d(\.\d+)?)?$/.test(text)) return text;
-  const ms = Date.parse(text.replace(" ", "T"));
-  return ms > 0 ? new Date(ms).toISOString() : text;
+  const [, day, clock] = /^(\S+?)(?:[ T](\d\d?:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(text) ?? [];
+  const dayMs = 86_400_000;
+  const offsetAt = (/** @type {number} */ ms) => -60_000 * new Date(ms).getTimezoneOffset();
+  const iso = (/** @type {number} */ ms) => new Date(ms).toISOString();
+  const back = ["today", "yesterday"].indexOf(day?.toLowerCase());
+  const date = back < 0 ? day : iso(Date.now() + offsetAt(Date.now()) - back * dayMs).slice(0, 10);
+  const asUtc = Date.parse(`${date}T${clock?.replace(/^\d:/, "0$&") ?? "00:00"}Z`);
+  if (!(asUtc > 0) || iso(asUtc).slice(0, 10) !== date) return text;
+  const both = [...new Set([-dayMs, dayMs].map((ms) => asUtc - offsetAt(asUtc + ms)))];
+  const fitting = both.filter((ms) => ms + offsetAt(ms) === asUtc);
+  if (clock && fitting.length !== 1)
+    throw new Error(`The clocks change at that time. Write ${both.map(iso).join(" or ")}.`);
+  return iso(fitting[0] ?? both[0]);
 }
 
 /**
@@ -219,14 +269,15 @@ function portableTime(text) {
 function rewindTarget(text, queue, now) {
   if (/^\d{16,19}$/.test(text) || isSqsId(text)) return { startMessageId: text };
   if (/^[1-9]\d{0,10}$/.test(text)) return { startConsumeTime: Number(text) * 1000 };
-  const ago = secondsIn(text);
+  const ago = text === "oldest" ? queue.rewindSeconds : secondsIn(text);
   // The start of the rewind period moves on while the request is under way.
   const marginMs = ago === queue.rewindSeconds ? 1000 : 0;
-  if (ago !== undefined) return { startConsumeTime: now - ago * 1000 + marginMs };
+  if (ago !== undefined)
+    return { startConsumeTime: now - ago * 1000 + marginMs, oldest: text === "oldest" };
   const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i.test(text);
   if (isTime && Date.parse(text) > 0) return { startConsumeTime: Date.parse(text) };
   throw new Error(
-    "Write a duration such as 10m, a time such as 2030-01-31 09:00:00, or a message id.",
+    "Write a duration such as 10m, a time such as 2030-01-31 09:00:00, a message id, or oldest.",
   );
 }
 
@@ -234,24 +285,30 @@ function rewindTarget(text, queue, now) {
 export function rewindQueue(context, queue) {
   const { api } = context;
   const { queueName, rewindSeconds } = queue;
+  const reach = () =>
+    ` The earliest possible time is ${time(api.now() - rewindSeconds * 1000)} (“oldest”). ` +
+    "To keep more in future, edit the queue's rewind period.";
   /** @param {string} to @param {AbortSignal} signal */
   const peek = (to, signal) => {
     const target = rewindTarget(portableTime(to), queue, api.now());
-    return api.read("PeekRewind", { queueName, ...target }, signal);
+    return api.read("PeekRewind", { queueName, ...target }, signal).catch((error) => {
+      throw [10680, 10681].includes(error.number) ? new Error(explain(error) + reach()) : error;
+    });
   };
   openAction(context, {
     title: `Rewind ${queueName}`,
     confirm: "Rewind",
     text:
       `Deleted messages that were sent since then become ready again, and consumers ` +
-      `receive them once more. This queue can go back ${span(rewindSeconds)}.`,
+      `receive them once more. This queue keeps them for ${span(rewindSeconds)} after they ` +
+      `were sent, however late they were deleted.`,
     fields: [
       {
         name: "to",
         label: "Rewind to",
         required: true,
         value: formatDuration(Math.min(rewindSeconds, 600)),
-        hint: `How long ago (10m), a time (${time(api.now())}), or a message id`,
+        hint: `How long ago (10m), a time (yesterday 14:30, ${time(api.now())}), a message id, or oldest`,
       },
     ],
     command: ({ to }) => command("rewind", [queueName], { "--to": portableTime(to) || "TIME" }),
@@ -260,11 +317,17 @@ export function rewindQueue(context, queue) {
       return [
         h("strong", counted(rewindMsgNum, "message")),
         ` would come back, sent since ${time(startConsumeTime)}.`,
+        rewindMsgNum === 0 && reach(),
       ];
     },
     async run({ to }, { signal }) {
       const { rewindMsgNum, startConsumeTime } = await peek(to, signal);
-      await api.change("RewindQueue", { queueName, startConsumeTime });
+      const rewind = (marginMs = 0) =>
+        api.change("RewindQueue", { queueName, startConsumeTime: startConsumeTime + marginMs });
+      await rewind().catch((error) => {
+        if (to !== "oldest" || error.number !== 10680) throw error;
+        return rewind(1000); // The earliest time has moved on.
+      });
       return `Rewound ${queueName}: ${counted(rewindMsgNum, "message")} came back.`;
     },
   });

@@ -220,7 +220,7 @@ export const queueSettings = [
     "--rewind",
     "Rewind period",
     duration,
-    "0s to 15d, at most the retention",
+    "0s to 15d from the send, at most the retention",
   ),
   numeric("delaySeconds", "--delay", "Delay", duration, "0s to 365d, below the retention"),
   retryDelay,

@@ -6,6 +6,7 @@ import { h } from "./dom.js";
 import { count, counted } from "./format.js";
 import { redriveNotice } from "./message_actions.js";
 import { subscriptionParams } from "./names.js";
+import { lossWarning } from "./queue_actions.js";
 import { peekMax } from "./scan.js";
 import { selectionParams } from "./selection_actions.js";
 import * as settings from "./settings.js";
@@ -96,6 +97,8 @@ export function editSubscription(context, subscription) {
     fields: settings.fieldsOf(all, subscription),
     command: (values) =>
       command("subscription set", [name], settings.optionsOf(changes(values), values)),
+    warning: (values, signal) =>
+      lossWarning(context, name, settings.paramsOf(changes(values), values), signal),
     async run(values) {
       const changed = changes(values);
       if (changed.length === 0) return "Nothing was changed.";

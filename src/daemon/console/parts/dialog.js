@@ -34,6 +34,8 @@ import { button, commandLine } from "./widgets.js";
  * @property {(Field | false)[]} [fields]
  * @property {(values: Values) => string} command May throw if the values are invalid.
  * @property {(values: Values, signal: AbortSignal) => Promise<Child>} [preview] Is kept current.
+ * @property {(values: Values, signal: AbortSignal) => Promise<string>} [warning] Is called before
+ *   `run`. The user must confirm any text that it returns.
  * @property {(values: Values, task: Task) => Promise<Child>} run Returns the notice to show.
  */
 
@@ -65,6 +67,7 @@ class ActionDialog {
   /** @type {Child} */
   #status;
   #error = "";
+  #warning = "";
   #isRunning = false;
   #copyLabel = "Copy";
   #context;
@@ -129,10 +132,11 @@ class ActionDialog {
       this.#draw();
     };
     try {
-      const notice = await this.#action.run(this.#values(), {
-        signal: this.#closed.signal,
-        report,
-      });
+      const values = this.#values();
+      const { signal } = this.#closed;
+      const warning = !this.#warning && (await this.#action.warning?.(values, signal));
+      if (warning) return this.#ask(warning, values);
+      const notice = await this.#action.run(values, { signal, report });
       if (this.#action.staysOpen) {
         this.#status = notice;
       } else {
@@ -152,6 +156,15 @@ class ActionDialog {
     this.#context.refresh();
   }
 
+  /** @param {string} warning @param {Values} values Those that it is about. */
+  #ask(warning, values) {
+    if (JSON.stringify(values) === JSON.stringify(this.#values())) this.#warning = warning;
+    this.#isRunning = false;
+    this.#draw();
+    // A repeated Enter must not confirm.
+    /** @type {HTMLElement} */ (this.#element.querySelector(".actions button")).focus();
+  }
+
   /** @param {string} text */
   async #copy(text) {
     this.#copyLabel = await navigator.clipboard.writeText(text).then(
@@ -164,6 +177,7 @@ class ActionDialog {
   /** @param {string} name @param {string} value */
   #change(name, value) {
     this.#typed[name] = value;
+    this.#warning = "";
     this.#copyLabel = "Copy";
     if (this.#action.preview) this.#status = "…";
     this.#draw();
@@ -210,6 +224,7 @@ class ActionDialog {
     const { title, text, confirm, isDestructive, staysOpen } = this.#action;
     const { namespace, rights } = this.#context;
     const command = this.#command();
+    const problem = this.#error || this.#warning;
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       void this.#run();
@@ -221,7 +236,10 @@ class ActionDialog {
       onclick: () => this.#element.close(),
     };
     const submit = {
-      class: isDestructive ? "danger solid" : "primary",
+      class: isDestructive || this.#warning ? "danger solid" : "primary",
+      onclick: (/** @type {MouseEvent} */ event) => {
+        if (this.#warning && event.detail > 1) event.preventDefault(); // a double click
+      },
       "aria-disabled": this.#isRunning && "true",
     };
     render(
@@ -245,11 +263,11 @@ class ActionDialog {
             button(this.#copyLabel, () => void this.#copy(command)),
             h("div", { tabindex: 0, role: "group", "aria-label": "Command" }, commandLine(command)),
           ),
-          this.#error && h("p.problem", { role: "alert" }, this.#error),
+          problem && h("p.problem", { role: "alert" }, problem),
           h(
             "div.actions",
             h("button", cancel, staysOpen ? "Close" : "Cancel"),
-            h("button", submit, confirm),
+            h("button", submit, this.#warning ? `${confirm} anyway` : confirm),
           ),
         ),
       ),
