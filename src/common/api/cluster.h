@@ -131,14 +131,26 @@ struct ShardContents {
     std::vector<ShardItem> items{};  // up to listed_shard_items_max
 };
 
-inline constexpr std::chrono::minutes refusal_window{5};  // for which a node remembers one
-inline constexpr std::size_t recent_refusals_max = 256;
+inline constexpr std::chrono::minutes refusal_window{5};  // for which one can be a warning
+inline constexpr std::chrono::minutes refusal_count_window{60};
+inline constexpr std::size_t recent_refusals_max = 512;
+/// The requests to one queue or topic that a node has refused for one reason.
 struct RecentRefusal {
-    std::uint64_t space = 0;  // the customer's
-    Reason reason = Reason::queue_full;
+    std::uint64_t space = 0;               // the customer's
+    Reason reason = Reason::out_of_range;  // also for whatever an API refuses by itself
     bool is_quota = false, is_topic = false;
-    std::string name{};      // empty with the quota of a rate
-    std::uint64_t size = 0;  // the bytes or messages that did not fit, or that rate
+    std::string name{};      // empty: the requests had none
+    std::uint64_t size = 0;  // the bytes or messages that did not fit, or the quota of a rate
+    // A node of 0.3.0 does not report the rest.
+    bool is_receive = false;
+    std::string code{};    // of the error; empty: it is not a refused send, publish or receive
+    std::string detail{};  // the text of the last error
+    std::uint64_t count = 0, total = 0;  // within `refusal_count_window`, and in all
+    std::chrono::seconds ago{0};         // of the last one
+
+    bool may_warn() const {
+        return ago < refusal_window && (!is_receive || reason != Reason::queue_missing);
+    }
 };
 
 /// What only the node itself knows (node/health_survey.h).

@@ -64,6 +64,7 @@ inline constexpr auto rules = std::to_array<Rule>({
     {"certificate-ends", "warning"},
     {"open-files", "warning"},
     {"key-not-in-force", "warning"},
+    {"requests-refused", "suggestion", true},
     {"no-progress", "suggestion", true},
     {"settings-differ", "suggestion", true},
     {"seed-not-in-force", "suggestion", true},

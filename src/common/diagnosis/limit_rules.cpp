@@ -1,12 +1,16 @@
-// The rules about quotas, and about the requests that nodes have refused lately. Where the facts
-// tell, a refusal is reported only while the same request would be refused again.
+// The rules about quotas, and about the requests that nodes have refused. Every refusal is reported
+// for an hour. It is a warning only while it is fresh and the same request would be refused again.
 #include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "api/attributes.h"
 #include "api/refusal.h"
 #include "base/text.h"
 #include "diagnosis/report.h"
@@ -58,7 +62,8 @@ void check_quotas(Report& report, ShardId shard, const broker::NamespaceView& vi
     const auto reached = "namespace \"" + view.name + "\" has reached its quota of ";
     std::uint64_t refused_bytes = 0, refused_delayed = 0;
     for (const auto& refusal : refusals) {
-        if (refusal.space != view.number.value || !refusal.is_quota) continue;
+        if (refusal.space != view.number.value || !refusal.is_quota || !refusal.may_warn())
+            continue;
         const bool is_control = refusal.reason == Reason::too_frequent;
         const auto rate = is_control ? quotas.control_per_second : quotas.messages_per_second;
         const auto* option = is_control ? "--control-per-second " : "--messages-per-second ";
@@ -93,59 +98,133 @@ void check_quotas(Report& report, ShardId shard, const broker::NamespaceView& vi
     check_count("keys", view.usage.keys, quotas.keys);
 }
 
+struct RefusalAdvice {
+    std::string cause{}, remedy{};
+    bool persists = false;  // The facts show that the same request would be refused again.
+};
+
+/// Returns the advice for a limit of `queue`, or none.
+RefusalAdvice advice_on_limit(const Report& report, const RecentRefusal& refusal,
+                              const QueueFacts& queue) {
+    const auto reason = refusal.reason;
+    const auto* undecided = report.find(queue.space, Type::transactions, queue.name);
+    const auto wanted = queue.messages + refusal.size + (undecided ? undecided->messages : 0);
+    const auto consume = report.command("receive", queue, "--drain --exec PROGRAM");
+    const auto is_missing = [](const broker::NodeView& node) {
+        return node.duty == broker::Duty::replica && !node.in_sync;
+    };
+    if (reason == Reason::queue_full && queue.messages < queue.messages_max &&
+        wanted > queue.messages_max)
+        return {"it has no room for a batch or a transaction", report.enlarge(queue), true};
+    if (reason == Reason::queue_full) return {"it was full", report.enlarge(queue)};
+    if (reason == Reason::body_too_large)
+        return {"a message is too large", report.set(queue, "--max-message-size 1MiB"),
+                refusal.size > queue.message_bytes_max};
+    if (reason == Reason::too_many_held)
+        return {"too many messages are in flight or delayed",
+                consume + "   # or give up delayed messages by cancelling them",
+                queue.messages > 0};
+    if (reason == Reason::too_many_groups)
+        return {"too many groups have messages", consume, queue.messages > 0};
+    if (reason == Reason::too_many_streams)
+        return {"too many other clusters push to it",
+                "cmq subscription set SUBSCRIPTION --to URL   # there, to another queue", true};
+    if (reason == Reason::too_many_tickets)
+        return {"too many senders have uncollected results",
+                report.command("results", queue) + " TICKET", true};
+    if (reason == Reason::throttled)
+        return {
+            "they exceed the broker's limits",
+            "systemctl restart cmq   # after raising the limits in cmq.yaml; or send more slowly",
+            true};
+    if (reason == Reason::copies_missing)
+        return {"a replica is missing, and cluster.copies is all",
+                "systemctl start cmq   # on the node that is down",
+                std::ranges::any_of(report.facts.cluster.nodes, is_missing)};
+    return {};
+}
+
+/// Returns a command that shows what the refused requests ran into.
+std::string lookup_for(const Report& report, const RecentRefusal& refusal,
+                       const QueueFacts& named) {
+    const auto reason = refusal.reason;
+    if (refusal.is_quota) return "cmq namespace show " + report.namespace_name(named.space);
+    if (reason == Reason::nothing_matches || reason == Reason::nobody_subscribes)
+        return report.command("subscription list", named);
+    if (reason == Reason::not_permitted || reason == Reason::key_refused) return "cmq key list";
+    if (reason == Reason::disk_low || reason == Reason::shard_unavailable)
+        return "cmq cluster status";
+    const std::string noun = refusal.is_topic ? "topic" : "queue";
+    return report.find(named.space, named.type, named.name) ? report.command(noun + " show", named)
+                                                            : "cmq " + noun + " list";
+}
+
 void check_refusal(Report& report, const RecentRefusal& refusal) {
     const QueueFacts named{.space = {refusal.space},
                            .type = refusal.is_topic ? Type::topic : Type::queue,
                            .name = refusal.name};
-    const auto add = [&](const std::string& cause, const std::string& remedy) {
-        report.add(named,
-                   {"messages-refused", "requests to " + title_of(named) + " fail: " + cause,
-                    "a client was refused within the last " + rounded_time(broker::refusal_window),
-                    remedy});
-    };
     const auto reason = refusal.reason;
     const auto* queue = report.find(named.space, named.type, named.name);
-    if (!queue) {
-        if (report.facts.has_all_queues &&
-            (reason == Reason::queue_missing || reason == Reason::topic_missing))
-            add("it does not exist",
+    RefusalAdvice advice;
+    if (queue && !refusal.is_quota) advice = advice_on_limit(report, refusal, *queue);
+    if (reason == Reason::queue_missing || reason == Reason::topic_missing) {
+        if (queue && refusal.is_receive) return;  // A consumer started first, and missed nothing.
+        advice.cause = queue ? "it did not exist" : "it does not exist";
+        advice.persists = !queue && report.facts.has_all_queues;
+        if (advice.persists && !broker::subscription_in(named.name))
+            advice.remedy =
                 report.command(refusal.is_topic ? "topic create" : "queue create", named) +
-                    "   # or correct the name in the client");
-        return;
+                "   # or correct the name in the client";
     }
-    const auto* undecided = report.find(named.space, Type::transactions, named.name);
-    const auto wanted = queue->messages + refusal.size + (undecided ? undecided->messages : 0);
-    const auto consume = report.command("receive", named, "--drain --exec PROGRAM");
-    if (reason == Reason::queue_full && queue->messages < queue->messages_max &&
-        wanted > queue->messages_max)
-        add("it has no room for a batch or a transaction", report.enlarge(*queue));
-    if (reason == Reason::body_too_large && refusal.size > queue->message_bytes_max)
-        add("a message is too large", report.set(named, "--max-message-size 1MiB"));
-    if (reason == Reason::too_many_held && queue->messages > 0)
-        add("too many messages are in flight or delayed",
-            consume + "   # or cancel delayed messages");
-    if (reason == Reason::too_many_groups && queue->messages > 0)
-        add("too many groups have messages", consume);
-    if (reason == Reason::too_many_streams)
-        add("too many other clusters push to it",
-            "cmq subscription set SUBSCRIPTION --to URL   # there, to another queue");
-    if (reason == Reason::too_many_tickets)
-        add("too many senders have uncollected results",
-            report.command("results", named) + " TICKET");
-    if (reason == Reason::throttled)
-        add("they exceed the broker's limits",
-            "systemctl restart cmq   # after raising the limits in cmq.yaml; or send more slowly");
-    const auto is_missing = [](const broker::NodeView& node) {
-        return node.duty == broker::Duty::replica && !node.in_sync;
-    };
-    if (reason == Reason::copies_missing &&
-        std::ranges::any_of(report.facts.cluster.nodes, is_missing))
-        add("a replica is missing, and cluster.copies is all",
-            "systemctl start cmq   # on the node that is down");
-    if (reason == Reason::nobody_subscribes && queue->subscriptions == 0)
+    if (advice.cause.empty()) advice.cause = refusal.detail;
+    if (advice.remedy.empty())
+        advice.remedy = lookup_for(report, refusal, named) + "   # then correct it, or the client";
+    const auto* noun = refusal.is_receive ? "receive"
+                       : refusal.is_topic ? "publish request"
+                                          : "send";
+    const auto counted = amount(refusal.count, noun) + " in the last hour";
+    if (reason == Reason::nobody_subscribes && refusal.may_warn() && queue &&
+        queue->subscriptions == 0)
         report.add(named, {"no-subscriber", "nobody subscribes to " + title_of(named),
                            "what was published to it is not stored",
                            report.command("subscribe", named) + " NAME"});
+    if (advice.persists && refusal.may_warn()) {
+        report.add(named,
+                   {"messages-refused", "requests to " + title_of(named) + " fail: " + advice.cause,
+                    "a client was refused within the last " + rounded_time(broker::refusal_window) +
+                        (refusal.count > 0 ? "; " + counted : ""),
+                    advice.remedy});
+    } else if (refusal.count > 0 && !refusal.code.empty()) {
+        report.add(named, {"requests-refused",
+                           title_of(named) + " refused " + counted + ": " + advice.cause + " (" +
+                               refusal.code + ')',
+                           "the last was " + rounded_time(refusal.ago) + " ago" +
+                               (refusal.is_receive
+                                    ? ""
+                                    : "; a message is lost unless its producer sent it again"),
+                           advice.remedy});
+    }
+}
+
+/// Returns the refusals of all nodes, summed by name and reason, the most frequent first.
+Refusals summed_refusals(const broker::ClusterView& cluster) {
+    std::map<std::tuple<std::uint64_t, std::string, Reason, std::string, bool, bool, bool>,
+             RecentRefusal>
+        sums;
+    for (const auto& node : cluster.nodes) {
+        if (!node.health) continue;
+        for (const auto& one : node.health->refusals) {
+            auto& sum = sums[{one.space, lower(one.name), one.reason, one.code, one.is_quota,
+                              one.is_topic, one.is_receive}];
+            const auto count = sum.count + one.count;
+            if (sum.total == 0 || one.ago < sum.ago) sum = one;
+            sum.count = count;
+        }
+    }
+    Refusals all;
+    for (auto& [key, sum] : sums) all.push_back(std::move(sum));
+    std::ranges::stable_sort(all, std::greater{}, &RecentRefusal::count);
+    return all;
 }
 
 }  // namespace
@@ -164,18 +243,14 @@ void check_rewind(Report& report, const std::vector<const QueueFacts*>& queues,
                                 title_of(*queue) + " keeps about " +
                                     rounded_size(queue->rewind_bytes) + " of deleted messages",
                                 "they take up space for as long as a rewind can bring them back",
-                                report.set(*queue, "--rewind 0s")});
+                                report.set(*queue, "--rewind 0s") + "   # gives them up"});
 }
 
 void check_limits(Report& report) {
-    Refusals refusals;
-    for (const auto& node : report.facts.cluster.nodes)
-        if (const auto& health = node.health)
-            refusals.insert(refusals.end(), health->refusals.begin(), health->refusals.end());
+    const auto refusals = summed_refusals(report.facts.cluster);
     for (const auto& [id, shard] : report.facts.shards)
         for (const auto& view : shard.namespaces) check_quotas(report, id, view, refusals);
-    for (const auto& refusal : refusals)
-        if (!refusal.is_quota) check_refusal(report, refusal);
+    for (const auto& refusal : refusals) check_refusal(report, refusal);
 }
 
 }  // namespace cmq::diagnosis

@@ -75,6 +75,7 @@ struct Talk {
     bool is_link = false;     // the request has a token instead of a signature (link_token.h)
     std::string unapplied{};  // as in Turn
     std::optional<RecentEvents> strict{};  // as in Options
+    std::optional<Failure> own_refusal{};  // see Conversation
 };
 
 /// What follows the account in "arn:aws:SERVICE:REGION:ACCOUNT:NAME"; nothing: it is no such ARN.

@@ -241,6 +241,7 @@ Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
         if (!work && talk.dialect == Dialect::sns_query) return tl::unexpected(work.error());
         if (!work && work.error().is(errors::no_group))
             return refuse(errors::invalid, work.error().message);
+        if (!work) talk.own_refusal = work.error();
         if (work) bytes += work->bytes;
         batch->add(id, std::move(work));
     }

@@ -250,6 +250,8 @@ struct Conversation::Parts {
         const bool answers = !step || step->result;
         if (answers && !std::exchange(has_answered, true)) {
             if (!step) failure = step.error().message;
+            if (!step && !has_command && step.error().kind->is_senders_fault())
+                talk.own_refusal = step.error();
             is_forbidden = !step && step.error().is(errors::forbidden);
             turn.response = step ? encode(talk.dialect, action->name, *step->result, id, step->more)
                                  : encode(talk.dialect, step.error(), id);
@@ -259,6 +261,8 @@ struct Conversation::Parts {
         if (!step) return turn;
         then = std::move(step->then);
         turn.calls = std::move(step->calls);
+        has_command |=
+            !turn.calls.empty() && std::holds_alternative<broker::Command>(turn.calls[0]);
         turn.wait = step->wait;
         turn.pause = step->pause;
         if (turn.response) turn.unapplied = std::move(talk.unapplied);
@@ -269,7 +273,7 @@ struct Conversation::Parts {
     std::string id;
     const Action* action = nullptr;
     std::function<Next(const Answers&)> then;
-    bool has_answered = false;
+    bool has_answered = false, has_command = false;
     bool is_forbidden = false;
     bool peeks_in_json = false;
     std::string failure;
@@ -301,6 +305,20 @@ Response Conversation::refusal(const protocol::WireError& error) const {
             failure.kind = refuse(same).value().kind;
     if (failure.is(errors::throttled)) failure.message.insert(0, "Request is throttled. ");
     return encode(parts_->talk.dialect, failure, parts_->id);
+}
+
+std::optional<broker::RecentRefusal> Conversation::own_refusal() const {
+    const auto& talk = parts_->talk;
+    if (!talk.own_refusal || !parts_->action) return std::nullopt;
+    std::string_view address = talk.path;
+    for (const auto* parameter : {"QueueUrl", "TargetArn", "TopicArn"})
+        address = talk.input().text(parameter).value_or(std::nullopt).value_or(address);
+    if (address.ends_with('/')) address.remove_suffix(1);
+    return broker::RecentRefusal{
+        .space = talk.space.value,
+        .name = std::string(address.substr(address.find_last_of("/:") + 1)),
+        .code = std::string(code_of(*talk.own_refusal->kind, talk.dialect)),
+        .detail = talk.own_refusal->message};
 }
 
 const auth::Key& Conversation::client() const { return parts_->talk.client; }

@@ -109,6 +109,8 @@ public:
     std::string_view failure()
         const;                  // why the request was refused, for the log; empty: it was not
     bool is_forbidden() const;  // that was because its key lacks a right
+    /// Describes why the request, or an entry of its batch, was refused without a command.
+    std::optional<broker::RecentRefusal> own_refusal() const;
 
 private:
     struct Parts;

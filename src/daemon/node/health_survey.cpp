@@ -1,5 +1,6 @@
 #include "node/health_survey.h"
 
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -9,6 +10,21 @@
 
 namespace cmq::node {
 namespace {
+
+// These read and write the part of a refusal that 0.3.0 knows.
+broker::RecentRefusal read_refusal(Decoder& in) {
+    return {in.varint(),
+            static_cast<broker::Reason>(in.u8()),
+            in.u8() != 0,
+            in.u8() != 0,
+            std::string(in.text()),
+            in.varint()};
+}
+
+void write_refusal(Encoder& out, const broker::RecentRefusal& one) {
+    out.varint(one.space).u8(static_cast<std::uint8_t>(one.reason)).u8(one.is_quota ? 1 : 0);
+    out.u8(one.is_topic ? 1 : 0).text(one.name).varint(one.size);
+}
 
 std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     Decoder in(answer);
@@ -23,13 +39,22 @@ std::optional<broker::NodeHealth> health_in(std::string_view answer) {
     health.lacks_files = in.u8() != 0;
     health.pending_faults = in.varint();
     for (auto left = in.varint(); left > 0 && in.ok(); --left)
-        health.refusals.push_back({in.varint(), static_cast<broker::Reason>(in.u8()), in.u8() != 0,
-                                   in.u8() != 0, std::string(in.text()), in.varint()});
+        health.refusals.push_back(read_refusal(in));
     for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left)
         health.seed_conflicts.emplace_back(in.text());
     for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
         const std::string key(in.text());
         health.settings[key] = in.text();
+    }
+    if (!in.done()) health.refusals.clear();  // The complete list follows.
+    for (auto left = in.done() ? 0 : in.varint(); left > 0 && in.ok(); --left) {
+        auto& one = health.refusals.emplace_back(read_refusal(in));
+        one.is_receive = in.u8() != 0;
+        one.code = in.text();
+        one.detail = in.text();
+        one.count = in.varint();
+        one.total = in.varint();
+        one.ago = std::chrono::seconds{in.zigzag()};
     }
     return in.ok() ? std::optional(health) : std::nullopt;
 }
@@ -75,15 +100,19 @@ std::string health_answer(const broker::NodeHealth& own) {
     out.varint(own.disk_free_bytes).varint(own.disk_reserve_bytes).u8(own.is_disk_low ? 1 : 0);
     out.zigzag(milliseconds_of(own.certificate_expires.value_or(Stamp{})));
     out.u8(own.is_clock_stopped ? 1 : 0).u8(own.lacks_files ? 1 : 0).varint(own.pending_faults);
-    out.varint(own.refusals.size());
-    for (const auto& one : own.refusals) {
-        out.varint(one.space).u8(static_cast<std::uint8_t>(one.reason)).u8(one.is_quota ? 1 : 0);
-        out.u8(one.is_topic ? 1 : 0).text(one.name).varint(one.size);
-    }
+    out.varint(std::ranges::count_if(own.refusals, &broker::RecentRefusal::may_warn));
+    for (const auto& one : own.refusals)
+        if (one.may_warn()) write_refusal(out, one);
     out.varint(own.seed_conflicts.size());
     for (const auto& conflict : own.seed_conflicts) out.text(conflict);
     out.varint(own.settings.size());
     for (const auto& [key, value] : own.settings) out.text(key).text(value);
+    out.varint(own.refusals.size());
+    for (const auto& one : own.refusals) {
+        write_refusal(out, one);
+        out.u8(one.is_receive ? 1 : 0).text(one.code).text(one.detail);
+        out.varint(one.count).varint(one.total).zigzag(one.ago.count());
+    }
     return answer;
 }
 

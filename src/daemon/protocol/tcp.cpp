@@ -281,6 +281,10 @@ Decoded<Introduction> read_introduction(const Packet& packet) {
     return who;
 }
 
+std::string_view target_of(const Packet& packet) {
+    return Message(packet.body.value_or("")).bytes(1).value_or("");
+}
+
 Decoded<Call> decode(const Packet& packet, broker::Namespace space) {
     const auto decoder = decoder_of(packet.command);
     if (!decoder) return refuse(Row::unknown_action, std::to_string(packet.command));

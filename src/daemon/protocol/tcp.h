@@ -13,6 +13,8 @@ namespace cmq::protocol::tcp {
 Decoded<Introduction> read_introduction(const Packet& packet);
 /// errors  those of the HTTP API.
 Decoded<Call> decode(const Packet& packet, broker::Namespace space);
+/// Returns the queue or topic that a request names; empty: none.
+std::string_view target_of(const Packet& packet);
 
 // Replies.
 std::string encode(const Packet& asked, const broker::Answer& answer);

@@ -145,6 +145,8 @@ void AmazonApi::Visit::respond(amazon::Response response) {
                                             service_.clock.steady() - asked_at_);
     if (conversation_.is_forbidden())
         service_.note_forbidden(remote_, conversation_.key(), action, conversation_.failure());
+    if (auto refusal = conversation_.own_refusal())
+        service_.router.refusals.add(action, *std::move(refusal), service_.clock.steady());
     if (loses_answer_) return answer.cut();
     auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();

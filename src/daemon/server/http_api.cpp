@@ -4,6 +4,7 @@
 
 #include "cluster/legacy/old_follower.h"
 #include "cluster/legacy/old_leader.h"
+#include "wire/form.h"
 
 namespace cmq::server {
 namespace {
@@ -36,6 +37,15 @@ public:
         is_admitted = call.has_value();
         asked_ = *std::move(parsed);
         return call;
+    }
+
+    /// Answers a request that `admit` has refused.
+    void reject(const protocol::WireError& error) {
+        if (!request->client) return service.refuse(*this, error);
+        const auto* field = action.ends_with("PublishMessage") ? "topicName" : "queueName";
+        const auto name =
+            asked_.parameters ? protocol::Fields(*asked_.parameters).find(field) : std::nullopt;
+        service.refuse(*this, error, request->space, name.value_or(""));
     }
 
     void release_request() override {
@@ -90,7 +100,7 @@ private:
         }
         request->client = caller->key;
         action = protocol::action_name(parsed);
-        auto space = caller->space;
+        auto& space = request->space = caller->space;
         if (const auto named = protocol::named_namespace(parsed)) space = CMQ_TRY(resolve(*named));
         return protocol::decode(parsed, space, request->header("User-Agent"));
     }
@@ -196,7 +206,7 @@ void HttpApi::on_packet(net::Request request, net::Responder answer) {
 void HttpApi::begin(const std::shared_ptr<FormExchange>& exchange,
                     std::chrono::seconds timestamp_window) {
     auto call = exchange->admit(timestamp_window);
-    call ? service_.serve(exchange, *std::move(call)) : service_.refuse(*exchange, call.error());
+    call ? service_.serve(exchange, *std::move(call)) : exchange->reject(call.error());
 }
 
 }  // namespace cmq::server

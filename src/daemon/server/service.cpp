@@ -1,6 +1,7 @@
 #include "server/service.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "api/attributes.h"
@@ -93,6 +94,30 @@ broker::Answer visible_track(broker::Answer answer, const auth::Key& client,
         if (router.objection_to(client, {broker::Verb::manage, line.event.queue}))
             line.event.detail = broker::redact_url(std::move(line.event.detail));
     return answer;
+}
+
+/// Adds the sends and publishes of `space` that any node has refused. Filters are meant to reject
+/// messages, and clients repeat what is throttled.
+void add_refusals(broker::Activity& activity, const broker::ClusterView& cluster,
+                  broker::Namespace space) {
+    using enum broker::Reason;
+    std::map<std::pair<std::string, std::string>, std::uint64_t> totals;
+    for (const auto& node : cluster.nodes) {
+        if (!node.health) continue;
+        for (const auto& one : node.health->refusals) {
+            const auto reason = one.reason;
+            if (one.space != space.value || one.is_receive || reason == nothing_matches ||
+                reason == throttled || reason == too_frequent)
+                continue;
+            auto cause = reason == out_of_range ? "error " + one.code
+                                                : protocol::wire_error({reason, {}}).text;
+            if (reason == queue_missing || reason == topic_missing) cause = "it does not exist";
+            totals[{one.name, reason == queue_full ? "it is full" : cause}] += one.total;
+        }
+    }
+    for (const auto& [key, total] : totals)
+        activity.incidents.push_back({key.first, "refused", key.second, total});
+    activity.keep_first();
 }
 
 std::string terms_of_plan(const broker::PlanShard& wish) {
@@ -477,17 +502,41 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     exchange->set_call(std::move(asked));
     if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
         return options_.on_tenants(*exchange->call(), done);
+    if (options_.development && exchange->action == "DescribeActivity")
+        return describe_activity(exchange);
     // An older leader gets the request as it came, and only deletes.
     if (call.next_count > 0 && router.format() >= broker::call_format)
         return delete_and_receive(exchange, call.next_count);
     if (exchange->is_receive()) {
         if (!exchange->may_poll())
-            return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}));
+            return refuse(*exchange, protocol::wire_error({broker::Reason::throttled, {}}),
+                          namespace_of_call(*exchange->call()),
+                          receive_in(*exchange->call())->queue);
         exchange->on_client_gone([this, weak = exchange->weak_from_this()] {
             if (const auto present = weak.lock()) router.drop(present);
         });
     }
     router.ask(exchange, exchange->session.get());
+}
+
+/// While the clock is held, the answer includes the refusals that the nodes have counted.
+void Service::describe_activity(const Shared& exchange) {
+    const auto described = [this, exchange](const broker::Answer& answer) {
+        if (!answer.outcome || !std::get<broker::Activity>(*answer.outcome).is_held)
+            return exchange->answered(answer);
+        const auto surveyed = [exchange, answer](const broker::Answer& survey) {
+            if (!survey.outcome) return exchange->answered(survey);
+            auto whole = answer;
+            add_refusals(std::get<broker::Activity>(*whole.outcome),
+                         std::get<broker::ClusterView>(*survey.outcome),
+                         namespace_of_call(*exchange->call()));
+            exchange->answered(whole);
+        };
+        options_.later({},
+                       [this, surveyed] { options_.on_own(broker::SurveyCluster{}, surveyed); });
+    };
+    router.ask(
+        std::make_shared<cluster::OwnErrand>(exchange->asked_at, *exchange->call(), described));
 }
 
 /// The delete goes first: if it is refused at once, nothing is received.
@@ -613,6 +662,18 @@ void Service::log_refusal(const Exchange& exchange, const protocol::WireError& e
                           {"code", error.module},
                           {"clock_off", std::to_string(request.clock_off.count()) + 's'},
                           {"detail", detail}});
+}
+
+void Service::refuse(Exchange& exchange, const protocol::WireError& error, broker::Namespace space,
+                     std::string_view name) {
+    if (error.module != api::error_row(broker::Reason::not_leader).number)
+        router.refusals.add(exchange.action,
+                            {.space = space.value,
+                             .name = std::string(name),
+                             .code = std::to_string(error.module),
+                             .detail = error.text},
+                            clock.steady());
+    refuse(exchange, error);
 }
 
 void Service::refuse(Exchange& exchange, const protocol::WireError& error) {

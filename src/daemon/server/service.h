@@ -51,7 +51,8 @@ struct Session final : net::ClientSession {
 
 /// A request, and what is known of its client.
 struct Incoming : net::Request {
-    auth::Key client{};  // null: it is not authenticated
+    auth::Key client{};         // null: it is not authenticated
+    broker::Namespace space{};  // in which a request of the HTTP API acts
     std::optional<auth::Denial> denial{};
     auth::Key
         claimed{};  // by a request with a denial; null: its id is unknown, and may be a secret
@@ -142,6 +143,10 @@ public:
     /// its connection.
     void serve(const Shared& exchange, protocol::Call call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
+    /// The same for an authenticated request to the queue or topic `name`, which is also counted
+    /// for the diagnosis. The router counts what it refuses.
+    void refuse(Exchange& exchange, const protocol::WireError& error, broker::Namespace space,
+                std::string_view name);
     /// Counts and logs a call that was refused because its key lacks a right.
     void note_forbidden(std::string_view remote, std::string_view key, std::string_view action,
                         std::string_view detail);
@@ -164,6 +169,7 @@ private:
     void begin(const Shared& exchange, protocol::Call call);
     void submit(const Shared& exchange, protocol::Call call);
     void delete_and_receive(const Shared& deletion, std::uint32_t count);
+    void describe_activity(const Shared& exchange);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);
     void log_refusal(const Exchange& exchange, const protocol::WireError& error) const;
 

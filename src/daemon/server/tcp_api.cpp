@@ -100,7 +100,9 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
     if (!exchange->session) return service_.refuse(*exchange, not_authenticated);
     exchange->action = tcp::action_name(exchange->packet);
     auto call = tcp::decode(exchange->packet, exchange->session->key->space);
-    if (!call) return service_.refuse(*exchange, call.error());
+    if (!call)
+        return service_.refuse(*exchange, call.error(), exchange->session->key->space,
+                               tcp::target_of(exchange->packet));
     service_.serve(exchange, *std::move(call));
 }
 

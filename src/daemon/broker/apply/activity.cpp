@@ -10,7 +10,6 @@
 #include <utility>
 #include <variant>
 
-#include "api/errors.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
@@ -18,16 +17,6 @@
 
 namespace cmq::broker {
 namespace {
-
-std::string cause_of_refusal(Reason reason) {
-    if (reason == Reason::queue_missing || reason == Reason::topic_missing)
-        return "it does not exist";
-    if (reason == Reason::queue_full) return "it is full";
-    for (const auto& row : api::error_table())
-        if (row.id == reason && row.text.find('%') == std::string_view::npos)
-            return std::string(row.text);
-    return "a parameter is out of range";
-}
 
 void record_passed_leases(Core& core, HoldRecord& record) {
     for (auto& [id, queue] : core.queues) {
@@ -48,12 +37,6 @@ public:
         for (const auto& entry : core_.schedules.all()) scan(entry.second);
         for (const auto& outbox : ShardView(core_).busy_outboxes())
             if (outbox.waiting > 0) scan(outbox);
-        if (core_.hold)
-            for (const auto& [key, count] : core_.hold->refused_sends) {
-                const auto& [space, name, reason] = key;
-                activity_.incidents.push_back(
-                    {full_name(space, name), "refused", cause_of_refusal(reason), count});
-            }
         activity_.is_held = core_.hold.has_value();
         return std::move(activity_);
     }
@@ -212,7 +195,7 @@ private:
 
 }  // namespace
 
-void record_for_hold(Core& core, const Command& command, const Outcome& outcome) {
+void record_for_hold(Core& core, const Command& command, const Outcome&) {
     const auto& action = command.action;
     const auto* move = std::get_if<MoveClock>(&action);
     if (move && move->hold == 0) core.hold.reset();
@@ -231,17 +214,6 @@ void record_for_hold(Core& core, const Command& command, const Outcome& outcome)
     if (const auto* change = std::get_if<ChangeVisibility>(&action)) use(change->handle);
     if (const auto* deletion = std::get_if<DeleteMessages>(&action))
         std::ranges::for_each(deletion->handles, use);
-    if (outcome ||
-        !(std::holds_alternative<Send>(action) || std::holds_alternative<Publish>(action)))
-        return;
-    // Filters are meant to reject messages, and a request for another shard is sent again.
-    const auto reason = outcome.error().reason;
-    if (reason == Reason::nothing_matches || reason == Reason::moved || reason == Reason::moving)
-        return;
-    constexpr std::size_t name_bytes_kept = 256;
-    if (record.refused_sends.size() < activity_items_max)
-        ++record.refused_sends[{command.space, std::string(target.substr(0, name_bytes_kept)),
-                                reason}];
 }
 
 Activity activity_of(Core& core, Namespace own, Stamp now) {

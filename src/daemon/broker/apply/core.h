@@ -7,7 +7,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -90,7 +89,6 @@ struct HoldRecord {
         std::uint64_t uses = 0, late = 0;  // deletes and extensions; those with such a handle
     };
     std::map<QueueId, Leases> leases{};
-    std::map<std::tuple<Namespace, std::string, Reason>, std::uint64_t> refused_sends{};
 };
 
 /// Pause between attempts to move messages that wait for room in another queue.
@@ -351,7 +349,7 @@ SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 /// Names have their namespace before them, unless that is `own`.
 Activity activity_of(Core& core, Namespace own, Stamp now);
 /// Updates Core::hold after a command.
-void record_for_hold(Core& core, const Command& command, const Outcome& outcome);
+void record_for_hold(Core& core, const Command& command, const Outcome&);
 
 // facts.cpp
 ShardFacts collect_facts(Core& core, Namespace only, std::uint64_t from, Stamp now);

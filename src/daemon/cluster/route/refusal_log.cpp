@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
+#include <utility>
 #include <variant>
 
+#include "api/errors.h"
 #include "api/quotas.h"
 
 namespace cmq::cluster {
@@ -22,15 +25,44 @@ std::uint64_t refused_size(const broker::RecentRefusal& refusal, const auto& sen
                                                                             : send.bodies.size();
 }
 
+/// Returns the beginning of a client's text, in printable ASCII.
+std::string kept_text(std::string_view text) {
+    constexpr std::size_t bytes_max = 330;  // enough for TOPIC.SUBSCRIPTION
+    std::string kept(text.substr(0, bytes_max));
+    std::ranges::replace_if(
+        kept, [](char c) { return c < ' ' || c > '~'; }, '?');
+    return kept;
+}
+
+void describe_refusal(broker::RecentRefusal& entry, const broker::Refusal& refusal) {
+    const auto rows = api::error_table();
+    const auto row = std::ranges::find(rows, api::ErrorId(refusal.reason), &api::ErrorRow::id);
+    const bool has_row = row != rows.end();
+    entry.code = std::to_string((has_row ? *row : api::error_row(api::Row::out_of_range)).number);
+    entry.detail = "a parameter is out of range";
+    if (has_row)
+        entry.detail = row->sentence.empty() || row->sentence.find("KIND") != std::string::npos
+                           ? row->text
+                           : row->sentence;
+    if (!refusal.field.empty() && !refusal.field.ends_with("Name"))
+        entry.detail += ": " + refusal.field;
+    if (entry.is_quota) entry.detail = "the namespace has reached a quota";
+}
+
+std::string unmatched_text(const broker::Properties& properties) {
+    std::string text = "no subscription matches";
+    if (!properties.routing_key.empty())
+        text.append(" routing key \"").append(properties.routing_key) += '"';
+    for (const auto tag : properties.tags) text.append(" tag \"").append(tag) += '"';
+    return text;
+}
+
 }  // namespace
 
 bool RefusalLog::keeps(broker::Reason reason) {
     using enum broker::Reason;
-    constexpr std::array kept{queue_missing,    topic_missing,    queue_full,
-                              body_too_large,   too_many_held,    too_many_groups,
-                              too_many_streams, too_many_tickets, nobody_subscribes,
-                              throttled,        too_frequent,     copies_missing};
-    return std::ranges::find(kept, reason) != kept.end();
+    constexpr std::array routine{no_message, not_leader, unknown_outcome, stopping, moved, moving};
+    return std::ranges::find(routine, reason) == routine.end();
 }
 
 void RefusalLog::add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,
@@ -46,31 +78,80 @@ void RefusalLog::add(const Call& call, const broker::Refusal& refusal, const bro
                                 refusal.field.starts_with(broker::quota_field)};
     const auto* send = command ? std::get_if<broker::Send>(&command->action) : nullptr;
     const auto* publish = command ? std::get_if<broker::Publish>(&command->action) : nullptr;
+    if (send || publish) {
+        entry.is_topic = publish != nullptr;
+        entry.name = send ? send->queue : publish->topic;
+        entry.size = send ? refused_size(entry, *send) : refused_size(entry, *publish);
+    } else if (const auto* receive = receive_in(call);
+               receive && broker::kind_of(command->space) != broker::Kind::transaction) {
+        entry.is_receive = true;
+        entry.name = receive->queue;
+    }
     if (entry.is_quota && (reason == throttled || reason == too_frequent)) {
         const auto rate =
             reason == throttled ? quotas.messages_per_second : quotas.control_per_second;
         entry.size = static_cast<std::uint64_t>(rate.value_or(0));
-    } else if (send || publish) {
-        entry.is_topic = publish != nullptr;
-        entry.name = send ? send->queue : publish->topic;
-        entry.size = send ? refused_size(entry, *send) : refused_size(entry, *publish);
-    } else if (const auto* receive = receive_in(call); receive && reason != queue_missing) {
-        entry.name = receive->queue;
-    } else {
+    } else if (entry.name.empty()) {
         return;
     }
+    // For SNS, a publish that reaches nobody is a success.
+    const bool is_success = publish && publish->has_envelope &&
+                            (reason == nothing_matches || reason == nobody_subscribes);
+    if (!is_success && !entry.name.empty()) describe_refusal(entry, refusal);
+    if (publish && reason == nothing_matches) entry.detail = unmatched_text(publish->properties);
+    if (!is_success || reason == nobody_subscribes) count(std::move(entry), now);
+}
+
+void RefusalLog::add(std::string_view action, broker::RecentRefusal refusal, Steady now) {
+    refusal.is_topic = action.ends_with("PublishMessage");
+    refusal.is_receive = action.ends_with("ReceiveMessage");
+    if (refusal.is_topic || refusal.is_receive || action.ends_with("SendMessage"))
+        count(std::move(refusal), now);
+}
+
+void RefusalLog::count(broker::RecentRefusal refusal, Steady now) {
+    refusal.name = kept_text(refusal.name);
+    refusal.detail = kept_text(refusal.detail);
     const std::lock_guard lock(mutex_);
-    latest_[{entry.space, entry.name, reason}] = {now, entry};
-    if (latest_.size() > broker::recent_refusals_max)
-        latest_.erase(std::ranges::min_element(latest_, {},
-                                               [](const auto& one) { return one.second.first; }));
+    auto& [last, time, by_minute] =
+        by_namespace_[refusal.space][{refusal.name, refusal.reason, refusal.code, refusal.is_quota,
+                                      refusal.is_topic, refusal.is_receive}];
+    refusal.total = last.total + 1;
+    last = std::move(refusal);
+    time = now;
+    by_minute.erase(by_minute.begin(), by_minute.upper_bound(now - broker::refusal_count_window));
+    ++by_minute[std::chrono::floor<std::chrono::minutes>(now)];
+    if (last.total == 1 && ++entries_ > broker::recent_refusals_max) evict(now);
+}
+
+/// Removes an expired entry, or else the oldest of the namespace that has most. So a tenant cannot
+/// displace one that has fewer.
+void RefusalLog::evict(Steady now) {
+    const auto oldest = [](auto& entries) {
+        return std::ranges::min_element(entries, {}, [](auto& one) { return one.second.time; });
+    };
+    auto victim = by_namespace_.begin();
+    std::tuple<bool, std::size_t, Steady::duration> highest{};
+    for (auto at = victim; at != by_namespace_.end(); ++at) {
+        const auto age = now - oldest(at->second)->second.time;
+        const std::tuple rank(age >= broker::refusal_count_window, at->second.size(), age);
+        if (rank > highest) std::tie(highest, victim) = std::pair(rank, at);
+    }
+    victim->second.erase(oldest(victim->second));
+    if (victim->second.empty()) by_namespace_.erase(victim);
+    --entries_;
 }
 
 std::vector<broker::RecentRefusal> RefusalLog::recent(Steady now) {
     const std::lock_guard lock(mutex_);
     std::vector<broker::RecentRefusal> all;
-    for (const auto& [key, timed] : latest_)
-        if (now - timed.first < broker::refusal_window) all.push_back(timed.second);
+    for (const auto& [space, entries] : by_namespace_)
+        for (const auto& [key, entry] : entries) {
+            auto& one = all.emplace_back(entry.last);
+            one.ago = std::chrono::duration_cast<std::chrono::seconds>(now - entry.time);
+            for (const auto& [minute, requests] : entry.by_minute)
+                if (now - minute < broker::refusal_count_window) one.count += requests;
+        }
     return all;
 }
 

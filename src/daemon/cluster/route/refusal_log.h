@@ -1,13 +1,13 @@
-// cluster/route/refusal_log.h: remembers which messages of this node's clients were refused lately,
-// as a refusal leaves no trace in the state.
+// cluster/route/refusal_log.h: counts the sends, publishes and receives that this node has refused
+// its clients, as a refusal leaves no trace in the state.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <tuple>
-#include <utility>
 #include <vector>
 
 #include "api/cluster.h"
@@ -19,18 +19,29 @@ namespace cmq::cluster {
 /// Any thread.
 class RefusalLog {
 public:
-    /// Returns false for what is routine, a mistake in one request, or visible in other ways.
+    /// Returns false for what is routine: an empty queue, and a change of leader or shard.
     static bool keeps(broker::Reason reason);
-    /// `quotas` are those of the call's namespace.
+    /// Counts a refusal by the router or the broker. `quotas` are those of the call's namespace.
     void add(const Call& call, const broker::Refusal& refusal, const broker::Quotas& quotas,
              Steady now);
+    /// Counts a request that an API has refused by itself, if `action` sends or receives.
+    void add(std::string_view action, broker::RecentRefusal refusal, Steady now);
     std::vector<broker::RecentRefusal> recent(Steady now);
 
 private:
-    using Key = std::tuple<std::uint64_t, std::string, broker::Reason>;
+    using Key = std::tuple<std::string, broker::Reason, std::string, bool, bool, bool>;
+    struct Entry {
+        broker::RecentRefusal last{};
+        Steady time{};
+        std::map<Steady, std::uint64_t> by_minute{};
+    };
+
+    void count(broker::RecentRefusal refusal, Steady now);
+    void evict(Steady now);
 
     std::mutex mutex_;
-    std::map<Key, std::pair<Steady, broker::RecentRefusal>> latest_;
+    std::map<std::uint64_t, std::map<Key, Entry>> by_namespace_;
+    std::size_t entries_ = 0;
 };
 
 }  // namespace cmq::cluster

@@ -578,7 +578,8 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
     if (const auto reason = reason_of(answer);
         reason && !errand->is_forwarded() && RefusalLog::keeps(*reason)) {
         const auto call = errand->call();
-        refusals.add(*call, answer.outcome.error(), quotas_of(*call), clock_.steady());
+        if (!comes_again(*call, answer.outcome.error()))
+            refusals.add(*call, answer.outcome.error(), quotas_of(*call), clock_.steady());
     }
     const bool may_be_done = !errand->is_forwarded() && errand->routing_.may_be_done();
     errand->answered(may_be_done ? told_after_failure(answer) : answer);
