@@ -23,8 +23,8 @@ constexpr broker::Range audit_lines{1, 1'000'000, 100};
 
 struct ShowAudit final : Command {
     ShowAudit() : Command("audit", "Show who changed queues, keys and the cluster") {}
-    std::optional<std::string> space, key, action, target;
-    std::optional<std::chrono::seconds> since;
+    std::optional<std::string> space, key, action, target, since;
+    Stamp from;
     std::int64_t count = audit_lines.usual;
 
     void describe(Arguments& arguments) override {
@@ -44,7 +44,10 @@ struct ShowAudit final : Command {
         arguments
             .option("--target", target, "only changes of this queue, topic, key or other object")
             .placeholder("NAME");
-        arguments.option("--since", since, "how far back to look");
+        arguments
+            .option("--since", since,
+                    "how far back to look: a duration, or a time such as yesterday 14:30")
+            .placeholder("TIME");
         arguments.option("--count", count, "show at most this many of the latest records",
                          count_within(audit_lines));
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
@@ -59,6 +62,10 @@ struct ShowAudit final : Command {
         for (const auto* filter : {&space, &key, &action, &target})
             if (*filter == "") return fail(Code::invalid, "an option has an empty value");
         const auto form = CMQ_TRY(context.form());
+        const auto ago = config::parse_seconds(since.value_or(""));
+        if (since && !ago)
+            from =
+                CMQ_TRY(parse_time("--since", *since, context.err, ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
         if (key) {
             // A namespace also has records of operators, whose keys are in another one.
@@ -66,6 +73,7 @@ struct ShowAudit final : Command {
             if (!id && id.error().code != Code::not_found) return tl::unexpected(id.error());
             if (id) key = *id;
         }
+        if (ago) from = client.broker_time() - *ago;
         const auto wanted = static_cast<std::size_t>(count);
         auto records = CMQ_TRY(latest(client, wanted + 1));
         if (records.size() > wanted) {
@@ -98,7 +106,7 @@ private:
                                                     std::size_t most) const {
         constexpr auto page_max = static_cast<std::size_t>(broker::audit_page.most);
         broker::ListAudit query{space, key.value_or(""), action.value_or(""), target.value_or("")};
-        if (since) query.from = client.broker_time() - *since;
+        if (since) query.from = from;
         std::vector<broker::AuditRecord> records;
         do {
             query.limit = std::min(most - records.size(), page_max);

@@ -528,7 +528,8 @@ struct KeyTerms {
             .one_of({"admin", "operator"});
         arguments
             .option("--expires", expires,
-                    "when the key stops working: an RFC 3339 time, a duration from now, or never")
+                    "when the key stops working: a local time (2030-01-31 12:00), an RFC 3339 "
+                    "time, a duration from now, or never")
             .placeholder("WHEN");
     }
 
@@ -549,15 +550,14 @@ struct KeyTerms {
     }
 
     /// Returns Stamp{} for "never", and nothing if the option was not given.
-    Result<std::optional<Stamp>> expiry(Stamp now) const {
+    Result<std::optional<Stamp>> expiry(Stamp now, std::ostream& err) const {
         if (!expires) return std::nullopt;
         if (*expires == "never") return Stamp{};
         const auto duration = config::parse_seconds(*expires);
-        const auto time = duration ? Result<Stamp>(now + *duration) : parse_rfc3339(*expires);
-        if (!time)
-            return fail(Code::invalid, "--expires: " + in_quotes(*expires) +
-                                           " is not a time such as 2030-01-31T12:00:00Z, a "
-                                           "duration such as 90d, or never");
+        const auto time =
+            duration ? Result<Stamp>(now + *duration)
+                     : parse_time("--expires", *expires, err, ", a duration such as 90d, or never");
+        if (!time) return tl::unexpected(time.error());
         if (*time <= now)
             return fail(Code::invalid, "--expires: " + *expires +
                                            " is not in the future; to stop a key now: cmq key "
@@ -565,14 +565,14 @@ struct KeyTerms {
         return *time;
     }
 
-    Status add_to(client::NewKey& key, Stamp now) const {
+    Status add_to(client::NewKey& key, Stamp now, std::ostream& err) const {
         auto given = CMQ_TRY(rights());
         if (!given && !key.lifetime)
             return fail(Code::invalid,
                         "say what the key may do: --allow VERB:NAME, such as --allow send:orders, "
                         "or --role admin");
         if (given) key.rights = *std::move(given);
-        key.expires = CMQ_TRY(expiry(now));
+        key.expires = CMQ_TRY(expiry(now, err));
         return {};
     }
 };
@@ -750,7 +750,7 @@ struct KeyCreate final : Command {
             return fail(Code::invalid, "give either --ttl or --name, not both");
         if (!key.space && !key.lifetime) key.space = context.worker_namespace();
         auto client = CMQ_TRY(context.connect());
-        CMQ_TRY(terms.add_to(key, client.broker_time()));
+        CMQ_TRY(terms.add_to(key, client.broker_time(), context.err));
         if (!key.name.empty())
             if (const auto present = CMQ_TRY(client.tenants().key_named(key.name, key.space))) {
                 CMQ_TRY(check_same_key(present->key, client.broker_time()));
@@ -807,7 +807,7 @@ struct KeyImport final : Command {
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
-        CMQ_TRY(terms.add_to(key, client.broker_time()));
+        CMQ_TRY(terms.add_to(key, client.broker_time(), context.err));
         if (!key.space) key.space = context.worker_namespace();
         const auto secret = CMQ_TRY(secret_from(context));
         const auto changed = CMQ_TRY(attempted("import the key " + in_quotes(id),
@@ -904,7 +904,7 @@ struct KeySet final : Command {
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
         command.rights = CMQ_TRY(terms.rights());
-        command.expires = CMQ_TRY(terms.expiry(client.broker_time()));
+        command.expires = CMQ_TRY(terms.expiry(client.broker_time(), context.err));
         if (!command.name && !command.description && !command.rights && !command.expires)
             return fail(Code::invalid, "nothing to change. See: cmq key set --help");
         const auto change = [&](const std::string& id) {

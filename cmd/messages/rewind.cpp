@@ -1,8 +1,10 @@
 // `cmq rewind` brings deleted messages back.
+#include "api/errors.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "wire/sqs_message.h"
 
@@ -16,16 +18,11 @@ bool is_message_id(const std::string& text) {
     return parse_digits(text).value_or(0) >= message_id_min;
 }
 
-/// `10m` ago, a time as RFC 3339 writes it, or Unix seconds.
-/// now  by the clock of the broker
-Result<Stamp> parse_moment(const std::string& text, Stamp now) {
-    const auto seconds = text == "0" ? std::nullopt : parse_digits(text);
+Result<Stamp> parse_moment(const std::string& text, std::ostream& err) {
+    const auto seconds = parse_digits(text);
     if (seconds && *seconds <= unix_seconds_max) return Stamp{std::chrono::seconds{*seconds}};
-    if (const auto ago = config::parse_duration(text)) return now - *ago;
-    if (auto stamp = parse_rfc3339(text)) return stamp;
-    return fail(Code::invalid, "--to: \"" + text +
-                                   "\" is not a time ago (10m), a time (2026-11-23T10:00:00Z), "
-                                   "Unix seconds or a message id");
+    return parse_time("--to", text, err,
+                      ", a time ago (10m), Unix seconds, a message id or oldest");
 }
 
 Record rewind_record(const std::string& queue, const client::RewindPeeked& peeked) {
@@ -44,12 +41,14 @@ struct Rewind final : Command {
         arguments.about(
             "Deleted messages that were sent at or after the given time become ready again, oldest "
             "first. A message id stands for the time at which that message was sent. A queue keeps "
-            "deleted messages for as long as its --rewind attribute says.");
+            "a deleted message for its --rewind period, which counts from the send. A message that "
+            "waited longer than that cannot be restored once it is deleted.");
         arguments.queue(queue);
         arguments
             .option("--to", to,
-                    "time to rewind to: a duration such as 10m (ago), 2026-11-23T10:00:00Z, Unix "
-                    "seconds, or a message id")
+                    "time to rewind to: a duration such as 10m (ago), a local time (today, "
+                    "yesterday 14:30, 2026-11-23 14:30), 2026-11-23T10:00:00Z, Unix seconds, a "
+                    "message id, or oldest for all that is kept")
             .placeholder("TIME")
             .is_required = true;
         arguments.flag("--dry-run", is_dry,
@@ -60,27 +59,75 @@ struct Rewind final : Command {
                           "count the messages that a rewind would restore");
         arguments.example("cmq rewind orders --to 10m",
                           "replay the messages sent in the last ten minutes");
+        arguments.example("cmq rewind orders --to oldest", "replay all that the queue has kept");
     }
 
     Status run(Context& context) override {
         const auto form = CMQ_TRY(context.form());
         if (const auto id = amazon::parse_message_id(to); id && id->value >= message_id_min)
             to = id->digits();
-        if (!is_message_id(to)) CMQ_TRY(parse_moment(to, {}));  // an error before any request
+        const auto ago = config::parse_duration(to);
+        std::variant<Stamp, std::string> target = to;
+        if (!ago && to != "oldest" && !is_message_id(to))
+            target = CMQ_TRY(parse_moment(to, context.err));
         auto client = CMQ_TRY(context.connect());
-        const auto details = CMQ_TRY(explain(client, "rewind", queue, client.queue(queue)));
-        const auto moment =
-            is_message_id(to) ? Stamp() : CMQ_TRY(parse_moment(to, client.broker_time()));
-        const auto peeked =
-            is_message_id(to) ? client.peek_rewind(queue, to) : client.peek_rewind(queue, moment);
-        if (!peeked) return explain_refusal(client, details.attributes.rewind, peeked.error());
-        if (!is_dry)
-            CMQ_TRY(explain(client, "rewind", queue, client.rewind_queue(queue, peeked->to)));
-        print(context.out, sentence(*peeked), rewind_record(queue, *peeked), form);
+        settings_ = CMQ_TRY(explain(client, "rewind", queue, client.queue(queue))).attributes;
+        if (ago) target = client.broker_time() - *ago;
+        const auto done = to == "oldest" ? restore_all(client)
+                                         : restore(client, client.peek_rewind(queue, target));
+        if (!done) return explain_refusal(client, done.error());
+        print(context.out, sentence(*done), rewind_record(queue, *done), form);
+        if (done->count == 0)
+            context.err << "cmq: " << in_quotes(queue)
+                        << " has no deleted messages that were sent since then" << reach(client)
+                        << '\n';
         return {};
     }
 
 private:
+    using Rewound = Result<client::RewindPeeked>;
+    broker::Attributes settings_;
+
+    Rewound restore(client::Client& client, Rewound peeked) const {
+        if (peeked && !is_dry) CMQ_TRY(client.rewind_queue(queue, peeked->to));
+        return peeked;
+    }
+
+    Stamp estimated_start(const client::Client& client) const {
+        return client.broker_time() - std::chrono::seconds{settings_.rewind};
+    }
+
+    /// The earliest time moves on while a request is under way, so a retry leaves a margin.
+    Rewound restore_all(client::Client& client) const {
+        using namespace std::chrono_literals;
+        for (auto margin = 0ms;; margin = 2 * margin + 50ms) {
+            auto peeked = client.admin().oldest_rewind(queue, estimated_start(client));
+            if (margin > 0ms)
+                peeked = client.peek_rewind(
+                    queue, (peeked ? peeked->to : estimated_start(client)) + margin);
+            auto done = restore(client, std::move(peeked));
+            if (done || margin > 5s || !api::is(done.error(), broker::Reason::rewind_time))
+                return done;
+        }
+    }
+
+    /// Says how far back the queue can be rewound, and how it keeps more.
+    std::string reach(client::Client& client) const {
+        const auto text_for = [](std::int64_t seconds) {
+            return config::format_duration(std::chrono::seconds{seconds});
+        };
+        const auto oldest = client.admin().oldest_rewind(queue, estimated_start(client));
+        auto text = "; it keeps them for " + text_for(settings_.rewind) +
+                    " after they were sent, so the earliest possible time is " +
+                    to_rfc3339(oldest ? oldest->to : estimated_start(client)) + " (--to oldest)";
+        if (settings_.rewind == broker::rewind.most) return text + ". No queue keeps them longer";
+        const bool has_room = settings_.rewind < settings_.retention;
+        const auto longer = text_for(
+            std::min(has_room ? settings_.retention : 2 * settings_.rewind, broker::rewind.most));
+        return text + ". To keep more in future: cmq queue set " + queue + " --rewind " + longer +
+               (has_room ? "" : " --retention " + longer);
+    }
+
     std::string sentence(const client::RewindPeeked& peeked) const {
         const auto time = to_rfc3339(peeked.to);
         if (is_dry)
@@ -90,15 +137,12 @@ private:
                " came back";
     }
 
-    /// Adds how long the queue keeps deleted messages, if it keeps any.
-    tl::unexpected<Error> explain_refusal(client::Client& client, std::int64_t kept,
-                                          Error error) const {
-        const bool is_about_time = error.code == Code::invalid;
-        auto explained_error = explained(client, "rewind", queue, std::move(error));
-        if (!is_about_time || kept == 0) return explained_error;
-        explained_error.value().message += "; it keeps them for " +
-                                           config::format_duration(std::chrono::seconds{kept}) +
-                                           " after they were sent";
+    tl::unexpected<Error> explain_refusal(client::Client& client, const Error& error) const {
+        auto explained_error = explained(client, "rewind", queue, error);
+        if (api::is(error, broker::Reason::rewind_time) ||
+            api::is(error, broker::Reason::message_missing))
+            explained_error.value().message +=
+                ". The queue restores only recent messages" + reach(client);
         return explained_error;
     }
 };

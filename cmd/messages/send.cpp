@@ -479,20 +479,17 @@ private:
     }
 };
 
-Result<Stamp> parse_delivery_time(const std::string& text) {
+Result<Stamp> parse_delivery_time(const std::string& text, std::ostream& err) {
     // Smaller numbers are probably meant as a delay, larger ones as milliseconds.
     constexpr broker::Range unix_seconds{1'000'000'000, 100'000'000'000, 0};
     if (const auto number = static_cast<std::int64_t>(parse_digits(text).value_or(0));
         unix_seconds.holds(number))
         return Stamp{std::chrono::seconds{number}};
-    if (auto time = parse_rfc3339(text)) return time;
-    return fail(Code::invalid, in_quotes(text) +
-                                   " is not a time with its zone (2030-01-31T09:00:00Z) or Unix "
-                                   "seconds; for a duration use --delay");
+    return parse_time("--at", text, err, ", or Unix seconds; for a duration use --delay");
 }
 
 struct Send : Putting {
-    std::string at;  // only declares the option: its value goes to `common`
+    std::optional<std::string> at;
     bool wants_results = false;
     broker::Attributes settings;  // of the queue, if `pace` could read them
 
@@ -509,13 +506,9 @@ struct Send : Putting {
                          seconds_within(broker::delay));
         arguments
             .option("--at", at,
-                    "deliver at this time, up to a year ahead: RFC 3339 "
+                    "deliver at this time, up to a year ahead: local (tomorrow 09:00), RFC 3339 "
                     "(2030-01-31T09:00:00+01:00) or Unix seconds; a time in the past means at once")
-            .placeholder("TIME")
-            .assign = [this](const std::string& text) -> Status {
-            common.at = CMQ_TRY(parse_delivery_time(text));
-            return {};
-        };
+            .placeholder("TIME");
         arguments.flag(
             "--transaction", common.in_transaction,
             "hide the message from consumers until `cmq transaction commit`; it is dropped if "
@@ -586,6 +579,7 @@ struct Send : Putting {
     }
 
     Status run(Context& context) override {
+        if (at) common.at = CMQ_TRY(parse_delivery_time(*at, context.err));
         if (wants_results && common.in_transaction)
             return fail(Code::invalid, "give --results or --transaction, not both");
         if (!common.ticket.empty() && !broker::is_ticket_name(common.ticket))

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/errors.h"
 #include "cli/print.h"
+#include "cli/text.h"
 #include "cmd/commands.h"
 #include "wire/sqs_message.h"
 
@@ -21,7 +22,7 @@ struct Trace final : Command {
     Trace() : Command("trace", "Show the history of a message, or of a queue's messages") {}
     std::optional<std::string> id;
     std::string queue;
-    std::chrono::seconds since{3'600};
+    std::string since = "1h";
     std::uint32_t count = 100;
 
     void describe(Arguments& arguments) override {
@@ -35,7 +36,11 @@ struct Trace final : Command {
                     "trace all messages of this queue, topic, or subscription (TOPIC.NAME)")
             .placeholder("QUEUE")
             .offers(Offer::queue);
-        arguments.option("--since", since, "with --queue: how far back to look");
+        arguments
+            .option(
+                "--since", since,
+                "with --queue: how far back to look: a duration, or a time such as yesterday 14:30")
+            .placeholder("TIME");
         arguments.option("--count", count, "show at most this many of the latest events",
                          count_within(broker::track_page));
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
@@ -61,8 +66,12 @@ struct Trace final : Command {
                         id ? "give the id of a message or --queue, not both"
                            : "give the id of a message, or --queue. See: cmq trace --help");
         const auto form = CMQ_TRY(context.form());
+        const auto ago = config::parse_seconds(since);
+        const auto start =
+            ago ? Stamp{}
+                : CMQ_TRY(parse_time("--since", since, context.err, ", or a duration such as 10m"));
         auto client = CMQ_TRY(context.connect());
-        const auto from = id ? Stamp{} : client.broker_time() - since;
+        const auto from = id ? Stamp{} : ago ? client.broker_time() - *ago : start;
         const auto most = static_cast<std::uint32_t>(broker::track_page.most);
         auto events = CMQ_TRY(client.admin().track(id.value_or(""), queue, from, most));
         if (events.empty()) return nothing(client);
@@ -107,11 +116,11 @@ private:
         if (!details && is_queue_missing(details.error()) && !client.topics().find(queue))
             return explained(client, "trace", queue, details.error());
         const bool is_off = details && !details->attributes.trace;
-        return fail(
-            Code::empty,
-            "nothing is known of \"" + queue + '"' +
-                (is_off ? "; --trace is off there: cmq queue set " + queue + " --trace on"
-                        : " in the last " + config::format_duration(since) + "; see --since"));
+        return fail(Code::empty,
+                    "nothing is known of \"" + queue + '"' +
+                        (is_off ? "; --trace is off there: cmq queue set " + queue + " --trace on"
+                                : (config::parse_seconds(since) ? " in the last " : " since ") +
+                                      since + "; see --since"));
     }
 };
 

@@ -19,6 +19,7 @@
 #include "cli/errors.h"
 #include "cli/interrupt.h"
 #include "cli/print.h"
+#include "cli/text.h"
 #include "cluster/join/lost_identity.h"
 #include "cmd/commands.h"
 #include "cmd/server/backup.h"
@@ -616,9 +617,9 @@ struct Restore final : Command {
                     "data directory for the new broker; must be empty or not exist")
             .offers(Offer::directory);
         arguments
-            .option(
-                "--to-time", until,
-                "use the latest backup taken at or before this time, such as 2026-11-23T10:00:00Z")
+            .option("--to-time", until,
+                    "use the latest backup taken at or before this time, such as yesterday 14:30 "
+                    "(local) or 2026-11-23T10:00:00Z")
             .placeholder("TIME")
             .never_empty();
         arguments
@@ -671,9 +672,12 @@ struct Restore final : Command {
             return fail(Code::invalid, "--data is missing: the directory of the new broker");
         auto latest = Stamp::max();
         if (!until.empty()) {
-            const auto moment = parse_rfc3339(until);
-            if (!moment) return fail(Code::invalid, "--to-time: " + moment.error().message);
-            latest = *moment;
+            latest = CMQ_TRY(parse_time("--to-time", until, context.err));
+            if (until.find(':') == std::string::npos)
+                return fail(Code::invalid,
+                            "--to-time: that leaves out the backups of the day itself; add a time "
+                            "of day, such as " +
+                                shell_quoted(until + " 23:59"));
         }
         CMQ_TRY(check_followed(context, *files));
         if (only_shard) return restore_shard(context, *files, ShardId{*only_shard}, latest, form);

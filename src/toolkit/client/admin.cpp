@@ -102,8 +102,7 @@ Result<broker::LossPeeked> Admin::peek_loss(const broker::PeekLoss& change) {
                                       {"maxMsgHeapNum", change.max_messages},
                                       {"maxMsgHeapBytes", change.max_bytes}})
         if (value) parameters.emplace_back(name, std::to_string(*value));
-    if (change.has_dead_letters)
-        add_choice(parameters, "withDeadLetters", *change.has_dead_letters);
+    add_choice(parameters, "withDeadLetters", change.has_dead_letters);
     return decode_loss(CMQ_TRY(session_.call("PeekLoss", parameters, Session::Repeat::elsewhere)));
 }
 

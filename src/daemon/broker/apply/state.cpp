@@ -198,7 +198,8 @@ Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for
     auto& core = parts_->core;
     if (auto objection = objection_to(core, query)) return tl::unexpected(*std::move(objection));
     if (auto* question = std::get_if<PeekRewind>(&query.question))
-        if (auto* to = std::get_if<Stamp>(&question->to)) *to -= stopped_for;
+        if (auto* to = std::get_if<Stamp>(&question->to); to && *to != PeekRewind::oldest)
+            *to -= stopped_for;
     auto outcome = answer(core, query, std::max(core.clock, now));
     if (outcome) add_salts(core, *outcome);
     core.store.blocks.trim();
