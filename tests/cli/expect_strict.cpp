@@ -70,8 +70,10 @@ TEST_SUITE("cli") {
         test.check(test.strict(entry) + " --var W=0s", 11,
                    {"left over: jobs: 1 message ready, no consumer\n"});
         test.check(test.strict(entry) + " --var W=0s --ignore jobs", 0, {});
-        test.check("(sleep 0.5; cmq receive jobs) & " + test.strict(entry) +
-                       " --var W=1m --lease-grace 1m",
+        test.check("(sleep 0.5; cmq receive jobs) & " +
+                       test.strict("{queue: failed, none: true, advance: 1h}, "
+                                   "{queue: out, ends_empty: true, within: 1m}") +
+                       " --lease-grace 1m",
                    0, {});
         test.check("cmq send ticks stray; " + test.strict(entry) + " --var W=0s", 11,
                    {"left over: ticks"});
@@ -87,6 +89,38 @@ TEST_SUITE("cli") {
             11,
             {"dropped: brief: 1 message (retention)", "refused: typo: 1 send (it does not exist)"});
         test.check("cmq send brief a; " + command, 0, {});
+    }
+
+    SCENARIO("strict mode forbids a message for all of the time that was set") {
+        const StrictTest test;
+        test.check(
+            "(sleep 1; cmq send out late) & " + test.strict("{queue: out, none: true, within: 1m}"),
+            11, {"found 1 message"});
+    }
+
+    SCENARIO("strict mode exempts only the expired messages of a schedule") {
+        const StrictTest test(ticking_seed);
+        const auto command = test.strict("{queue: out, none: true, advance: 30m}");
+        test.check("cmq queue set ticks --retention 5m; cmq queue pause ticks; " + command, 0, {});
+        test.check("cmq send ticks stray; " + command, 11, {"dropped: ticks"});
+    }
+
+    SCENARIO("strict mode fails for a transaction that stays undecided") {
+        const StrictTest test;
+        const auto command = test.strict("{queue: out, none: true, within: 0s}");
+        test.check("cmq send out a --transaction; " + command, 11,
+                   {"left over: out: 1 message neither committed nor rolled back"});
+        test.check(command + " --ignore out", 0, {});
+    }
+
+    SCENARIO("a lease that keeps the broker busy names the remedy, strict mode") {
+        const StrictTest test;
+        const std::string command = "cmq expect failed --advance 1h";
+        test.check(
+            "cmq queue set jobs --max-receives 1; cmq send jobs a; cmq receive jobs --no-ack; " +
+                command,
+            11, {"the broker was busy for 20s", "use --strict", "--lease-grace"});
+        test.check(command + " --strict --lease-grace 1ms --quiet-period 1ms", 0, {});
     }
 
     SCENARIO("strict mode passes an untouched lease, and reports its later use") {
