@@ -93,7 +93,8 @@ STORED(OfTimeline, "timeline.h", "", &Timeline::ahead_, &Timeline::back_, &Timel
 // The state's own row also has `format`, the group and parts of `store`; its test sets those.
 STORED(OfCore, "apply/core.h",
        "format shards store newest rows directory topics streams schedules due_budget queues names "
-       "tenants queues_of dead_letter_sources due woken dead_letters tracing audit_log tickets",
+       "tenants queues_of dead_letter_sources due woken dead_letters tracing audit_log tickets "
+       "hold",
        &Core::clock, &Core::applied, &Core::secret, &Core::next_queue, &Core::next_message);
 
 using AllLists =
