@@ -174,7 +174,10 @@ private:
         options.rules = rules;
         options.broker = CMQ_TRY(context.client_options());
         auto& label = options.broker.signer.label;
-        label = {"cmq[" + std::to_string(::getpid()) + ']', worker_name};
+        // Without their process ids, the commands of a shell loop count as one consumer.
+        const bool is_brief =
+            program ? options.until == Until::counted && options.count == 1 : !follows;
+        label = {"cmq[" + (is_brief ? "once" : std::to_string(::getpid())) + ']', worker_name};
         if (program) label.program += ' ' + to_utf8_lossy(program->substr(program->rfind('/') + 1));
         options.timeout = CMQ_TRY(context.timeout());
         options.each_round = [this](client::Client& client) { each_round(client); };

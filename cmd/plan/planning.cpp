@@ -118,6 +118,10 @@ Status check_subscription(const client::SubscriptionDetails& after,
     if (has_control_characters(given.secret))
         return fail(Code::invalid, "the secret in secret_file has control characters");
     const auto& attributes = after.attributes;
+    if (const auto known =
+            broker::changed(broker::SubscriptionAttributes{}, {.accepted = attributes.accepted});
+        !known)
+        return fail(Code::invalid, in_words_of_options(known.error().field, key_of));
     if (attributes.burst > 0 && attributes.rate == 0)
         return fail(Code::invalid, "burst needs rate");
     if (attributes.dead_letters.empty() != (attributes.max_receives == 0))

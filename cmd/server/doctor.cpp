@@ -457,16 +457,9 @@ void add_restart_advice(const client::ClusterDetails& cluster, Finding& finding)
             finding.remedy = how_to_restart(node.endpoint, {}).value_or(finding.remedy);
 }
 
-/// The first two stay for a while after their cause is gone, and any client can cause one. The
-/// others describe a cluster that serves, and that passes the checks of earlier releases.
-bool counts_only_if_strict(const Finding& finding) {
-    return finding.kind == "messages-dropped" || finding.kind == "messages-refused" ||
-           finding.kind == "settings-differ" || finding.kind == "seed-not-in-force";
-}
-
 const std::vector<Column> doctor_columns{
-    {"finding", "FINDING"}, {"what", "WHAT"},  {"why", "WHY"}, {"remedy", "REMEDY"},
-    {"severity", ""},       {"namespace", ""}, {"subject", ""}};
+    {"finding", "FINDING"}, {"what", "WHAT"},  {"why", "WHY"},  {"remedy", "REMEDY"},
+    {"severity", ""},       {"namespace", ""}, {"subject", ""}, {"attention", ""}};
 
 void print(std::ostream& out, Findings findings, const Form& form) {
     constexpr std::size_t plain_columns = 4;
@@ -478,13 +471,16 @@ void print(std::ostream& out, Findings findings, const Form& form) {
         Table table{"findings", doctor_columns, {}, plain_columns};
         for (const auto& one : findings)
             table.rows.push_back({one.kind, one.what, one.why, one.remedy, one.severity,
-                                  or_none(one.namespace_name), or_none(one.subject)});
+                                  or_none(one.namespace_name), or_none(one.subject),
+                                  one.attention});
         return print(out, table, form);
     }
     for (const auto& one : findings) {
         const auto shown = wrapped(printable(one.what), 2);
-        out << "- " << tinted(Tint::bold, shown, form.color) << "\n  "
-            << wrapped(printable(one.why), 2) << "\n    " << printable(one.remedy) << '\n';
+        out << "- " << one.severity << (one.attention ? ", needs attention: " : ": ") << one.kind
+            << (one.namespace_name.empty() ? "" : " in namespace ") << one.namespace_name << "\n  "
+            << tinted(Tint::bold, shown, form.color) << "\n  " << wrapped(printable(one.why), 2)
+            << "\n    " << printable(one.remedy) << '\n';
     }
     out << (findings.empty() ? "nothing is wrong\n" : "");
 }
@@ -502,15 +498,15 @@ struct Doctor final : Command {
             "the cluster and all namespaces; any other key sees what it may inspect. It changes "
             "nothing. An HTTP or HTTPS endpoint is required; TCP endpoints in the same list are "
             "also tested. The exit status is 1 if there is a problem, or if something could not be "
-            "checked; a suggestion is not a problem. Recent drops and refusals, settings that "
-            "differ between nodes, and skipped entries of a seed count only with --strict.");
+            "checked; a suggestion is not a problem. Findings that need attention, such as recent "
+            "drops and messages without progress, count only with --strict. To accept a kind of "
+            "finding for a queue, use cmq queue set --accept.");
         arguments.about(
             "If no broker responds, it reports what it can find out and what to try. --data checks "
             "the data directory, disk and ports of a stopped broker; to check the data itself, use "
             "cmq verify.");
         arguments.option("--idle", idle, "report messages that nobody has received for this long");
-        arguments.flag("--strict", is_strict,
-                       "exit with 1 for every warning, also for recent drops");
+        arguments.flag("--strict", is_strict, "exit with 1 also for findings that need attention");
         arguments.option("--data", data, "check only this data directory").offers(Offer::directory);
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(doctor_columns));
         arguments.connects(Schemes::http);
@@ -528,7 +524,7 @@ struct Doctor final : Command {
         }
         print(context.out, findings, form);
         const auto counts = [this](const Finding& one) {
-            return one.is_problem() && (is_strict || !counts_only_if_strict(one));
+            return one.is_problem() || (is_strict && one.attention);
         };
         context.status =
             std::ranges::any_of(findings, counts) ? exit_code::failed : exit_code::done;

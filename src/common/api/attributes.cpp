@@ -65,6 +65,22 @@ std::optional<Refusal> change_burst(auto& attributes, const auto& changes) {
     return std::nullopt;
 }
 
+/// The findings about one queue or subscription. Replicas must agree on this list, so another kind
+/// needs another format version.
+std::optional<Refusal> check_accepted(std::string_view kinds) {
+    constexpr std::string_view known =
+        "consumers-behind dead-letter-queue-full dead-letter-queue-missing dead-letters "
+        "group-blocked message-fails messages-dropped messages-refused no-consumer no-progress "
+        "outbox-blocked paused queue-full rewind-holds-space subscription-fails";
+    if (kinds.empty()) return std::nullopt;
+    for (const auto kind : split(kinds, ','))
+        if (std::ranges::count(split(known, ' '), kind) == 0)
+            return Refusal{
+                Reason::dead_letters,
+                "acceptedFindings takes only these, separated by commas: " + std::string(known)};
+    return std::nullopt;
+}
+
 std::optional<Refusal> change_labels(Attributes& attributes, const AttributeChanges& changes) {
     if (changes.labels.empty()) return std::nullopt;
     auto labels = attributes.labels ? *attributes.labels : Labels{};
@@ -146,6 +162,8 @@ tl::expected<Attributes, Refusal> changed(Attributes attributes, const Attribute
         return tl::unexpected(std::move(*refusal));
     if (auto refusal = change_burst(attributes, changes))
         return tl::unexpected(std::move(*refusal));
+    if (auto refusal = check_accepted(attributes.accepted))
+        return tl::unexpected(std::move(*refusal));
     if (auto refusal = change_labels(attributes, changes))
         return tl::unexpected(std::move(*refusal));
     return attributes;
@@ -159,6 +177,8 @@ tl::expected<SubscriptionAttributes, Refusal> changed(SubscriptionAttributes att
     if (attributes.retention > finite_retention_max && attributes.retention != forever)
         return tl::unexpected(Refusal{Reason::out_of_range, "msgRetentionSeconds"});
     if (auto refusal = change_burst(attributes, changes))
+        return tl::unexpected(std::move(*refusal));
+    if (auto refusal = check_accepted(attributes.accepted))
         return tl::unexpected(std::move(*refusal));
     if (attributes.dead_letters.empty() && attributes.max_receives > 0)
         return tl::unexpected(Refusal{Reason::dead_letters, "deadLetterQueueName is missing"});

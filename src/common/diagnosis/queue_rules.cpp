@@ -168,13 +168,12 @@ void check_failing_message(Report& report, const QueueFacts& queue) {
 }
 
 Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
-    if (queue.has_rate) return {"its --rate limits deliveries", report.set(queue, "--rate 0")};
     if (queue.in_flight_max > 0 && queue.in_flight >= queue.in_flight_max)
         return {"it has reached its --max-in-flight", report.set(queue, "--max-in-flight 0")};
     if (queue.push != QueueFacts::Push::none)
         return {"the endpoint does not keep up",
                 report.set(queue, "--parallel 64") + "   # gives up their order"};
-    return {"its consumers are too slow, or one holds up a group",
+    return {"its consumers are too slow or keep failing, or one holds up a group",
             report.command("receive", queue, "--drain --exec PROGRAM") +
                 "   # one more; see: " + report.command("queue consumers", queue)};
 }
@@ -184,6 +183,8 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     const bool is_received = queue.push == QueueFacts::Push::none && queue.target.empty();
     if (is_received) check_failing_message(report, queue);
     if (queue.ready == 0) return;
+    const bool has_consumer =
+        queue.in_flight + queue.parked > 0 || queue.consumer_seen.value_or(idle) < idle;
     const auto ready = amount(queue.ready, "message");
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
     if (report.takes_dead_letters(queue)) {
@@ -192,12 +193,14 @@ void check_consumers(Report& report, const QueueFacts& queue) {
                            report.command("queue redrive", queue) +
                                "   # once the cause is fixed; for messages sent there directly: " +
                                report.command("queue drain", queue) + " QUEUE"});
+    } else if (queue.waits_by_design) {
+        return;
     } else if (queue.is_paused) {
         if (queue.type == Type::subscription || queue.waited >= idle)
             report.add(queue, {"paused", '"' + queue.name + "\" is paused, and holds " + ready,
                                "they expire unless the retention is forever",
                                report.command("queue resume", queue)});
-    } else if (is_received && queue.in_flight + queue.parked == 0 && queue.waited >= idle) {
+    } else if (is_received && !has_consumer && queue.waited >= idle) {
         report.add(queue, {"no-consumer", "nobody receives from \"" + queue.name + "\": " + backlog,
                            "they take up space, and expire unless the retention is forever",
                            report.command("receive", queue, "--drain --exec PROGRAM") +
@@ -205,6 +208,42 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     } else if (queue.waited >= std::max(idle, backlog_age)) {
         const auto [why, remedy] = advice_on_backlog(report, queue);
         report.add(queue, {"consumers-behind", title_of(queue) + " holds " + backlog, why, remedy});
+    }
+}
+
+/// Reports a message that gets old anywhere but among the ready ones of check_consumers.
+void check_progress(Report& report, const QueueFacts& queue) {
+    using State = broker::OldestAttempt::State;
+    const auto& attempt = queue.attempt;
+    const auto add = [&](std::chrono::seconds age, const std::string& what, const std::string& why,
+                         const std::string& remedy) {
+        if (age >= std::max(report.facts.asked.idle, backlog_age))
+            report.add(queue, {"no-progress", what + ", without success for " + rounded_time(age),
+                               why, remedy});
+    };
+    const auto id = std::to_string(attempt.id);
+    const auto message = "message " + id + " of " + title_of(queue) + " was received " +
+                         amount(attempt.receives, "time");
+    const auto peek = report.command("queue peek", queue, "--id " + id);
+    if (queue.type == Type::transactions) {
+        add(std::max(queue.waited, attempt.age),
+            title_of(queue) + " waits for a decision on " + amount(queue.messages, "transaction"),
+            "nobody can receive a message until its producer commits it",
+            report.command("transaction list", queue) + "   # then commit or roll back each");
+    } else if (queue.type == Type::outbox) {
+        const auto* source = report.find(queue.space, Type::queue, queue.name);
+        if (source && source->target == queue.target && (source->is_paused || source->has_rate))
+            return;
+        add(queue.waited, title_of(queue) + " holds messages for \"" + queue.target + '"',
+            "they do not reach the shard of that queue", "cmq cluster status   # start that shard");
+    } else if (attempt.state == State::in_flight) {
+        add(attempt.age, message + " and is in flight",
+            "its consumer may be dead, hanging or failing",
+            peek + "   # names the holder; to deliver it again: " +
+                report.command("release", queue, "--id " + id));
+    } else if (attempt.state == State::retrying || queue.waits_by_design) {
+        add(attempt.age, message + " and waits for a retry", "every attempt has failed",
+            peek + "   # then repair the consumer or the message");
     }
 }
 
@@ -234,7 +273,9 @@ void check_queues(Report& report) {
     std::ranges::stable_sort(all, std::greater{}, &QueueFacts::messages);
     for (const auto* queue : all) {
         check_losses(report, *queue);
-        const bool fails = check_link(report, *queue);
+        const bool is_pause_timed = queue->is_paused && queue->waits_by_design;
+        const bool fails = !is_pause_timed && check_link(report, *queue);
+        if (!fails) check_progress(report, *queue);
         if (queue->type != Type::queue && queue->type != Type::subscription) continue;
         check_room(report, *queue);
         if (!fails || queue->is_paused) check_consumers(report, *queue);

@@ -187,6 +187,7 @@ std::string in_words_of_options(std::string message, std::string (*shown)(std::s
         if (at != message.npos) message.replace(at, name.size(), shown(option));
     };
     replace("deadLetterQueueName", "--dead-letter");
+    replace("acceptedFindings", "--accept");
     replace("final4xx", "--final-4xx");
     for (const auto& row : broker::queue_numbers)
         replace(row.name, row.option.empty() ? "--retry-delay" : row.option);

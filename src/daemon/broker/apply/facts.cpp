@@ -102,6 +102,8 @@ private:
         facts.name = queue.name;
         facts.dead_letters = attributes.dead_letters;
         facts.is_paused = now_ < queue.throttle.paused_until;
+        facts.waits_by_design = now_ < queue.throttle.opens && queue.throttle.opens != never;
+        facts.accepted = attributes.accepted;
         facts.has_rate = attributes.rate > 0;
         facts.messages_max = static_cast<std::uint64_t>(attributes.max_messages);
         facts.message_bytes_max = static_cast<std::uint64_t>(attributes.max_message_bytes);
@@ -126,8 +128,9 @@ private:
             const auto& attributes = subscription->attributes;
             facts.messages_max = static_cast<std::uint64_t>(attributes.max_messages);
             facts.bytes_max = static_cast<std::uint64_t>(attributes.max_bytes);
-            // Without a message, no attempt shows whether a change has helped.
-            if (queue.tally.undeleted > 0 || subscription->failed_at >= queue.modified)
+            facts.accepted = attributes.accepted;
+            // A failure is over once the message that met it is gone.
+            if ((subscription->is_pushed() ? queue.tally.held() : queue.tally.undeleted) > 0)
                 facts.failure = subscription->failure;
             if (facts.dead_letters.empty()) facts.dead_letters = attributes.redrive_queue;
             if (subscription->protocol == Protocol::queue) facts.target = subscription->address;
@@ -146,19 +149,53 @@ private:
         if (tally.done > 0)
             facts.rewind_bytes =
                 facts.bytes - (facts.bytes / (tally.done + tally.undeleted) * tally.undeleted);
-        if (facts.ready > 0) facts.waited = age_of(ready_since(queue, floors.retention));
+        if (facts.ready > 0)
+            facts.waited =
+                age_of(std::max(ready_since(queue, floors.retention), open_since(queue)));
         if (tally.leased + tally.retrying + tally.returned == 0) return;
+        // Delayed messages may keep the scan below from reaching these two.
+        if (const auto* held = queue.held.first_leased();
+            held && held->sequence() >= floors.retention)
+            add_attempt(queue, *held, facts.attempt);
+        if (const auto next = queue.held.first_waking(); next && next->second >= floors.retention)
+            add_attempt(queue, *queue.held.find(next->second), facts.attempt);
         // A message that keeps failing soon is among the oldest.
         const auto& all = queue.held.by_sequence();
         const auto end = steps_ + due_at_once_max;
         for (auto at = all.lower_bound(floors.retention); at != all.end() && ++steps_ < end; ++at) {
             const auto& held = at->second;
+            add_attempt(queue, held, facts.attempt);
             if (held.receives - held.earlier <= facts.receives) continue;
             facts.receives = held.receives - held.earlier;
             facts.most_received = held.stored.id.value;
             facts.blocks_group =
                 queue.attributes.fifo && Groups::behind(core_.store, queue, at->first).has_value();
         }
+    }
+
+    void add_attempt(const Queue& queue, const Held& held, OldestAttempt& oldest) const {
+        using State = OldestAttempt::State;
+        const auto receives = held.receives - held.earlier;
+        if (receives == 0 || !held.first_received) return;
+        auto state = held.phase == HeldPhase::leased ? State::in_flight : State::retrying;
+        if (held.phase == HeldPhase::returned || held.until <= now_) state = State::ready;
+        auto since = *held.first_received;
+        if (receives > 1 || state != State::in_flight)
+            since += std::chrono::seconds(queue.attributes.retry_delay);
+        const auto age = age_of(std::min(std::max(since, queue.throttle.paused_until), now_));
+        if (age > oldest.age) oldest = {held.stored.id.value, receives, state, age};
+    }
+
+    /// Returns when a pause with an end, or the rate, last held deliveries back. A rate does so
+    /// while consumers use half of its burst.
+    Stamp open_since(const Queue& queue) const {
+        const auto& throttle = queue.throttle;
+        if (throttle.paused_until == never) return {};
+        const bool is_limited =
+            queue.attributes.rate > 0 && 2 * throttle.permits(queue.attributes, throttle.used_at) <=
+                                             Throttle{}.permits(queue.attributes, now_) + 1;
+        return std::min(std::max(throttle.paused_until, is_limited ? throttle.used_at : Stamp{}),
+                        now_);
     }
 
     Stamp ready_since(Queue& queue, std::uint64_t floor) {

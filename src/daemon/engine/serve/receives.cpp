@@ -122,6 +122,13 @@ Continuation Receives::adding_facts(Continuation done) const {
         if (answer.outcome)
             for (auto& queue : std::get<broker::ShardFacts>(*answer.outcome).queues) {
                 queue.parked = waiting_.size({queue.id});
+                broker::ConsumerList list;
+                const auto now = group_.clock.wall();
+                if (queue.ready > 0) table_.complete({queue.id}, list, waiting_, now);
+                for (const auto& one : list.consumers) {
+                    const auto ago = std::chrono::floor<std::chrono::seconds>(now - one.last_seen);
+                    queue.consumer_seen = std::min(queue.consumer_seen.value_or(ago), ago);
+                }
                 if (damage_.contains({queue.id})) add_damage(queue);
             }
         done(std::move(answer));
