@@ -372,10 +372,17 @@ private:
         };
         steps.push_back({action, "queue", queue.name, std::move(all), run});
         steps.back().adds.queues = is_new ? 1 : 0;
+        CMQ_TRY(add_loss(steps.back(), *given));
         require(steps.back(), broker::needs_of(*given), queue.name);
         if (action == Action::keep) steps.back().run = {};
         if (!is_new) steps.back().omitted = queue_defaults(*given, *after, policy).keys;
         return sends ? add_messages(queue, *after, steps) : Status();
+    }
+
+    Status add_loss(Step& step, const auto& changes) const {
+        if (step.action == Action::change)
+            step.loss = CMQ_TRY(LossCheck::forecast(client_, loss_query(step.name, changes)));
+        return {};
     }
 
     Status check_delay(const QueueWish& queue, const broker::Attributes& attributes) const {
@@ -623,6 +630,7 @@ private:
         then_.push_back({action, "subscription", wish.full_name(), std::move(all), run});
         then_.back().omitted = omitted;
         then_.back().hidden = hidden;
+        CMQ_TRY(add_loss(then_.back(), options->attributes));
         then_.back().adds.subscriptions = is_new ? 1 : 0;
         if (!is_new) require_to_alter(then_.back(), wish.topic, before);
         if (is_new || clears_tags || changes_link(*options))

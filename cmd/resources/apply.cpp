@@ -42,7 +42,8 @@ std::string described(const Step& step, Color color) {
             (fits ? change : before + '\n' + std::string(begin.size() - 3, ' ') + "-> " + after) +
             '\n';
     }
-    return text;
+    return step.loss.empty() ? text
+                             : text + "    " + tinted(Tint::red, "! " + step.loss, color) + '\n';
 }
 
 /// "changed orders: retention 4d -> 1d"
@@ -80,6 +81,20 @@ Status run_step(client::Client& client, const Step& step, const Step& first) {
     }
     if (status || first.kind != "namespace") return status;
     return fail_in("namespace " + in_quotes(first.name), status.error());
+}
+
+Status check_losses(const Plan& plan, const LossCheck& check, std::ostream& err) {
+    for (const auto& part : plan)
+        for (const auto& step : part.steps) {
+            CMQ_TRY(check.report(step.name, step.loss, err));
+            if (check.refuses && !step.loses.empty())
+                return check.report(step.name, "would delete " + step.loses, err);
+            if (check.refuses && step.undecided > 0)
+                return check.report(
+                    step.name, "would delete " + counted(step.undecided, "undecided transaction"),
+                    err);
+        }
+    return {};
 }
 
 Status carry_out(Context& context, const Plan& plan) {
@@ -164,6 +179,7 @@ struct Apply final : Command {
     Pairs variables;
     bool compares = false, prunes = false, resets = false, is_sure = false, exports = false;
     bool exports_all = false, is_strict = false;
+    LossCheck loss;
 
     void describe(Arguments& arguments) override {
         arguments.about(
@@ -206,6 +222,7 @@ struct Apply final : Command {
             .flag("--yes", is_sure,
                   "do not ask for confirmation before --prune deletes; required without a terminal")
             .goes_with("--prune");
+        loss.describe(arguments);
         arguments.flag("--export", exports,
                        "print the current definitions in this format, without messages, secrets, "
                        "or SQS tags and policies");
@@ -227,8 +244,8 @@ struct Apply final : Command {
     }
 
     Status run(Context& context) override {
-        if (exports == !file.empty() ||
-            (exports && (compares || prunes || resets || !variables.empty() || !secrets.empty())))
+        if (exports == !file.empty() || (exports && (compares || prunes || loss.refuses || resets ||
+                                                     !variables.empty() || !secrets.empty())))
             return fail(Code::invalid, "give a FILE to apply, or --export alone to write one");
         if (!exports) return apply(context);
         if (exports_all && context.has_given("namespace"))
@@ -260,6 +277,7 @@ private:
             context.err << "cmq: warning: " << conflict << '\n';
         if (compares) return compare(context, plan, steps);
         CMQ_TRY(check_can_run(plan, options, context.err));
+        CMQ_TRY(check_losses(plan, loss, context.err));
         if (!is_sure) CMQ_TRY(ask(context, steps));
         hide_secrets_from_git(context, secrets, steps);
         return carry_out(context, plan);
@@ -277,6 +295,7 @@ private:
         }
         CMQ_TRY(context.flush());
         CMQ_TRY(check_quotas(plan, context.err));
+        if (loss.refuses) CMQ_TRY(check_losses(plan, loss, context.err));
         const bool saves =
             std::ranges::any_of(steps, [](const Step& step) { return !step.new_secret.empty(); });
         if (count > 0) {
@@ -316,6 +335,7 @@ Result<Words> apply_file(Context& context, const Description& wanted, Occasion o
     const PlanOptions options{.omitted = omitted, .occasion = occasion};
     const auto plan = CMQ_TRY(make_plan(context, wanted, options));
     CMQ_TRY(check_can_run(plan, options, context.err));
+    CMQ_TRY(check_losses(plan, {}, context.err));
     CMQ_TRY(carry_out(context, plan));
     return conflicts_in(plan);
 }

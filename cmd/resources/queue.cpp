@@ -47,8 +47,8 @@ struct QueueCreate final : Command {
             "fewest messages in flight. The two can be combined, but not with --fifo.");
         arguments.about(
             "If the queue already exists with these attributes, nothing changes; if its attributes "
-            "differ, the exit status is 7. By default, cmq rewind can restore deleted messages for "
-            "one hour; see --rewind.");
+            "differ, the exit status is 7. By default, cmq rewind can restore a deleted message "
+            "until one hour after it was sent; see --rewind.");
         arguments.required("queue", queue,
                            "queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
         attributes.describe(arguments);
@@ -62,7 +62,7 @@ struct QueueCreate final : Command {
         arguments.output({Format::plain, Format::json}, keys_of(queue_record({}, std::string())));
         arguments.connects_to_namespace();
         arguments.example("cmq queue create orders --visibility-timeout 2m --rewind 1h",
-                          "hide received messages for two minutes; allow rewinding for an hour");
+                          "hide received messages for two minutes; allow rewinding by an hour");
         arguments.example(
             "cmq queue create jobs --retry-delay 1s..10m --max-receives 5 --dead-letter failed",
             "retry failed messages; after five attempts move them to \"failed\"");
@@ -114,12 +114,14 @@ struct QueueSet final : Command {
     QueueSet() : Command("queue set", "Change the attributes of a queue") {}
     std::string queue;
     QueueAttributes attributes;
+    LossCheck loss;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Only the given attributes change. They also apply to messages already in the queue.");
         arguments.queue(queue);
         attributes.describe(arguments);
+        loss.describe(arguments);
         arguments.output({Format::plain, Format::json}, keys_of(queue_record(std::string())));
         arguments.connects_to_namespace();
         arguments.example("cmq queue set orders --retention 1d", "keep messages for one day");
@@ -138,6 +140,7 @@ struct QueueSet final : Command {
         if (changes.query_interval || changes.max_queries)
             if (const auto present = client.queue(queue))
                 CMQ_TRY(check_transactions(present->attributes, changes));
+        CMQ_TRY(loss.run(client, loss_query(queue, changes), context.err));
         const auto changed = client.set_queue(queue, changes);
         if (!changed) return explained(client, "change", queue, attributes, changed.error());
         print(context.out, "changed " + queue, queue_record(queue), form);

@@ -105,6 +105,7 @@ struct SubscriptionSet final : SubscriptionCommand {
         : SubscriptionCommand("subscription set",
                               "Change a subscription's filter, target or limits") {}
     SubscribeOptions given;
+    LossCheck loss;
     bool wants_all = false;
     std::optional<std::chrono::seconds> keep_old_secret;
 
@@ -120,6 +121,7 @@ struct SubscriptionSet final : SubscriptionCommand {
             "--keep-old-secret", keep_old_secret,
             "also sign a webhook's pushes with its previous secret for this long; 0s ends that",
             seconds_within({0, broker::rotation_grace.most, 0}));
+        loss.describe(arguments);
         describe_result(arguments);
         arguments.example("cmq subscription set news audit --tag sport --tag money",
                           "select messages that have either tag");
@@ -149,6 +151,7 @@ struct SubscriptionSet final : SubscriptionCommand {
         if (keep_old_secret)
             options.secret = CMQ_TRY(
                 explain(client, "change", full_name(), secret_to_send(client, options.secret)));
+        CMQ_TRY(loss.run(client, loss_query(full_name(), options.attributes), context.err));
         if (wants_all)
             CMQ_TRY(
                 explain(client, "change", full_name(), client.topics().clear_tags(topic, name)));
@@ -268,6 +271,7 @@ struct Pausing final : SubscriptionCommand {
     const bool pauses = path.ends_with("pause"), is_queue = path.starts_with("queue");
     std::string queue;
     std::optional<std::chrono::seconds> length;
+    LossCheck loss;
 
     void describe(Arguments& arguments) override {
         if (is_queue) {
@@ -282,6 +286,7 @@ struct Pausing final : SubscriptionCommand {
                 "A new pause replaces the one before.");
             arguments.option("--for", length, "resume after this time",
                              seconds_within({1, broker::year, 0}));
+            loss.describe(arguments);
         }
         arguments.output({Format::plain, Format::json}, keys_of(record()));
         arguments.connects_to_namespace();
@@ -297,6 +302,7 @@ struct Pausing final : SubscriptionCommand {
         }
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
+        if (pauses) CMQ_TRY(loss.run(client, {.queue = queue, .pause = seconds()}, context.err));
         CMQ_TRY(explain(client, pauses ? "pause" : "resume", queue, change(client)));
         print(context.out,
               (pauses ? "paused " : "resumed ") + queue +
@@ -306,6 +312,8 @@ struct Pausing final : SubscriptionCommand {
     }
 
 private:
+    std::int64_t seconds() const { return length ? length->count() : pauses ? broker::forever : 0; }
+
     Record record() const {
         if (is_queue) return {{{{"queue", "QUEUE"}, queue}}};
         return subscription_record(topic, name);
@@ -318,7 +326,7 @@ private:
                         "pauses need a newer broker; upgrade all its nodes. This one runs " +
                             client.admin().older_release());
         client::SubscribeOptions options;
-        options.attributes.pause = length ? length->count() : pauses ? broker::forever : 0;
+        options.attributes.pause = seconds();
         if (!is_queue) return client.topics().set_subscription(topic, name, options);
         if (const auto parts = broker::subscription_in(queue))
             return client.topics().set_subscription(parts->topic, parts->name, options);

@@ -461,6 +461,69 @@ Status check_transactions(const broker::Attributes& queue,
         "--query-interval and --max-queries are for transactions, and a FIFO queue takes none");
 }
 
+broker::PeekLoss loss_query(const std::string& name, const broker::AttributeChanges& changes) {
+    broker::PeekLoss query{name, changes.retention, changes.rewind, changes.pause, changes.max_age};
+    if (changes.dead_letters) query.has_dead_letters = !changes.dead_letters->empty();
+    return query;
+}
+
+broker::PeekLoss loss_query(const std::string& name, const broker::SubscriptionChanges& changes) {
+    broker::PeekLoss query{
+        name, changes.retention, {}, changes.pause, {}, changes.max_messages, changes.max_bytes};
+    if (changes.dead_letters) query.has_dead_letters = !changes.dead_letters->empty();
+    return query;
+}
+
+void LossCheck::describe(Arguments& arguments) {
+    arguments.flag(
+        "--refuse-loss", refuses,
+        "if messages would be dropped, change nothing and exit with 7 instead of warning");
+}
+
+Result<std::string> LossCheck::forecast(client::Client& client, const broker::PeekLoss& change) {
+    if (!change.retention && !change.rewind && !change.pause && !change.max_messages &&
+        !change.max_bytes && change.max_age != 0 && change.has_dead_letters.value_or(true))
+        return std::string();
+    const auto loss = client.admin().peek_loss(change);
+    if (!loss) {
+        const auto& error = loss.error();
+        const std::string unknown = "may drop messages, which cannot be counted";
+        if (is_unknown_action(error) || is_format_too_old(error))
+            return unknown + " until all nodes are upgraded";
+        if (error.code == Code::forbidden || error.code == Code::throttled)
+            return unknown + ": " + error.message;
+        // The change itself fails for the same reason, with a better explanation.
+        if (error.code == Code::not_found || error.code == Code::invalid) return std::string();
+        return explained(client, change.pause ? "pause" : "change", change.queue, error);
+    }
+    Words parts;
+    if (loss->dropped > 0)
+        parts.push_back(std::to_string(loss->dropped) + " of " + counted(loss->stored, "message"));
+    if (loss->rewindable > 0)
+        parts.push_back(counted(loss->rewindable, "deleted message") +
+                        " that a rewind could restore");
+    if (loss->outlasted > 0)
+        parts.push_back(std::string("new messages, ") +
+                        (change.pause == broker::forever ? "if" : "because") +
+                        " the pause outlasts their retention of " +
+                        config::format_duration(std::chrono::seconds{loss->outlasted}));
+    return parts.empty() ? "" : "would drop " + joined(parts, " and ");
+}
+
+Status LossCheck::report(const std::string& name, const std::string& loss,
+                         std::ostream& err) const {
+    if (loss.empty()) return {};
+    const auto text = in_quotes(name) + ": this " + loss;
+    if (refuses) return fail(Code::exists, text + "; nothing was changed (--refuse-loss)");
+    err << "cmq: warning: " << printable(text) << '\n';
+    return {};
+}
+
+Status LossCheck::run(client::Client& client, const broker::PeekLoss& change,
+                      std::ostream& err) const {
+    return report(change.queue, CMQ_TRY(forecast(client, change)), err);
+}
+
 std::int64_t new_rewind(std::int64_t retention) {
     return std::min(broker::usual_rewind, retention);
 }
