@@ -589,10 +589,11 @@ private:
             return {};
         }
         if (const auto ready = client->admin().ready(); !ready)
-            findings.push_back(
-                {"not-ready", ready.error().message, "messages are refused meanwhile",
-                 "cmq health --wait 30s   # start the other nodes; if all have new "
-                 "addresses: cmq serve --peer; if they are lost for good: cmq repair --alone"});
+            findings.push_back({"not-ready", ready.error().message,
+                                "messages are refused meanwhile",
+                                "cmq health --wait 30s   # start the other nodes; if all have new "
+                                "addresses: cmq serve --peer; if they are lost for good: cmq "
+                                "repair --alone, which gives up what only they held"});
         const auto told = client->admin().diagnose(idle);
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};

@@ -71,7 +71,7 @@ std::optional<Refusal> check_accepted(std::string_view kinds) {
     constexpr std::string_view known =
         "consumers-behind dead-letter-queue-full dead-letter-queue-missing dead-letters "
         "group-blocked message-fails messages-dropped messages-refused no-consumer no-progress "
-        "outbox-blocked paused queue-full rewind-holds-space subscription-fails";
+        "outbox-blocked paused queue-full requests-refused rewind-holds-space subscription-fails";
     if (kinds.empty()) return std::nullopt;
     for (const auto kind : split(kinds, ','))
         if (std::ranges::count(split(known, ' '), kind) == 0)

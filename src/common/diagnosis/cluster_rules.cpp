@@ -80,7 +80,8 @@ std::optional<Finding> shard_warning(const ClusterView& cluster, const ShardSumm
                      : "its queues are unavailable",
             "cmq cluster status   # start its nodes; if most are lost for good: cmq repair "
             "--alone; if all are: cmq restore" +
-                (is_first ? "" : removal + " --lost")};
+                (is_first ? "" : removal + " --lost") +
+                "; these give up what only the lost nodes held"};
     if (shard.is_recovering)
         return Finding{"shard-recovering", name + " was repaired, and is not serving yet",
                        "it must first hear from all other shards what they own",

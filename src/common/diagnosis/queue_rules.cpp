@@ -25,16 +25,36 @@ struct Advice {
 
 bool is_full(const QueueFacts& queue) { return queue.messages >= queue.messages_max; }
 
-/// Returns commands after which messages that keep failing become dead letters.
+/// Returns commands after which messages that keep failing become dead letters, and stay.
 std::string add_dead_letter_queue(const Report& report, const QueueFacts& queue) {
     constexpr std::size_t stem_bytes_max = 59;
     auto name = queue.name.substr(0, stem_bytes_max) + "-dead";
     std::ranges::replace(name, '.', '-');
     if (!queue.dead_letters.empty()) name = queue.dead_letters;
-    const bool exists = report.find(queue.space, Type::queue, name) != nullptr;
-    return (exists ? "" : report.create(queue.space, name) + " && ") +
+    const auto* existing = report.find(queue.space, Type::queue, name);
+    return (existing ? report.set(*existing, "--retention forever")
+                     : report.create(queue.space, name)) +
+           " && " +
            report.set(queue, "--dead-letter=" + shell_word(name) + " --max-receives " +
-                                 std::to_string(failing_receives));
+                                 std::to_string(failing_receives)) +
+           "   # a dead letter gives up the order of its group";
+}
+
+/// A dead letter does not record whether it was committed, so its source decides.
+std::string redrive_of(const Report& report, const QueueFacts& queue) {
+    const auto has_source = [&queue](const auto& shard) {
+        return std::ranges::any_of(shard.second.queues, [&queue](const QueueFacts& one) {
+            return one.type == Type::transactions && one.space == queue.space &&
+                   equal_ignoring_case(one.dead_letters, queue.name);
+        });
+    };
+    if (std::ranges::any_of(report.facts.shards, has_source))
+        return report.command("queue redrive", queue, "--id ID") +
+               "   # check each first, as some may be transactions that were never committed: " +
+               report.command("queue peek", queue);
+    return report.command("queue redrive", queue) +
+           "   # once the cause is fixed; for messages sent there directly: " +
+           report.command("queue drain", queue) + " QUEUE";
 }
 
 /// Returns why messages do not get from `link` into its target queue; empty: they do. The stored
@@ -64,7 +84,9 @@ Advice obstacle_at(const Report& report, const QueueFacts& link) {
         return {failure, report.set_quota(link.space, "--max-bytes unlimited")};
     if (cause == Error::Cause::message_size)
         return {failure, report.set(*target, "--max-message-size 1MiB")};
-    if (cause == Error::Cause::delay) return {failure, report.set(*target, "--delay 0s")};
+    if (cause == Error::Cause::delay)
+        return {failure,
+                report.set(*target, "--delay 0s") + "   # gives up the delay for all senders"};
     if (was_full || cause == Error::Cause::missing) return {};
     return {failure, report.command("receive", *target, "--drain --exec PROGRAM")};
 }
@@ -75,7 +97,7 @@ Advice failure_of(const Report& report, const QueueFacts& link) {
     if (link.push == QueueFacts::Push::unconfirmed)
         return {"the endpoint has not confirmed the subscription, or has unsubscribed",
                 report.command("subscription delete", link) +
-                    "   # or let the endpoint visit its SubscribeURL"};
+                    "   # gives up its messages; or let the endpoint visit its SubscribeURL"};
     return {link.failure, report.set(link, "--to URL") + "   # or repair the endpoint; see: " +
                               report.command("subscription test", link)};
 }
@@ -163,13 +185,14 @@ void check_failing_message(Report& report, const QueueFacts& queue) {
                            amount(queue.receives, "time"),
                        queue.blocks_group ? "it blocks the later messages of its group"
                                           : "consumers keep getting it until it expires",
-                       add_dead_letter_queue(report, queue) +
-                           "   # or: " + report.command("delete", queue, "--id " + id)});
+                       add_dead_letter_queue(report, queue) + "; or give the message up: " +
+                           report.command("delete", queue, "--id " + id)});
 }
 
 Advice advice_on_backlog(const Report& report, const QueueFacts& queue) {
     if (queue.in_flight_max > 0 && queue.in_flight >= queue.in_flight_max)
-        return {"it has reached its --max-in-flight", report.set(queue, "--max-in-flight 0")};
+        return {"it has reached its --max-in-flight",
+                report.set(queue, "--max-in-flight 0") + "   # gives up that limit"};
     if (queue.push != QueueFacts::Push::none)
         return {"the endpoint does not keep up",
                 report.set(queue, "--parallel 64") + "   # gives up their order"};
@@ -189,10 +212,7 @@ void check_consumers(Report& report, const QueueFacts& queue) {
     const auto backlog = ready + ", the oldest ready for " + rounded_time(queue.waited);
     if (report.takes_dead_letters(queue)) {
         report.add(queue, {"dead-letters", "dead-letter " + title_of(queue) + " holds " + ready,
-                           "nobody processes them there",
-                           report.command("queue redrive", queue) +
-                               "   # once the cause is fixed; for messages sent there directly: " +
-                               report.command("queue drain", queue) + " QUEUE"});
+                           "nobody processes them there", redrive_of(report, queue)});
     } else if (queue.waits_by_design) {
         return;
     } else if (queue.is_paused) {

@@ -79,7 +79,7 @@ std::string Report::set(const QueueFacts& queue, const std::string& options) con
 }
 
 std::string Report::create(broker::Namespace space, const std::string& name) const {
-    return command("queue create", {.space = space, .name = name});
+    return command("queue create", {.space = space, .name = name}, "--retention forever");
 }
 
 std::string Report::enlarge(const QueueFacts& queue) const {
@@ -90,8 +90,10 @@ std::string Report::enlarge(const QueueFacts& queue) const {
 }
 
 std::string Report::set_quota(broker::Namespace space, const std::string& options) const {
+    std::string note = facts.asked.is_for_operator() ? "" : "; with an operator's key";
+    if (options.ends_with("unlimited")) note += "; gives up that quota";
     return "cmq namespace set " + shell_word(namespace_name(space)) + ' ' + options +
-           (facts.asked.is_for_operator() ? "" : "   # with an operator's key");
+           (note.empty() ? "" : "   #" + note.substr(1));
 }
 
 void Report::add(Finding finding) {
