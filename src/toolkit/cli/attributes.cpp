@@ -521,7 +521,8 @@ Status LossCheck::report(const std::string& name, const std::string& loss,
 
 Status LossCheck::run(client::Client& client, const broker::PeekLoss& change,
                       std::ostream& err) const {
-    return report(change.queue, CMQ_TRY(forecast(client, change)), err);
+    const auto loss = CMQ_TRY(forecast(client, change));
+    return report(change.queue, loss, err);
 }
 
 std::int64_t new_rewind(std::int64_t retention) {
