@@ -131,6 +131,8 @@ TEST_SUITE("cli") {
                            {"bash", "-ec", "ip link set lo up\n" + block_with("cmq expect")}),
                        at_home(home));
         };
+        // --strict adds a result. This case also runs with the README of the last release.
+        const std::string tests = has(block_with("cmq expect"), "--strict") ? "6" : "5";
         const char* runs = std::getenv("PIPELINE_RUNS");
         std::list<Process> loops;
         while (runs && loops.size() < std::thread::hardware_concurrency())
@@ -139,7 +141,8 @@ TEST_SUITE("cli") {
             const auto outcome = run_line();
             INFO(outcome.out << outcome.err);
             CHECK(outcome.status == 0);
-            CHECK(has(read_file(home.path() / "out/r.xml"), "tests=\"6\" failures=\"0\""));
+            CHECK(has(read_file(home.path() / "out/r.xml"),
+                      "tests=\"" + tests + "\" failures=\"0\""));
             CHECK(count(outcome.out, "hook ann 200") == 1);
             CHECK(count(outcome.out, "hook bob 503") == 2);
             CHECK(count(outcome.out, "hook bob 200") == 1);
