@@ -22,7 +22,7 @@ const nothingChecked = (reason) => ({ findingList: [], unchecked: [`anything. ${
  * @param {string[]} subject The names whose findings the broker must not leave out.
  * @returns {Promise<Diagnosis>}
  */
-export async function diagnose({ api }, signal, subject) {
+export async function diagnose({ api }, signal, subject = []) {
   try {
     const diagnosis = await api.readIfOffered("Diagnose", { subject }, signal);
     return diagnosis ?? nothingChecked("A node runs an older release.");

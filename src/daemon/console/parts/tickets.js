@@ -103,7 +103,7 @@ export class Tickets {
 
   /** @param {string} queueName */
   #listCard(queueName) {
-    if (!this.#list) return false;
+    if (!this.#list) return undefined;
     if (this.#list instanceof ApiError)
       return card("Tickets", { note: `Unknown. ${this.#list.message}` });
     const { ticketList: all, nextSequence } = this.#list;
@@ -115,7 +115,7 @@ export class Tickets {
 
   /** @param {Context} context */
   #failureCard({ refresh }) {
-    if (this.#failures?.ticket !== param("ticket")) return false;
+    if (this.#failures?.ticket !== param("ticket")) return undefined;
     const { ticket, jobs, next } = this.#failures;
     const errors = (/** @type {JobResult} */ job) =>
       job.stderr && h("div.message", standardError(job.stderr));
