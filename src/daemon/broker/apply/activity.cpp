@@ -10,6 +10,7 @@
 #include <utility>
 #include <variant>
 
+#include "api/errors.h"
 #include "broker/apply/apply_outboxes.h"
 #include "broker/apply/core.h"
 #include "broker/catalog/confirmation.h"
@@ -102,6 +103,8 @@ private:
                 activity_.incidents.push_back({name, "dropped", reason, count});
         if (const auto late = record.leases[queue.id()].late; late > 0)
             activity_.incidents.push_back({name, "late", {}, late});
+        if (queue.role == QueueRole::transactions && queue.tally.undeleted > 0)
+            activity_.incidents.push_back({name, "undecided", {}, queue.tally.undeleted});
     }
 
     void scan_leased(const Queue& queue) {
