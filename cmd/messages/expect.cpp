@@ -59,6 +59,11 @@ Status take_period(std::optional<milliseconds>& period, const std::string& text)
     return fail(Code::invalid, text + " is not from 1ms to 1h");
 }
 
+Status take_within(Expectation& expectation, const std::string& text) {
+    expectation.has_within = true;
+    return parse_value(text, expectation.within);
+}
+
 Status take_advance(Expectation& expectation, const std::string& text) {
     CMQ_TRY(parse_value(text, expectation.advance));
     if (broker::clock_move.holds(expectation.advance.count())) return {};
@@ -93,7 +98,7 @@ const std::map<std::string, Assign>& fields() {
                                                    {"none", to(&Expectation::is_none)},
                                                    {"no_extra", to(&Expectation::no_extra)},
                                                    {"advance", take_advance},
-                                                   {"within", to(&Expectation::within)},
+                                                   {"within", take_within},
                                                    {"settle", to(&Expectation::settle)}};
     return all;
 }
@@ -279,7 +284,8 @@ struct Expect final : Command {
                        "require exactly --count matching messages and no others");
         arguments.flag("--none", given.is_none,
                        "require that no matching message arrives during --within");
-        arguments.option("--within", given.within, "how long to wait");
+        arguments.option("--within", given.within, "how long to wait").assign =
+            std::bind_front(take_within, std::ref(given));
         arguments
             .option("--advance", given.advance,
                     "step a development broker's clock through what is due within this time, up to "

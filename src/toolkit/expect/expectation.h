@@ -28,6 +28,7 @@ struct Expectation {
     std::chrono::milliseconds advance{0};  // how far the broker's clock may be moved
     std::string unique_by{};  // JSON pointer or "body": no two matching messages share its value
     bool ends_empty = false;  // the queue; not for the Judge
+    bool has_within = false;  // the user has set `within`
 
     std::string text() const;  // `3 messages in "orders" where /type == "paid"`
 };

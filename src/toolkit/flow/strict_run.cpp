@@ -26,7 +26,7 @@ std::string incident_text(const broker::Incident& incident, std::uint64_t count)
         return "too late: " + incident.name + ": a consumer deleted or extended " +
                counted(count, "message") +
                " after a step had passed the lease; raise --lease-grace";
-    return incident.kind + ": " + incident.name + ": " +
+    return incident.kind + ": " + (incident.name.empty() ? "" : incident.name + ": ") +
            counted(count, incident.kind == "refused" ? "send" : "message") + " (" +
            incident.reason + ')';
 }
@@ -57,10 +57,14 @@ Result<bool> Backlog::is_unfinished(const ActivityItem& item) {
     if (item.messages == 0 || item.kind == ActivityKind::expiry) return false;
     if (ending_empty_.contains(item.name)) return true;
     if (is_ignored(item.name) || (named_.contains(item.name) && !is_lease_item(item))) return false;
-    if (!CMQ_TRY(has_schedule(item.name))) return true;
-    for (auto& known = scheduled_[item.name];;) {
+    return has_unscheduled(item.name);
+}
+
+Result<bool> Backlog::has_unscheduled(const std::string& queue) {
+    if (!CMQ_TRY(has_schedule(queue))) return true;
+    for (auto& known = scheduled_[queue];;) {
         const auto page =
-            CMQ_TRY(client_.peek(item.name, {.phase = "undeleted", .from = known.checked}));
+            CMQ_TRY(client_.peek(queue, {.phase = "undeleted", .from = known.checked}));
         for (const auto& message : page.messages) {
             if (!known.bodies.contains(message.body)) return true;
             known.checked = message.sequence + 1;
@@ -93,6 +97,7 @@ StrictRun::StrictRun(client::Client& client, Backlog& backlog,
     for (const auto& one : expectations) {
         quiet_period_ = std::max(quiet_period_, one.settle);
         within_ = std::max(within_, one.within);
+        if (one.is_none && one.has_within) shortest_run_ = std::max(shortest_run_, one.within);
         advance_ = std::max(advance_, one.advance);
     }
 }
@@ -110,9 +115,12 @@ Status StrictRun::start() {
 
 /// After a failure the next call tries again, and a lasting error also fails the next round.
 void StrictRun::renew() {
-    if (renewed_ && Clock::now() - *renewed_ >= clock_hold_renewal &&
-        client_.admin().hold_clock(clock_hold_time))
-        renewed_ = Clock::now();
+    if (!renewed_ || Clock::now() - *renewed_ < clock_hold_renewal) return;
+    if (!client_.admin().hold_clock(clock_hold_time)) return;
+    renewed_ = Clock::now();
+    if (stepped_ != Clock::time_point{}) return;
+    // Before the first round, the program may stop the node or delete the queue that has a count.
+    if (const auto activity = client_.admin().activity()) (void)note_incidents(*activity);
 }
 
 Status StrictRun::release() {
@@ -126,13 +134,22 @@ Status StrictRun::note_incidents(const broker::Activity& activity) {
     if (std::max(activity.items.size(), activity.incidents.size()) >= broker::activity_items_max)
         return fail(Code::invalid,
                     "--strict cannot follow 1,000 or more active queues and schedules");
+    undecided_.clear();
     for (const auto& one : activity.incidents) {
+        // All refusals are of our namespace, so a slash in one is part of a malformed name.
+        const bool is_malformed = one.kind == "refused" && one.name.find('/') != std::string::npos;
+        if (backlog_.is_ignored(one.name) && !is_malformed) continue;
+        if (one.kind == "undecided") {
+            undecided_ += "\n     left over: " + printable(one.name) + ": " +
+                          counted(one.count, "message") + " neither committed nor rolled back";
+            continue;
+        }
         const auto key = incident_key(one);
         const auto before = incidents_before_[key];
-        if (one.count <= before || backlog_.is_ignored(one.name)) continue;
-        if (one.reason == "retention" && !has_waited_out_ &&
+        if (one.count <= before) continue;
+        if (one.reason == "retention" && !unscheduled_.contains(one.name) &&
             CMQ_TRY(backlog_.has_schedule(one.name)))
-            continue;  // Any other ready message would have held back the steps.
+            continue;
         faults_[key] = printable(incident_text(one, one.count - before));
     }
     return {};
@@ -155,7 +172,10 @@ Result<std::optional<StrictRun::Duration>> StrictRun::next_round(const broker::A
                                                                  Watched watched) {
     constexpr Duration pause{10}, busy_least{20'000};  // outlasts a push without an answer
     now_ = Clock::now();
-    if (stepped_ == Clock::time_point{}) stepped_ = active_ = sound_ = now_;
+    if (stepped_ == Clock::time_point{}) {
+        stepped_ = active_ = sound_ = now_;
+        earliest_end_ = now_ + shortest_run_;
+    }
     CMQ_TRY(note_incidents(activity));
     if (faults_.empty() && !watched.has_failed) sound_ = now_;
     const auto progress = activity.progress + watched.arrivals;
@@ -202,19 +222,29 @@ Result<StrictRun::Next> StrictRun::when_idle(const broker::Activity& activity, W
         return runs_schedules_only_ ? Next::step : Next::wait;
     }
     const auto left = CMQ_TRY(backlog_.unfinished(activity));
-    const bool expects_more = watched.needs_more || std::ranges::any_of(left.items, is_lease_item);
+    const bool expects_more =
+        watched.needs_more || !undecided_.empty() || std::ranges::any_of(left.items, is_lease_item);
+    if (now_ < earliest_end_ && sound_ == now_) return Next::wait;
     return (expects_more && may_wait()) || !is_quiet ? Next::wait : Next::end;
 }
 
 Status StrictRun::step(const broker::Activity& activity) {
     using Leases = client::Admin::Leases;
-    const auto by = next_step(activity, advance_ - advanced_);
+    auto by = next_step(activity, advance_ - advanced_);
     auto leases = Leases::keep;  // for a receive that came after `activity`
+    bool ends_lease = false;
     for (const auto& item : activity.items) {
+        if (item.messages > 0 && !unscheduled_.contains(item.name) &&
+            CMQ_TRY(backlog_.has_unscheduled(item.name)))
+            unscheduled_.insert(item.name);
         if (!is_lease_item(item)) continue;
         leases = Leases::pass;
-        has_passed_lease_ |= item.due_in == by;
+        ends_lease |= item.due_in == by;
     }
+    // The last millisecond is a step of its own. The round before it sees the leases that began
+    // after `activity`, and no lease is so short that this millisecond could end a later one.
+    if (ends_lease && by > Duration{1}) --by;
+    has_passed_lease_ |= ends_lease;
     CMQ_TRY(client_.admin().hold_clock(clock_hold_time, by, leases));
     advanced_ += by;
     renewed_ = stepped_ = active_ = Clock::now();
@@ -231,7 +261,7 @@ std::string StrictRun::describe_faults() const {
     std::string text;
     for (const auto& [key, fault] : faults_) text += "\n     " + fault;
     if (!left_.items.empty()) text += "\n     left over: " + describe_activity(left_);
-    return text;
+    return text + undecided_;
 }
 
 std::string StrictRun::describe_steps() const {

@@ -5,7 +5,8 @@
 //     work is under way, or a lease was touched within the grace   wait; fail if that never ends
 //     an input queue has ready messages                            wait, up to `within`
 //     something is due in the rest of `advance`                    step to it
-//     messages are missing or in flight                            wait, up to `within`
+//     messages are missing, in flight or undecided                 wait, up to `within`
+//     the `within` that was set for a `none` has not passed        wait
 //     the broker has been idle for the quiet period                end
 #pragma once
 
@@ -39,6 +40,8 @@ public:
     void ignore(const std::string& name) { ignored_.insert(name); }
     bool is_ignored(const std::string& name) const;  // also all names of other namespaces
     Result<bool> has_schedule(const std::string& queue);
+    /// Whether a queue that is not empty has a message that none of its schedules has sent.
+    Result<bool> has_unscheduled(const std::string& queue);
     /// Returns the items that must be gone when a test ends.
     Result<broker::Activity> unfinished(const broker::Activity& activity);
     /// Returns those of them that only lack a consumer.
@@ -94,6 +97,8 @@ private:
     client::Client& client_;
     Backlog& backlog_;
     Duration quiet_period_, lease_grace_, within_{0}, advance_{0}, advanced_{0};
+    Duration shortest_run_{0};
+    Clock::time_point earliest_end_{};
     std::optional<Clock::time_point> renewed_;                  // nothing: the clock is not held
     Clock::time_point now_{}, stepped_{}, active_{}, sound_{};  // the latest such rounds
     std::uint64_t progress_ = 0;
@@ -103,6 +108,8 @@ private:
     bool has_passed_lease_ = false;
     std::map<std::string, std::uint64_t> incidents_before_;
     std::map<std::string, std::string> faults_;
+    std::set<std::string> unscheduled_;  // queues for which has_unscheduled() held at some step
+    std::string undecided_;              // describes the transactions that are pending
     broker::Activity left_;
 };
 

@@ -110,6 +110,18 @@ TEST_SUITE("unit/broker") {
         CHECK(broker.view().ready == 1);
     }
 
+    SCENARIO("under a hold, only a step of one millisecond ends a lease") {
+        Timed broker({.visibility_timeout = 30});
+        REQUIRE(broker.apply(RaiseFormat{successor_format, {}}));
+        broker.send();
+        REQUIRE(broker.apply(Receive{"q", 1}));
+        for (const int by : {3'600'000, 30'000, 29'999, 1}) {
+            CHECK(broker.view().in_flight == 1);
+            REQUIRE(broker.apply(MoveClock{by, {}, false, 10'000}));
+        }
+        CHECK(broker.view().ready == 1);
+    }
+
     SCENARIO("what expired while all were off goes when that time is confirmed") {
         Timed broker({.retention = 86'400, .rewind = 3'600});
         const auto sent = broker.now;

@@ -341,14 +341,17 @@ Outcome on(Core& core, const Context&, const SetTime& command) {
 namespace {
 
 /// Makes the leases longer that a move of the clock must not end. A push has its own time limit,
-/// which runs on real time.
+/// which runs on real time. Under a hold only a move of 1 ms ends leases, so that no step ends a
+/// lease that began just before it.
 void keep_leases(Core& core, Queue& queue, const MoveClock& command) {
     if (queue.tally.leased == 0 || queue.ended || queue.is_foreign) return;
     if (kind_of(queue.space) == Kind::transaction) return;  // Its leases only time check-backs.
     const auto* subscription = core.topics.subscription(queue.id());
-    if (!command.keeps_leases && !(subscription && subscription->is_pushed())) return;
+    const bool keeps_all = command.keeps_leases || (subscription && subscription->is_pushed());
+    if (!keeps_all && !(command.hold > 0 && command.by > 1)) return;
     for (const auto& [sequence, held] : queue.held.by_sequence())
-        if (held.phase == HeldPhase::leased && sequence >= queue.floors.retention)
+        if (held.phase == HeldPhase::leased && sequence >= queue.floors.retention &&
+            (keeps_all || held.until <= core.clock))
             extend(core.store, queue, *queue.held.find(sequence),
                    held.until + std::chrono::milliseconds{command.by});
     core.reschedule(queue);
