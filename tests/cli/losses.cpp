@@ -1,0 +1,169 @@
+// Warnings before a change drops messages, rewinds to the oldest message, and local times.
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "base/text.h"
+#include "tests/support/broker.h"
+#include "tests/support/good.h"
+#include "tests/support/text.h"
+
+using namespace cmq::support;
+
+namespace {
+
+void check_told(const Outcome& outcome, int status, const std::string& part) {
+    CHECK_MESSAGE(outcome.status == status, outcome.err);
+    CHECK_MESSAGE(has(outcome.err, part), outcome.err);
+}
+
+/// Checks that --refuse-loss refuses the command, which then warns of the same loss without it.
+void check_loss(const Broker& own, std::vector<std::string> words, const std::string& loss) {
+    words.emplace_back("--refuse-loss");
+    check_told(own.cmq(words), 7, loss + "; nothing was changed");
+    words.pop_back();
+    check_told(own.cmq(words), 0, loss + '\n');
+}
+
+void check_no_loss(const Broker& own, std::vector<std::string> words) {
+    words.emplace_back("--refuse-loss");
+    CHECK(good(own.cmq(words)).err == "");
+}
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("a shorter retention or rewind period says what it drops") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--rewind", "4d"}));
+        good(own.cmq({"send", "q", "--lines"}, "1\n2\n3\n"));
+        good(own.cmq({"receive", "q"}));
+        good(own.cmq({"clock", "advance", "2d"}));
+        good(own.cmq({"send", "q", "young"}));
+        check_no_loss(own, {"queue", "set", "q", "--retention", "3d"});
+        check_no_loss(own, {"queue", "set", "q", "--max-messages", "1"});
+        check_loss(own, {"queue", "set", "q", "--retention", "1d"},
+                   "2 of 3 messages and 1 deleted message that a rewind could restore");
+        CHECK(good(own.cmq({"receive", "q", "--drain"})).out == "young\n");
+        check_loss(own, {"queue", "set", "q", "--rewind", "0"},
+                   "drop 1 deleted message that a rewind could restore");
+        check_told(own.cmq({"queue", "set", "absent", "--retention", "1d", "--refuse-loss"}), 3,
+                   "does not exist");
+    }
+
+    SCENARIO("a pause says what expires before its end, unless that becomes a dead letter") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "dead"}));
+        good(own.cmq({"topic", "create", "t"}));
+        good(own.cmq({"subscribe", "t", "s"}));
+        good(own.cmq({"publish", "t", "--lines"}, "1\n2\n"));
+        good(own.cmq({"clock", "advance", "20h"}));
+        good(own.cmq({"publish", "t", "young"}));
+        check_no_loss(own, {"subscription", "pause", "t", "s", "--for", "3h"});
+        check_loss(own, {"subscription", "set", "t.s", "--retention", "22h"}, "2 of 3 messages");
+        check_loss(
+            own, {"subscription", "pause", "t.s", "--for", "3d"},
+            "3 of 3 messages and new messages, because the pause outlasts their retention of 22h");
+        check_no_loss(own, {"subscription", "set", "t.s", "--retention", "1d"});
+        check_loss(own, {"queue", "pause", "t.s"}, "if the pause outlasts their retention of 1d");
+        check_loss(own, {"queue", "pause", "t.s", "--for", "5h"}, "2 of 3 messages");
+        good(own.cmq({"clock", "advance", "5h"}));
+        CHECK(good(own.cmq({"queue", "peek", "t.s", "-o", "template={body}"})).out == "young\n");
+        check_no_loss(own, {"subscription", "set", "t.s", "--retention", "1h", "--dead-letter",
+                            "dead", "--max-receives", "3"});
+        CHECK(good(own.cmq({"receive", "dead", "--wait", "30s"})).out == "young\n");
+        check_no_loss(own, {"subscription", "pause", "t.s", "--for", "3d"});
+    }
+
+    SCENARIO("lower backlog limits count the messages beyond them") {
+        const Broker own;
+        good(own.cmq({"topic", "create", "t"}));
+        good(own.cmq({"subscribe", "t", "s"}));
+        std::string lines;
+        for (int line = 0; line < 200; ++line) lines += std::string(10'000, 'x') + '\n';
+        good(own.cmq({"publish", "t", "--lines"}, lines));
+        check_no_loss(
+            own, {"subscription", "set", "t.s", "--max-messages", "200", "--max-size", "2MiB"});
+        check_loss(own, {"subscription", "set", "t.s", "--max-messages", "150"},
+                   " 50 of 200 messages");
+        check_loss(own, {"subscription", "set", "t.s", "--max-size", "1MiB"},
+                   " 96 of 200 messages");
+        good(own.cmq({"publish", "t", "x"}));
+        CHECK(good(own.cmq({"subscription", "show", "t.s", "-o", "template={dropped}"})).out ==
+              "96\n");
+    }
+
+    SCENARIO("apply shows a loss, and --refuse-loss stops it before its first step") {
+        const Broker own;
+        const auto file = (own.directory() / "loss.yaml").string();
+        std::ofstream(file)
+            << "queues: {q: {messages: [a, b]}}\ntopics: {t: {subscriptions: {s: {}}}}";
+        good(own.cmq({"apply", file}));
+        good(own.cmq({"publish", "t", "x"}));
+        good(own.cmq({"clock", "advance", "2h"}));
+        std::ofstream(file) << "queues: {a: {}}";
+        check_told(own.cmq({"apply", file, "--prune", "--yes", "--refuse-loss"}), 7,
+                   "would delete");
+        std::ofstream(file) << "queues: {a: {}, q: {retention: 1h}}\ntopics: {t: {subscriptions: "
+                               "{s: {retention: 1h}}}}";
+        const auto diff = own.cmq({"apply", file, "--diff"});
+        CHECK(diff.status == 11);
+        CHECK_MESSAGE(has(diff.out, "4d -> 1h\n    ! would drop 2 of 2 messages\n"), diff.out);
+        CHECK_MESSAGE(has(diff.out, "1d -> 1h\n    ! would drop 1 of 1 message\n"), diff.out);
+        CHECK(own.cmq({"apply", file, "--diff", "--refuse-loss"}).status == 7);
+        CHECK(own.cmq({"apply", file, "--refuse-loss"}).out == "");
+        check_loss(own, {"apply", file}, "2 of 2 messages");
+    }
+
+    SCENARIO("a rewind reaches the oldest kept message, and says how to keep more") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q"}));
+        good(own.cmq({"send", "q", "old"}));
+        good(own.cmq({"clock", "advance", "2h"}));
+        good(own.cmq({"receive", "q"}));
+        check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 4d");
+        check_told(own.cmq({"rewind", "q", "--to", "yesterday"}), 2,
+                   "the earliest possible time is 2");
+        good(own.cmq({"clock", "freeze"}));
+        good(own.cmq({"send", "q", "kept"}));
+        good(own.cmq({"receive", "q"}));
+        good(own.cmq({"clock", "advance", "59m"}));
+        CHECK(has(good(own.cmq({"rewind", "q", "--to", "oldest"})).out, "1 message came back"));
+        good(own.cmq({"queue", "set", "q", "--rewind", "4d"}));
+        CHECK(good(own.cmq({"receive", "q"})).out == "kept\n");
+        CHECK(has(good(own.cmq({"rewind", "q", "--to", "yesterday"})).out, "1 message came back"));
+    }
+
+    SCENARIO("options take local times, and refuse those that daylight saving makes unclear") {
+        // In 2025 the clocks skip 00:00 to 01:00 on March 30, and repeat 02:00 to 03:00 on
+        // October 26.
+        const Broker own({}, {{"TZ", "AAA-1BBB,M3.5.0/0,M10.5.0/3"}});
+        good(own.cmq({"queue", "create", "q", "--trace", "on"}));
+        const auto send_at = [&](const char* time) {
+            return own.cmq({"send", "q", "x", "--at", time});
+        };
+        check_told(send_at("2025-11-23 14:30"), 0, "is 2025-11-23T13:30:00");
+        check_told(send_at("2025-03-30 9:30:05"), 0, "is 2025-03-30T07:30:05");
+        check_told(send_at("2025-03-30"), 0, "is 2025-03-29T23:00:00");
+        check_told(send_at("2025-03-30 00:30"), 2, "does not exist");
+        check_told(send_at("2025-10-26 02:30"), 2, "occurs twice");
+        for (const auto* wrong : {"", "today ", "today 24:00", "2025-02-30", "14:30", "today 1pm"})
+            check_told(send_at(wrong), 2, "is not a time");
+        const auto told = good(send_at("yesterday 12:00")).err;
+        const auto age = std::chrono::system_clock::now() -
+                         cmq::parse_rfc3339(told.substr(told.rfind(' ') + 1, 24)).value();
+        CHECK((age >= std::chrono::hours{11} && age < std::chrono::hours{38}));
+        CHECK(has(good(own.cmq({"audit", "--since", "yesterday"})).out, "CreateQueue"));
+        CHECK_FALSE(has(own.cmq({"audit", "--since", "tomorrow 12:00"}).out, "CreateQueue"));
+        check_told(own.cmq({"trace", "--queue", "q", "--since", "tomorrow 12:00"}), 4,
+                   "since tomorrow");
+        check_told(
+            own.cmq({"key", "create", "k", "--role", "admin", "--expires", "tomorrow 12:00"}), 0,
+            "12:00\" is 2");
+        check_told(own.cmq({"restore", "none", "--data", "new", "--to-time", "2025-11-23 14:30"}),
+                   3, "T13:30");
+    }
+}
