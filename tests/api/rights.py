@@ -121,6 +121,8 @@ def add_cmq_messages():
     cmq("UnwatchMessages", [PEEK, RECEIVE], cursor="1-1-1-1-1-1", **queue)
     cmq("DeleteMessagesById", RECEIVE, msgId__0=1, sequence__0=0, **queue)
     cmq("ReleaseMessagesById", RECEIVE, msgId__0=1, sequence__0=0, **queue)
+    cmq("EditMessage", [MANAGE | PEEK, MANAGE | RECEIVE], errors=[10681], msgId=1, sequence=0, msgBody="m",
+        oldBodySha256="a" * 64, **queue)
     cmq("RedriveMessagesById", RECEIVE, msgId__0=1, sequence__0=0, **queue)
     cmq("MoveMessages", RECEIVE, **queue)
     cmq("MoveMessages", RECEIVE | SEND, targetQueueName="@-to", **queue)

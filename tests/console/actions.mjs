@@ -338,6 +338,21 @@ const repairCases = [
     effect: [peek("inbox", "{sequence}"), "0"],
   },
   {
+    name: "edit a body with mixed line ends",
+    given: String.raw`cmq queue create mixed
+      printf 'one\r\ntwo\nthree\rfour\r\n' | cmq send mixed --exact --delay 1h`,
+    at: "/queues/mixed",
+    before: open(/^one/),
+    press: "Edit body",
+    fill: { Body: "1\nnew\ntwo\nthree\nfour\n" },
+    confirm: "Save",
+    effect: [
+      String.raw`cmq export mixed | grep -cF '"1\r\nnew\ntwo\nthree\rfour\r\n"'; ` +
+        peek("mixed", "{phase}"),
+      "1\ndelayed",
+    ],
+  },
+  {
     name: "edit and resend",
     at: "/queues/inbox",
     before: open("typo"),

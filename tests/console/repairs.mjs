@@ -168,6 +168,32 @@ export const fullRunOnly = {
     }
   },
 
+  async "a dialog acts only on the attempt or the body that it shows"(test) {
+    const broker = await test.broker("--queue", "orders");
+    const id = await broker.shell(String.raw`printf '\xff\xfe' | cmq send orders --exact`);
+    await broker.shell("cmq receive orders --no-ack");
+    const tab = await test.console(broker);
+    await tab.go("/queues/orders");
+    await tab.button("binary ff fe").click();
+    await tab.button("Release").click();
+    await tab.shows(tab.dialog, "Only attempt 1 ends");
+    await broker.shell(`cmq release orders --id ${id}; cmq receive orders --no-ack`);
+    await tab.button("Release", tab.dialog).click();
+    await tab.shows(tab.page.locator("#notices"), "1 had already left that attempt");
+    assert.equal(await broker.shell("cmq queue peek orders -o 'template={phase}'"), "in-flight");
+
+    await broker.shell(`cmq release orders --id ${id}`);
+    await tab.button("Refresh").click();
+    await tab.button("Edit body").click();
+    await tab.fill({ Body: "//8=" });
+    await broker.cmq("edit", "orders", id, "other");
+    await tab.button("Save", tab.dialog).click();
+    await tab.shows(tab.dialog, "its body has changed");
+    await broker.shell(String.raw`printf '\xff\xfe' | cmq edit orders ${id} -`);
+    await tab.button("Save", tab.dialog).click();
+    await tab.shows(tab.card("Messages"), "binary ff ff");
+  },
+
   async "a key that may peek sees who holds up a group, and can change nothing"(test) {
     const broker = await test.broker();
     await broker.shell(`
