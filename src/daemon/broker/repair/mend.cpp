@@ -109,6 +109,33 @@ bool knows_its_shard(std::uint64_t group, RowMap& rows, const Options& options) 
            core.next_queue == core.shards.in_own_range(core.next_queue);
 }
 
+const LoggedSend* send_at(const Evidence& evidence, BodyAt body) {
+    const auto after =
+        std::ranges::upper_bound(evidence.sends, body, lies_before, [](const LoggedSend& send) {
+            return BodyAt{send.index, send.slot};
+        });
+    if (after == evidence.sends.begin()) return nullptr;
+    const auto& send = *std::prev(after);
+    return send.index == body.index && body.slot < send.slot + send.count ? &send : nullptr;
+}
+
+bool is_edit(const Evidence& evidence, BodyAt body) {
+    const auto* send = send_at(evidence, body);
+    return send != nullptr && send->edited;
+}
+
+BodyAt original_of(const Evidence& evidence, BodyAt body) {
+    while (is_edit(evidence, body) && lies_before(send_at(evidence, body)->replaced, body))
+        body = send_at(evidence, body)->replaced;
+    return body;
+}
+
+void report_edit(const LoggedSend& edit, Mended& mended) {
+    auto loss = lost_edit(edit.queue, edit.edited.value().id);
+    if (std::ranges::count(mended.forgotten, loss) == 0)
+        mended.forgotten.push_back(std::move(loss));
+}
+
 class Mender {
 public:
     Mender(std::uint64_t group, RowMap& rows, const Evidence& evidence, const Options& options)
@@ -259,7 +286,7 @@ private:
             for (const auto& [number, block] : found.blocks)
                 for (const auto& extent : block.extents) {
                     if (!block.results.empty()) break;  // An output has the id of its job.
-                    const auto* send = send_at({extent.index, extent.slot});
+                    const auto* send = send_at(evidence_, {extent.index, extent.slot});
                     const bool is_envelope = send && send->has_envelope && extent.slot > send->slot;
                     if (send ? !send->is_delivery && !send->edited : extent.earlier == 0)
                         first_ids[extent.index] =
@@ -325,7 +352,7 @@ private:
             if (subscription.topic() != topic) continue;
             for (const auto& [number, block] : queue_of(id).blocks)
                 for (const auto& extent : block.extents) {
-                    const auto* send = send_at({extent.index, extent.slot});
+                    const auto* send = send_at(evidence_, {extent.index, extent.slot});
                     if (!send || !send->is_publish() || find(send->space, send->queue)) continue;
                     call(queue_of(topic), send->space, send->queue);
                     return true;
@@ -379,7 +406,7 @@ private:
             return false;  // It was a ticket.
         for (const auto& [number, block] : found.blocks)
             for (const auto& extent : block.extents)
-                if (const auto* send = send_at({extent.index, extent.slot})) {
+                if (const auto* send = send_at(evidence_, {extent.index, extent.slot})) {
                     if (!send->is_publish()) {
                         restore(found, *send);
                         return true;
@@ -417,16 +444,6 @@ private:
             found.nameless = true;
             restore(found, send);
         }
-    }
-
-    const LoggedSend* send_at(BodyAt body) const {
-        const auto after = std::ranges::upper_bound(evidence_.sends, body, lies_before,
-                                                    [](const LoggedSend& send) {
-                                                        return BodyAt{send.index, send.slot};
-                                                    });
-        if (after == evidence_.sends.begin()) return nullptr;
-        const auto& send = *std::prev(after);
-        return send.index == body.index && body.slot < send.slot + send.count ? &send : nullptr;
     }
 
     void restore(Found& found, const LoggedSend& send) {
@@ -507,7 +524,7 @@ private:
         for (const auto& [number, block] : found.blocks) {
             auto extents = block.extents;  // An edited body is out of order in the log.
             std::erase_if(extents, [this](const Extent& one) {
-                return is_edit({one.index, one.slot});
+                return is_edit(evidence_, {one.index, one.slot});
             });
             if (extents.empty()) continue;
             const auto& next = extents.front();
@@ -532,17 +549,6 @@ private:
         queue.due.retention = core_.clock;  // the next tick finds the right time
     }
 
-    bool is_edit(BodyAt body) const {
-        const auto* send = send_at(body);
-        return send != nullptr && send->edited;
-    }
-
-    BodyAt original_of(BodyAt body) const {
-        while (is_edit(body) && lies_before(send_at(body)->replaced, body))
-            body = send_at(body)->replaced;
-        return body;
-    }
-
     /// Only a row proves that an edit was not refused. Without one, the message gets the oldest
     /// body that the log still has, and the edit is reported.
     void account_for_edits(const Found& found, std::vector<Stored>& surplus) {
@@ -556,28 +562,22 @@ private:
             const auto keeps = [&](const std::map<std::uint64_t, Block>& blocks) {
                 const auto at = blocks.find(sequence / block_messages);
                 return at != blocks.end() && at->second.extent(sequence) &&
-                       is_edit(at->second.stored(sequence).body);
+                       is_edit(evidence_, at->second.stored(sequence).body);
             };
-            const auto* original = send_at(edit.replaced);
+            const auto* original = send_at(evidence_, edit.replaced);
             if (edit.queue != queue.name || edit.space != queue.space) {
                 // A dead letter may have been redriven after its edit.
                 if (edit.queue == queue.attributes.dead_letters ||
                     (original && original->queue == queue.name))
-                    report_edit(edit);
+                    report_edit(edit, mended_);
             } else if (keeps(found.blocks) || keeps(found.filled)) {
                 std::erase_if(surplus, is_original);
             } else if (sequence >= queue.floors.retention &&
                        lacks(evidence_, found, sequence / block_messages)) {
-                report_edit(edit);
+                report_edit(edit, mended_);
                 if (!original) surplus.push_back({{edit.index, edit.slot}, {}, core_.clock});
             }
         }
-    }
-
-    void report_edit(const LoggedSend& edit) {
-        auto loss = lost_edit(edit.queue, edit.edited.value().id);
-        if (std::ranges::count(mended_.forgotten, loss) == 0)
-            mended_.forgotten.push_back(std::move(loss));
     }
 
     /// Puts `stored` into the sequences [from, to). If they are as many, each gets its own again;
@@ -611,7 +611,8 @@ private:
         if (is_new) block.gone = found.existing(block);
         if (is_new) block.epoch = found.queue.rewinds.epoch();
         const auto held = found.held.find(sequence);
-        if (held != found.held.end() && original_of(held->second.stored.body) == stored.body)
+        if (held != found.held.end() &&
+            original_of(evidence_, held->second.stored.body) == stored.body)
             stored = held->second.stored;
         add(block, sequence, stored);
     }
@@ -633,7 +634,7 @@ private:
         block.gone &= ~block.bit(sequence);
         block.append({static_cast<std::uint8_t>(sequence - block.base()), 1, 0, stored.body.slot,
                       stored.body.index, id, stored.born});
-        const auto* send = send_at(stored.body);
+        const auto* send = send_at(evidence_, stored.body);
         if (send && core_.format >= tenant_format && !send->sizes.empty())
             block.set_size(sequence, send->sizes.at(stored.body.slot - send->slot));
         ++mended_.again;
@@ -743,7 +744,7 @@ private:
         if (const auto known = block.member(sequence)) {
             member.group = known->group;
             priority = known->grouping().priority;
-        } else if (const auto* send = send_at(block.stored(sequence).body)) {
+        } else if (const auto* send = send_at(evidence_, block.stored(sequence).body)) {
             member.group = digest_of_group(send->group);
             priority = send->priority;
         }
