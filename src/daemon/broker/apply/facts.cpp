@@ -200,7 +200,11 @@ private:
 
     Stamp ready_since(Queue& queue, std::uint64_t floor) {
         const auto returned = queue.held.first_ready();
-        const auto since = returned ? returned->first : now_;
+        auto since = returned ? returned->first : now_;
+        if (const std::chrono::seconds delay{queue.attributes.retry_delay};
+            returned && delay.count() > 0)
+            if (const auto first = queue.held.find(returned->second)->first_received)
+                since = std::min(*first + delay, now_);
         const auto fresh =
             next_fresh(core_.store, queue, std::max(queue.cursor, floor), queue.next);
         if (!fresh) return since;
