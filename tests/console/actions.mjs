@@ -580,6 +580,35 @@ export const always = {
 };
 
 export const fullRunOnly = {
+  async "Save and Pause ask before they drop messages"(test) {
+    const broker = await test.broker();
+    await broker.shell(`
+      cmq queue create orders; seq 5 | cmq send orders --lines
+      cmq topic create news; cmq subscribe news a; seq 3 | cmq publish news --lines
+      cmq clock advance 3h`);
+    const tab = await test.console(broker);
+    for (const [name, press, confirm, values, loss] of [
+      ["news.a", "Pause", "Pause", { For: "3d" }, "3 of 3 messages and new messages, because"],
+      ["news.a", "Edit", "Save", { Retention: "2h" }, "3 of 3 messages"],
+      ["orders", "Edit", "Save", { Retention: "2h" }, "5 of 5 messages."],
+    ]) {
+      const state = () => broker.shell(`cmq queue show ${name} -o 'template={ready} {paused}'`);
+      const before = await state();
+      await tab.go(`/queues/${name}`);
+      await tab.button(press).click();
+      await tab.fill(values);
+      await tab.button(confirm, tab.dialog).click();
+      await tab.shows(tab.dialog, `This would drop ${loss}`);
+      assert.equal(await state(), before);
+      await tab.button(`${confirm} anyway`, tab.dialog).click();
+      await tab.notice();
+      assert.notEqual(await state(), before);
+    }
+    await tab.button("Rewind").click();
+    await tab.fill({ "Rewind to": "yesterday 9:30" });
+    await tab.shows(tab.dialog, "The earliest possible time is");
+  },
+
   async "each repair does what its command does"(test) {
     const twins = await Promise.all([test.broker(), test.broker()]);
     const tab = await test.console(twins[0]);
