@@ -91,6 +91,15 @@ TEST_SUITE("cli") {
         test.check("cmq send brief a; " + command, 0, {});
     }
 
+    SCENARIO("strict mode fails for a malformed send, but not for an injected fault") {
+        const StrictTest test;
+        const auto command = test.strict("{queue: out, none: true}") + " -- sh -c ";
+        test.check(command + R"('! "$0" send shop/out a' "$0")", 11, {"refused: shop/out: 1 send"});
+        test.check(command + R"('"$0" chaos --fail-next 1 --action SendMessage
+            "$0" send jobs a; "$0" queue purge jobs --yes' "$0")",
+                   0, {});
+    }
+
     SCENARIO("strict mode forbids a message for all of the time that was set") {
         const StrictTest test;
         test.check(
