@@ -136,6 +136,7 @@ class ActionDialog {
       const { signal } = this.#closed;
       const warning = !this.#warning && (await this.#action.warning?.(values, signal));
       if (warning) return this.#ask(warning, values);
+      this.#warning = "";
       const notice = await this.#action.run(values, { signal, report });
       if (this.#action.staysOpen) {
         this.#status = notice;
@@ -224,7 +225,7 @@ class ActionDialog {
     const { title, text, confirm, isDestructive, staysOpen } = this.#action;
     const { namespace, rights } = this.#context;
     const command = this.#command();
-    const problem = this.#error || this.#warning;
+    const problem = this.#error || (!this.#isRunning && this.#warning);
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       void this.#run();
