@@ -14,7 +14,7 @@ async function repair(tab, label, values = {}) {
   const findings = tab.card("Needs attention");
   await tab.button(label, findings).click();
   await tab.fill(values);
-  await tab.dialog.locator("button[type=submit]").click();
+  await tab.dialog.locator("button.primary").click();
   await tab.notice();
   await findings.waitFor({ state: "detached" });
 }
@@ -26,7 +26,7 @@ export const always = {
       cmq queue create failed
       cmq queue create convert --results on --max-receives 1 --dead-letter failed
       cmq send convert absent.png --results --ticket friday --detach
-      cmq receive convert --exec 'echo "<b>no such file</b>" >&2; exit 3' || true`);
+      cmq receive convert -- sh -c 'echo "<b>no such file</b>" >&2; exit 3' || true`);
     const tab = await test.console(broker);
     await tab.showsRow("Queues", { Queue: /^failed .*dead-letters$/ });
     await tab.showsRow("Queues", { Queue: "convert" });
@@ -55,7 +55,7 @@ export const fullRunOnly = {
     );
     await tab.go(`/?search=${omitted}`);
     await tab.showsRow("Queues", { Queue: `${omitted} queue-full` });
-    await tab.go(`/queues/${omitted.toUpperCase()}`);
+    await tab.go(`/queues/${omitted}`);
     await tab.shows(tab.card("Needs attention"), `"${omitted}" is full`);
     await tab.checkAccessibility();
     await repair(tab, "Change settings", { "Maximum messages": "100" });
@@ -101,7 +101,7 @@ export const fullRunOnly = {
       seq 310 | cmq send convert --lines --results --ticket friday --attempts 1 --detach
       cmq receive convert --no-ack
       cmq receive convert --count 309 --parallel 4 \\
-        --exec 'n=$(cat); [ $n -le 258 ] || { echo "cannot read $n" >&2; exit 3; }' || true`);
+        -- sh -c 'n=$(cat); [ $n -le 258 ] || { echo "cannot read $n" >&2; exit 3; }' || true`);
     const tab = await test.console(broker);
     await tab.go("/queues/convert");
     await tab.showsRow("Tickets", { Ticket: "friday", Done: "257", Waiting: "1" });
@@ -119,7 +119,8 @@ export const fullRunOnly = {
 
   async "a refresh of 5,000 queues is small, and sorting and search cover them all"(test) {
     const broker = await test.broker();
-    await broker.apply({ queues: numberedQueues(5000, {}) });
+    const topics = { news: { subscriptions: numberedQueues(60, {}) } };
+    await broker.apply({ queues: numberedQueues(5000, {}), topics });
     const tab = await test.console(broker);
     const sizes = [];
     const record = (response) => sizes.push(Number(response.headers()["content-length"]));

@@ -63,7 +63,7 @@ async function overview(tab) {
   const queues = tab.card("Queues");
   await tab.shows(queues, `1–50 of ${written(options.queues)}`);
   await tab.showsRow("Queues", {
-    Queue: "big",
+    Queue: /^big( no-consumer)?$/,
     Ready: written(options.messages - 1),
     Delayed: "1",
   });
