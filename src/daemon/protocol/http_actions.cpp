@@ -190,6 +190,11 @@ std::string without_known_items(std::string answer, std::string_view known) {
         if (!member.value.IsArray()) continue;
         for (auto& item : member.value.GetArray()) {
             if (!item.IsObject()) continue;
+            const auto is_zero = [&](auto* name) {
+                return item.HasMember(name) && item[name].GetUint64() == 0;
+            };
+            if (is_zero("activeMsgNum") && is_zero("inactiveMsgNum") && is_zero("delayMsgNum"))
+                item.EraseMember("minMsgTime");  // It is the current time, so it always differs.
             const auto hash = std::bit_cast<std::array<char, 8>>(xxh3(serialized(item)));
             const auto digest = base64url_encode({hash.data(), item_digest_bytes * 3 / 4});
             if (const auto found = positions.find(digest); found != positions.end()) {
