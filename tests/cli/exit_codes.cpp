@@ -102,7 +102,7 @@ TEST_SUITE("cli") {
                                                    {"receive", "q", "--secret-key", "x"},
                                                    {"queue", "create", "not/right"},
                                                    {"queue", "create", "q", "--retention", "1s"},
-                                                   {"rewind", "done", "--to", "yesterday"},
+                                                   {"rewind", "done", "--to", "sometime"},
                                                    {"queue", "list", "--context", "nowhere"}}) {
             std::string line;
             for (const auto& word : words) line += word + ' ';
