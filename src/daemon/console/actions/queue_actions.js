@@ -100,7 +100,6 @@ export async function lossWarning({ api }, queueName, changes, signal) {
   if (!loss) return "This may drop messages, which cannot be counted until all nodes are upgraded.";
   const { msgNum, droppedMsgNum, rewindMsgNum, outlastedSeconds } = loss;
   const isOpenEnded = changes.pauseSeconds === settings.forever;
-  if (isOpenEnded && droppedMsgNum === 0) return "";
   const parts = [
     droppedMsgNum && `${count(droppedMsgNum)} of ${counted(msgNum, "message")}`,
     rewindMsgNum && `${counted(rewindMsgNum, "deleted message")} that a rewind could restore`,
@@ -154,8 +153,11 @@ function pause(context, name) {
     text: "Nothing is delivered meanwhile. New messages are accepted, and old ones still expire.",
     fields: [{ name: "length", label: "For", hint: "Such as 10m; empty until it is resumed" }],
     command: ({ length }) => command("queue pause", [name], { "--for": length || undefined }),
-    warning: ({ length }, signal) =>
-      lossWarning(context, name, { pauseSeconds: secondsOf(length) }, signal),
+    // A pause without an end drops nothing if it is resumed in time, so it needs no second click.
+    preview: async ({ length }, signal) =>
+      length ? "" : lossWarning(context, name, { pauseSeconds: settings.forever }, signal),
+    warning: async ({ length }, signal) =>
+      length && lossWarning(context, name, { pauseSeconds: secondsOf(length) }, signal),
     async run({ length }) {
       const seconds = secondsOf(length);
       if (seconds === 0) throw new Error("For: a pause lasts at least 1s.");
