@@ -1,0 +1,212 @@
+// `cmq doctor` reports a message that gets old wherever it waits, unless it is meant to wait.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "api/diagnosis.h"
+#include "broker/queue_role.h"
+#include "diagnosis/diagnosis.h"
+#include "tests/support/broker.h"
+#include "tests/support/fake_broker.h"
+#include "tests/support/remedy.h"
+#include "tests/support/text.h"
+
+namespace cmq::support {
+namespace {
+
+using cmq::broker::QueueRole;
+
+struct WatchedShop {
+    WatchedShop() {
+        person.options.environment["HOOK"] = hook.url();
+        person.options.environment["BROKEN"] = own.http() + "/missing";
+    }
+    std::string must(const std::string& script) const {
+        const auto done = person.shell(script);
+        REQUIRE_MESSAGE(done.status == 0, script << '\n' << done.out << done.err);
+        return done.out;
+    }
+    std::string kinds() const { return must("cmq doctor -o 'template={finding}' | tr -d '\\n'"); }
+
+    FakeBroker hook;
+    Broker own;
+    OnCall person{own.options()};
+};
+
+struct WaitingPlace {
+    std::string script, kind;  // of the only finding 20 minutes later; empty: there is none
+};
+
+/// `start` puts one message into $Q.
+std::vector<WaitingPlace> received_phases(const std::string& start) {
+    const auto held = start + "H=$(cmq receive $Q --no-ack -o 'template={handle}'); ";
+    return {{start, "no-consumer"},
+            {held + "cmq extend $Q $H --for 12h", "no-progress"},
+            {held + "cmq release $Q $H --delay 12h", "no-progress"},
+            {held + "cmq release $Q $H", "consumers-behind"},
+            {start + "cmq queue pause $Q", "paused"},
+            {start + "cmq queue pause $Q --for 1h", ""},
+            {start + "cmq queue pause $Q --for 19m", ""}};
+}
+
+std::vector<WaitingPlace> waiting_places(QueueRole role) {
+    const std::string queue = "Q=q; cmq queue create q ";
+    const std::string topic = "Q=t.s; cmq topic create t; cmq subscribe t s ";
+    const std::string fails = "; cmq send q 1; cmq receive q --exec false || :";
+    const auto with = [](std::vector<WaitingPlace> all, const std::vector<WaitingPlace>& more) {
+        all.insert(all.end(), more.begin(), more.end());
+        return all;
+    };
+    switch (role) {
+        case QueueRole::queue:
+            return with(
+                received_phases(queue + "; cmq send q 1; "),
+                {{queue + "; cmq send q 1 --delay 1h", ""},
+                 {queue + "; cmq send q 1 --delay 1m", "no-consumer"},
+                 {queue + "--retry-delay 1h" + fails, ""},
+                 {queue + "--rate 1/h; seq 2 | cmq send q --lines; cmq receive q", ""},
+                 {queue + "--rate 100; seq 2 | cmq send q --lines; cmq receive q",
+                  "consumers-behind"},
+                 {"cmq queue create d; " + queue + "--dead-letter d --max-receives 1" + fails,
+                  "dead-letters"}});
+        case QueueRole::subscription:
+            return with(
+                received_phases(topic + "; cmq publish t 1; "),
+                {{topic + "--to $BROKEN; cmq publish t 1; cmq wait", "subscription-fails"},
+                 {topic + "--to $BROKEN; cmq publish t 1; cmq wait; cmq queue pause $Q --for 1h",
+                  ""},
+                 {topic + "--to $HOOK --rate 1/h; seq 2 | cmq publish t --lines; cmq wait", ""}});
+        case QueueRole::transactions:
+            return {{queue + "; cmq send q 1 --transaction", "no-progress"},
+                    {queue + "--accept no-progress; cmq send q 1 --transaction", ""}};
+        case QueueRole::outbox:  // It needs two shards, and has its own scenario.
+        case QueueRole::topic:   // It stores no messages.
+        case QueueRole::ticket:  // Its jobs wait in their queue. Results are meant to wait.
+            break;
+    }
+    return {};
+}
+
+constexpr auto healthy_shop = R"(
+cmq queue create dead
+cmq queue create orders --dead-letter dead --max-receives 3 --retry-delay 1h
+cmq queue create payments --fifo --retention forever
+cmq queue create jobs --priorities --fair --max-in-flight 2 --results on
+cmq queue create calls --rate 1/h
+cmq queue create archive --retention forever --accept no-consumer
+cmq queue create reports
+cmq schedule add daily --every 1d --to reports run
+cmq topic create events
+cmq subscribe events hook --to $HOOK
+cmq subscribe events copy --to queue:archive
+cmq subscribe events audit
+pass() { cmq wait; cmq clock advance $1; cmq wait; }
+well() { cmq doctor --strict -o table | tee /dev/stderr | grep -qx 'nothing is wrong'; }
+for day in 1 2 3 4 5 6 7; do
+  cmq transaction commit orders $(cmq send orders one --transaction)
+  cmq receive orders --exec false || :
+  cmq send orders reminder --delay 23h
+  seq 2 | cmq send payments --lines --group g
+  cmq queue pause payments --for 1h
+  cmq subscription pause events.audit --for 1h
+  cmq publish events sold
+  seq 2 | cmq send calls --lines; cmq receive calls
+  cmq receive jobs --wait 20s --exec cat & cmq send jobs work --priority 1 --results; wait
+  pass 50m; well
+  pass 11m; well
+  for queue in orders payments calls events.audit; do cmq receive $queue --drain; done
+  pass 1320m; well
+  cmq receive orders
+  pass 59m; well
+  cmq receive reports; cmq rewind reports --to 1m; well
+  cmq receive reports --drain
+done
+)";
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("progress: doctor knows every role and phase in which a message can wait") {
+        for (int role = 0; role <= static_cast<int>(QueueRole::ticket); ++role)
+            for (const auto& place : waiting_places(static_cast<QueueRole>(role))) {
+                INFO(place.script);
+                const WatchedShop shop;
+                shop.must(place.script + "\ncmq clock advance 20m");
+                CHECK(shop.kinds() == place.kind);
+            }
+    }
+
+    SCENARIO("progress: an old message in an outbox is reported, unless its source holds it back") {
+        using Type = cmq::broker::QueueFacts::Type;
+        diagnosis::Facts facts{.asked = {.rights = {cmq::broker::Role::cluster_operator}}};
+        auto& queues = facts.shards[ShardId{1}].queues;
+        queues = {{.type = Type::subscription, .name = "t.s", .target = "q"},
+                  {.type = Type::outbox, .name = "t.s", .target = "q", .messages = 1, .ready = 1}};
+        CHECK(diagnosis::diagnose(facts).findings.empty());
+        queues[1].waited = std::chrono::minutes{15};
+        CHECK(diagnosis::diagnose(facts).findings.at(0).kind == "no-progress");
+        queues[0].has_rate = true;
+        CHECK(diagnosis::diagnose(facts).findings.empty());
+    }
+
+    SCENARIO("progress: failures between growing retry delays need attention") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create q --retry-delay 10m..12h; cmq send q 1; for wait in 10m 20m 1m; do "
+            "cmq receive q --exec false || :; cmq clock advance $wait; done");
+        CHECK(
+            shop.must("cmq doctor -o table")
+                .starts_with("- suggestion, needs attention: no-progress in namespace default\n"));
+        CHECK(has(shop.person.finding("no-progress", "what"), "waits for a retry"));
+        CHECK(shop.own.cmq({"doctor", "--strict"}).status == 1);
+        shop.person.follow("no-progress");
+        shop.must("cmq clock advance 40m; cmq receive q; cmq doctor --strict");
+    }
+
+    SCENARIO("progress: a healthy shop raises nothing during a week") {
+        WatchedShop().must(healthy_shop);
+    }
+
+    SCENARIO("progress: a webhook's failure ends with the message that met it") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq topic create t; cmq subscribe t s --to $BROKEN --final-4xx on; cmq publish t 1; "
+            "cmq wait");
+        CHECK(shop.kinds() == "messages-dropped");
+        shop.must("cmq clock advance 3d");
+        CHECK(shop.kinds().empty());
+    }
+
+    SCENARIO("progress: a shell loop is one consumer, also between two receives") {
+        const WatchedShop shop;
+        shop.must(
+            "cmq queue create q; seq 4 | cmq send q --lines; cmq clock advance 6m; for n in 1 2 3; "
+            "do cmq receive q; done");
+        CHECK(shop.must("cmq queue consumers q -o 'template={program}'") == "cmq[once]\n");
+        CHECK(shop.kinds().empty());
+    }
+
+    SCENARIO("progress: queues and subscriptions accept kinds of finding") {
+        WatchedShop shop;
+        shop.must(
+            "echo '{queues: {q: {accept: \"paused,no-consumer\"}}, topics: {t: {subscriptions: {s: "
+            "{accept: no-consumer}}}}}' | cmq apply -; cmq send q 1; cmq publish t 1; cmq clock "
+            "advance 1h");
+        shop.own.stop();
+        shop.own.restart();
+        shop.person.options = shop.own.options();
+        CHECK(shop.kinds().empty());
+        for (const auto* script :
+             {"cmq queue set q --accept node-down", "cmq subscription set t.s --accept paused,",
+              "echo 'topics: {u: {subscriptions: {s: {accept: x}}}}' | cmq apply - --diff"}) {
+            const auto refused = shop.person.shell(script);
+            CHECK_MESSAGE(has(refused.err, "accept takes only these"), refused.err);
+            CHECK_MESSAGE(has(refused.err, "subscription-fails"), refused.err);
+        }
+        shop.must("cmq apply --export | cmq apply - --diff; cmq queue set q --accept ''");
+        CHECK(shop.kinds() == "no-consumer");
+    }
+}
+
+}  // namespace cmq::support
