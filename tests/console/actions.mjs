@@ -347,7 +347,7 @@ const repairCases = [
     fill: { Body: "1\nnew\ntwo\nthree\nfour\n" },
     confirm: "Save",
     effect: [
-      String.raw`cmq export mixed | grep -cF '"1\r\nnew\ntwo\nthree\rfour\r\n"'; ` +
+      String.raw`cmq export mixed | grep -cF '"1\r\nnew\ntwo\nthree\rfour\r\n"' || true; ` +
         peek("mixed", "{phase}"),
       "1\ndelayed",
     ],

@@ -16,6 +16,9 @@ std::string without_added_keys(std::string json) {
     for (const std::string_view added : {R"(,"maxBurst":0)", R"(,"attention":false)"})
         for (auto at = json.find(added); at != std::string::npos; at = json.find(added, at))
             json.erase(at, added.size());
+    constexpr std::string_view checksum = R"(,"bodyChecksum":")";
+    for (auto at = json.find(checksum); at != std::string::npos; at = json.find(checksum, at))
+        json.erase(at, json.find('"', at + checksum.size()) + 1 - at);
     return json;
 }
 

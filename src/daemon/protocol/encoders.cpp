@@ -4,6 +4,7 @@
 
 #include "api/attributes.h"
 #include "api/webhook.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "broker/codec.h"
 #include "protocol/action_table.h"
@@ -166,6 +167,7 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
         .text("phase", body.is_damaged() ? "damaged" : name_of(item.phase))
         .number("enqueueTime", seconds_of(item.enqueued))
         .number("dequeueCount", item.receives);
+    json.text("bodyChecksum", std::to_string(xxh3(body.text)));
     write_until(json, item);
     write_properties(json, body);
     write_origin(json, item.origin);

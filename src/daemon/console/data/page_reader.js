@@ -7,7 +7,8 @@
 const pagesKept = 4;
 
 /** @param {Message} message */
-const identity = ({ sequence, msgId, phase }) => `${sequence} ${msgId} ${phase === "damaged"}`;
+const identity = ({ sequence, msgId, phase, bodyChecksum }) =>
+  `${sequence} ${msgId} ${bodyChecksum} ${phase === "damaged"}`;
 
 export class PageReader {
   /**

@@ -102,6 +102,7 @@
  * @property {string} phase
  * @property {string} msgBody
  * @property {string} [msgBodyBase64]
+ * @property {string} [bodyChecksum]
  * @property {number} enqueueTime
  * @property {number} dequeueCount
  * @property {number} [visibleTime]
