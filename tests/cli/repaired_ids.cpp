@@ -56,7 +56,7 @@ void run_schedule(const Broker& broker, const std::string& body, const std::stri
 
 /// Removes a block of the first queue. Also damages an entry of the log, or the repair would simply
 /// replay all of it.
-void lose_block_and_repair(Broker& broker, int block) {
+std::string lose_block_and_repair(Broker& broker, int block) {
     broker.stop();
     const auto wal = broker.data() / "log" / "1.seg-wal";
     const auto sector = static_cast<std::streamoff>(read_file(wal).find("middle") / 512 * 512);
@@ -71,8 +71,9 @@ void lose_block_and_repair(Broker& broker, int block) {
                            " AND major = 1 AND minor = " + std::to_string(block)));
         REQUIRE(state->number("SELECT changes()").value_or(0) == 1);
     }
-    good(broker.cmq({"repair", broker.data().string(), "--apply"}));
+    auto report = good(broker.cmq({"repair", broker.data().string(), "--apply"})).out;
     broker.restart();
+    return report;
 }
 
 /// Each message is there, under its own id or under one that no message has had.
@@ -90,6 +91,26 @@ void check_no_id_is_wrong(const IdsByBody& before, const IdsByBody& after,
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO("a repair keeps an edit that a row proves, and reports any other") {
+        Broker broker;
+        good(broker.cmq({"queue", "create", "orders"}));
+        fill_three_blocks(broker, [&](int sent) {
+            if (sent == 70) good(broker.cmq({"send", "orders", "late", "--delay", "1h"}));
+        });
+        auto expected = ids_by_body(broker);
+        for (const std::string body : {"1", "64", "late", "128"}) {  // at the edges of blocks
+            for (const auto* suffix : {"-draft", "-edited"})
+                good(broker.cmq({"edit", "orders", expected.at(body), body + suffix}));
+            expected[body + "-edited"] = expected.at(body);
+            expected.erase(body);
+        }
+        good(broker.cmq({"edit", "orders", expected.at("100"), "lost"}));
+        const auto report = lose_block_and_repair(broker, 1);
+        CHECK(ids_by_body(broker) == expected);
+        for (const auto& [body, id] : expected)
+            CHECK(has(report, "the edit of message " + id) == (body == "100"));
+    }
+
     SCENARIO("a lost block comes back with its scheduled message, and no id is another's") {
         for (const int block : {0, 1, 2}) {
             CAPTURE(block);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/hash.h"
 #include "client/client.h"
 #include "tests/support/await.h"
 #include "tests/support/fake_broker.h"
@@ -57,6 +58,74 @@ std::string sqs_id_of_next(const std::string& queue) {
 }  // namespace
 
 TEST_SUITE("cli") {
+    SCENARIO("an edit changes only the body, and only of one copy") {
+        good({"topic", "create", "edits"});
+        good({"queue", "create", "edited", "--fifo", "--trace", "on"});
+        for (const auto* name : {"a", "b"})
+            good({"subscribe", "edits", name, "--to", "queue:edited"});
+        good({"subscribe", "edits", "pulled"});
+        const auto id = id_from({"publish", "edits", "old", "--group", "g", "--attribute", "k=v"});
+        const auto shown = [] {
+            return Json::parse(good({"queue", "peek", "edited", "-o", "json"}).out);
+        };
+        auto expected = shown();
+        const auto several = broker().cmq({"edit", "edited", id, "new"});
+        REQUIRE(several.status == 2);
+        good({"edit", "edited", several.err.substr(several.err.find("00000000-"), 36), "new",
+              "--if-sha256", hex_sha256("old")});
+        expected["messages"][0]["body"] = "new";
+        CHECK(shown() == expected);
+        CHECK(bodies_in("edits.pulled") == "old\n");
+        good(broker().cmq({"edit", "edits.pulled", id, "-"}, "\xff longer\r\n."));
+        CHECK(good({"receive", "edits.pulled"}).out == "\xff longer\r\n.\n");
+        CHECK(has(good({"audit"}).out, "EditMessage"));
+        CHECK(has(good({"trace", id, "-o", "json"}).out, "\"edit\""));
+    }
+
+    SCENARIO("a refused edit names the cause and changes nothing") {
+        good({"queue", "create", "fixed", "--max-message-size", "1KiB"});
+        const auto id = id_from({"send", "fixed", "old", "--attribute", "k=v"});
+        const std::string envelope = R"({"Type":"Notification","MessageId":"7","Message":"m"})";
+        const auto wrapped =
+            id_from({"send", "fixed", envelope, "--attribute", "AWS.NotificationId=7"});
+        const auto refused = [](Words words, int status, const char* cause) {
+            words.insert(words.begin(), {"edit", "fixed"});
+            const auto outcome = broker().cmq(words);
+            CHECK_MESSAGE((outcome.status == status && has(outcome.err, cause)), outcome.err);
+        };
+        refused({id, "new", "--if-sha256", hex_sha256("other")}, 7, "has changed");
+        refused({id, std::string(1'023, 'x')}, 2, "size");
+        refused({id, "-"}, 2, "empty");
+        refused({"1", "new"}, 3, "has no message 1");
+        refused({wrapped, "new"}, 7, "SNS envelope");
+        good({"receive", "fixed", "--no-ack"});
+        refused({id, "new"}, 7, "in flight");
+        CHECK(bodies_in("fixed") == "old\n" + envelope + '\n');
+    }
+
+    SCENARIO("an edit survives a crash and the compaction of the log") {
+        support::Broker own;
+        good(own.cmq({"queue", "create", "q"}));
+        good(own.cmq({"queue", "create", "filler", "--max-message-size", "1MiB"}));
+        const auto ids =
+            good(own.cmq({"send", "q", "old", "--delay", "1h", "--attribute", "k=v"})).out;
+        good(own.cmq({"edit", "q", ids.substr(0, ids.find('\n')), "new"}));
+        const auto check_after_crash = [&] {
+            own.kill();
+            own.restart();
+            CHECK(
+                good(own.cmq({"queue", "peek", "q", "-o", "template={body} {phase} {attributes}"}))
+                    .out == "new delayed k=v\n");
+        };
+        check_after_crash();
+        std::string lines;
+        for (int line = 0; line < 70; ++line) lines.append(1'000'000, 'x').append("\n");
+        good(own.cmq({"send", "filler", "--lines"}, lines));
+        good(own.cmq({"queue", "purge", "filler", "--yes"}));
+        support::await("compaction", [&] { return !exists(own.data() / "log" / "1.seg-wal"); });
+        check_after_crash();
+    }
+
     SCENARIO("a message in flight names its holder, and those behind it are blocked") {
         good({"queue", "create", "held", "--fifo", "--visibility-timeout", "1h"});
         for (const auto* group : {"a", "a", "b"}) good({"send", "held", "m", "--group", group});

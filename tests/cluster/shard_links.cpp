@@ -24,7 +24,17 @@ public:
         out({"queue", "create", "far", "--max-messages", "3", "--max-message-size", "1KiB"});
         for (const auto* queue : {"near", "gone"}) out({"queue", "create", queue});
         out({"topic", "create", "events"});
+        for (const auto* queue : {"near", "far"}) {
+            out({"send", queue, "draft", "--attribute", "k=v"});
+            good(edit_first(queue, "before the split"));
+        }
         shards.split({"1", "--queue", "far", "--queue", "gone"});
+        for (const auto* queue : {"near", "far"}) {
+            CHECK(bodies(queue) == "before the split\n");
+            good(edit_first(queue, "after the split"));
+            CHECK(out({"receive", queue, "-o", "template={body} {attributes}"}) ==
+                  "after the split k=v\n");
+        }
     }
 
     std::string out(const Shards::Words& words, const std::string& input = {}) const {
@@ -34,6 +44,10 @@ public:
         const auto peeked =
             shards.cmq({"queue", "peek", queue, "--count", "500", "-o", "template={body}"});
         return peeked.status == 4 ? std::string() : good(peeked).out;  // 4: it is empty
+    }
+    Outcome edit_first(const std::string& queue, const std::string& body) const {
+        const auto ids = out({"queue", "peek", queue, "-o", "template={id}"});
+        return shards.cmq({"edit", queue, ids.substr(0, ids.find('\n')), body});
     }
     void await_bodies(const std::string& queue, const std::string& expected) const {
         shards.nodes().await(queue + " with " + expected,
@@ -134,6 +148,7 @@ void check_tail_beside_outbox(const FarQueue& far) {
 void check_waiting_dead_letters(const FarQueue& far) {
     far.out({"queue", "create", "jobs", "--max-receives", "1", "--dead-letter", "far"});
     far.fail("jobs", "purged");
+    CHECK(far.edit_first("jobs", "x").err.find("to another shard") != std::string::npos);
     check_tail_beside_outbox(far);
     far.purge("jobs");
     for (const auto* body : {"deleted", "redirected"}) far.fail("jobs", body);

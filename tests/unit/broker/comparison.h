@@ -202,6 +202,7 @@ private:
             return void(run(SetQueueAttributes{name, some_steering()}));
         if (has_results_ && random_.below(4) == 0) return on_jobs(name);
         const auto chance = random_.below(24);
+        if (chance >= 16 && chance <= 17 && has_more_) edit(name);
         if (chance == 0) return pass_time();
         if (chance == 1) return settle();
         if (chance == 2) return random_.below(2) == 0 ? rewind_twice(name) : consume(name);
@@ -324,9 +325,25 @@ private:
         }
         if (kind == 1) return RedriveSelected{name, some};
         if (kind == 2) return DeleteSelected{name, some, random_.below(3) == 0};
+        if (some.size() >= 7)
+            return ReleaseSelected{
+                name, some, {}, some.size() == 7, std::vector<std::uint64_t>(some.size(), 1)};
         if (some.size() % 3 == 2) return ReleaseSelected{name, some, {}, true};
         return ReleaseSelected{
             name, some, random_.below(2) == 0 ? std::optional(some_timeout()) : std::nullopt};
+    }
+
+    /// Edits a message in any phase, sometimes on a condition that does not hold.
+    void edit(const char* name) {
+        if (has_quota_) compare_usage();
+        const auto queue = model_.queues().find(name);
+        if (queue == model_.queues().end() || queue->second.messages.empty()) return;
+        const auto& all = queue->second.messages;
+        const auto& message = all[random_.below(all.size())];
+        run(EditMessage{name,
+                        {{message.sequence}, message.id},
+                        {std::string_view(secret).substr(random_.below(32))},
+                        random_.below(8) == 0 ? BodyAt{} : message.body});
     }
 
     CancelMessage cancel(const char* name) {

@@ -185,6 +185,23 @@ TEST_SUITE("unit/broker") {
         CHECK(std::get<Moved>(retried.value()).count == 16);
     }
 
+    SCENARIO("an edited message of a lost block is restored even if its old body was compacted") {
+        Damaged damaged;
+        auto& broker = damaged.broker;
+        broker.apply(RaiseFormat{latest_format, {}});
+        const auto id = std::get<Sent>(broker.apply(Send{"q", 0, {}, {"old"}}).value()).first;
+        const EditMessage edit{"q", {{sent}, id}, {"new"}, {{broker.index}, 0}};
+        REQUIRE(broker.apply(edit));
+        damaged.sends.push_back({broker.space, "q", {broker.index}, 0, 1, broker.now});
+        damaged.sends.back().edited = edit.message;
+        damaged.sends.back().replaced = edit.replaced;
+        broker.flush();
+        for (const auto table : DamagedRows::tables) damaged.rows.write(broker.rows.scan(table));
+        damaged.lose(Table::block, 4);
+        CHECK(std::ranges::count(damaged.mended().forgotten, lost_edit("q", id)) == 1);
+        CHECK(damaged.received().size() == sent + 1);
+    }
+
     SCENARIO("whichever row is lost, all messages are there, in order and under their ids") {
         for (const auto table : {Table::state, Table::queue, Table::block, Table::stripe})
             for (std::uint64_t row = 0; row < Damaged().rows.scan(table).size(); ++row) {

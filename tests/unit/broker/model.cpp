@@ -454,6 +454,7 @@ QueueView ModelQueue::view(Stamp now) const {
 Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outcome& actual) {
     index_ = index;
     if (std::holds_alternative<DeleteMessages>(action) ||
+        std::holds_alternative<EditMessage>(action) ||
         std::holds_alternative<ChangeVisibility>(action))
         next_message_ += bodies_of(action).size();
     if (const auto* create = std::get_if<CreateQueue>(&action)) return on(*create, now);
@@ -485,6 +486,7 @@ Outcome Model::apply(const Action& action, Stamp now, LogIndex index, const Outc
     pass(queue, now);
     if (const auto* cancel = std::get_if<CancelMessage>(&action)) return on(queue, *cancel, now);
     if (const auto* jobs = std::get_if<ChangeTicket>(&action)) return on(queue, *jobs, now);
+    if (const auto* edit = std::get_if<EditMessage>(&action)) return on(queue, *edit);
     if (const auto* move = std::get_if<MoveMessages>(&action)) return on(queue, *move, now);
     if (const auto* some = std::get_if<DeleteSelected>(&action)) return on(queue, *some, now);
     if (const auto* some = std::get_if<ReleaseSelected>(&action)) return on(queue, *some, now);
@@ -847,6 +849,19 @@ Outcome Model::on(ModelQueue& queue, const DeleteSelected& command, Stamp now) {
     return deleted;
 }
 
+Outcome Model::on(ModelQueue& queue, const EditMessage& edit) {
+    const auto found = find_selected(queue, edit.message);
+    if (found == queue.messages.end()) return refusal(Reason::message_missing);
+    if (found->phase == ModelMessage::Phase::leased || found->body != edit.replaced)
+        return refusal(Reason::cannot_edit);
+    const auto bytes = edit.bodies.front().size();
+    if (bytes > found->bytes && stored_bytes() + bytes - found->bytes > bytes_max_)
+        return refusal(Reason::queue_full);
+    found->body = {index_, 0};
+    found->bytes = bytes;
+    return Done{};
+}
+
 Outcome Model::on(ModelQueue& queue, const ReleaseSelected& command, Stamp now) {
     const auto wait = command.delay.value_or(0);
     std::map<std::uint64_t, Selected> chosen;
@@ -855,6 +870,10 @@ Outcome Model::on(ModelQueue& queue, const ReleaseSelected& command, Stamp now) 
         if (found == queue.messages.end() || found->ready()) continue;
         const bool is_leased = found->phase == ModelMessage::Phase::leased;
         if (command.only_delayed ? is_leased : found->receives == 0) continue;
+        const auto at = static_cast<std::size_t>(&selected - command.messages.data());
+        if (!command.attempts.empty() &&
+            (is_leased == command.only_delayed || found->receives != command.attempts[at]))
+            continue;
         if (now + seconds(wait) >= found->born + seconds(queue.attributes.retention))
             return refusal(Reason::delay_out_of_range);
         chosen[found->sequence] = selected;

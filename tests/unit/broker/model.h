@@ -135,6 +135,7 @@ private:
     Outcome on(ModelQueue& queue, const MoveMessages& command, Stamp now);
     Outcome on(ModelQueue& queue, const DeleteSelected& command, Stamp now);
     Outcome on(ModelQueue& queue, const ReleaseSelected& command, Stamp now);
+    Outcome on(ModelQueue& queue, const EditMessage& edit);
     Outcome on(ModelQueue& queue, const RedriveSelected& command, Stamp now);
     Outcome on(const CreateQueue& command, Stamp now);
     Outcome on(const RunSchedule& command, Stamp now, LogIndex index);

@@ -109,7 +109,7 @@ TEST_SUITE("unit/broker") {
                                      PauseShard, DeliverOutbox, ConfirmOutbox>());
         CHECK(since(16) ==
               places_of<ReleaseSelected, DeleteResults, RetireShard, DropShard, NoteUsage>());
-        CHECK(since(17) == places_of<ChangeTicket>());
+        CHECK(since(17) == places_of<ChangeTicket, EditMessage>());
     }
 
     TEST_CASE("traits: a later field raises the version of its command") {
@@ -133,6 +133,7 @@ TEST_SUITE("unit/broker") {
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.reason = "timeout"; }) == 12);
         CHECK(version_with<ChangeVisibility>([](auto& c) { c.dead_letter = true; }) == 12);
         CHECK(version_with<DeleteSelected>([](auto& c) { c.consumes = true; }) == 16);
+        CHECK(version_with<ReleaseSelected>([](auto& c) { c.attempts = {1}; }) == 17);
         CHECK(version_with<ReleaseSelected>([](auto& c) { c.delay = 0; }) == 16);
         CHECK(version_with<Publish>([](auto& c) { c.dedup_by = DedupBy::content; }) == 9);
         CHECK(version_with<Publish>([](auto& c) { c.has_envelope = true; }) == 9);
@@ -197,7 +198,7 @@ TEST_SUITE("unit/broker") {
         CHECK(having(&Traits::effect, Effect::empties) == places_of<ClearQueue, DeleteQueue>());
         CHECK(having(&Traits::effect, Effect::uses_ids) ==
               places_of<MoveMessages, RedriveSelected, SkipNumbers, BecomeShard, DeliverOutbox,
-                        ConfirmOutbox>());
+                        ConfirmOutbox, EditMessage>());
         CHECK(having(&Traits::effect, Effect::may_use_ids) == places_of<Tick>());
         CHECK(ClearQueue{"q"}.traits().target == "q");
         CHECK(DeleteQueue{"q"}.traits().target == "q");
