@@ -596,6 +596,7 @@ export const fullRunOnly = {
       const before = await state();
       await tab.go(`/queues/${name}`);
       await tab.button(press).click();
+      if (press === "Pause") await tab.shows(tab.dialog, "if the pause outlasts");
       await tab.fill(values);
       await tab.button(confirm, tab.dialog).click();
       await tab.shows(tab.dialog, `This would drop ${loss}`);
