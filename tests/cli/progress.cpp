@@ -101,25 +101,24 @@ cmq topic create events
 cmq subscribe events hook --to $HOOK
 cmq subscribe events copy --to queue:archive
 cmq subscribe events audit
-pass() { cmq wait; cmq clock advance $1; cmq wait; }
 well() { cmq doctor --strict -o table | tee /dev/stderr | grep -qx 'nothing is wrong'; }
 for day in 1 2 3 4 5 6 7; do
+  cmq subscription pause events.audit --for 1h
+  cmq publish events sold; cmq wait
   cmq transaction commit orders $(cmq send orders one --transaction)
   cmq receive orders --exec false || :
   cmq send orders reminder --delay 23h
   seq 2 | cmq send payments --lines --group g
   cmq queue pause payments --for 1h
-  cmq subscription pause events.audit --for 1h
-  cmq publish events sold
   seq 2 | cmq send calls --lines; cmq receive calls
   cmq receive jobs --wait 20s --exec cat & cmq send jobs work --priority 1 --results; wait
-  pass 50m; well
-  pass 11m; well
+  cmq clock advance 50m; well
+  cmq clock advance 11m; well
   for queue in orders payments calls events.audit; do cmq receive $queue --drain; done
-  pass 1320m; well
+  cmq clock advance 1320m; well
   cmq receive orders
-  pass 59m; well
-  cmq receive reports; cmq rewind reports --to 1m; well
+  cmq clock advance 59m; well
+  cmq receive reports --wait 20s; cmq rewind reports --to 1m; well
   cmq receive reports --drain
 done
 )";
