@@ -226,6 +226,26 @@ struct Site {
     Site() { person.options.environment["HOOK"] = own.http(); }
     void must(const std::string& script) const { cmq::support::good(person.shell(script)); }
 
+    /// Runs `command` for each queue and subscription, with $kind and $name set.
+    std::string for_each(const std::string& command) const {
+        return cmq::support::good(
+                   person.shell("each() { kind=$1; shift; for name; do " + command +
+                                "; done; }; "
+                                "each queue $(cmq queue list -o 'template={queue}'); "
+                                "if cmq subscription show t.s >&2; then each subscription t.s; fi"))
+            .out;
+    }
+    /// After this, only a remedy can make a message expire.
+    void keep_everything() const { for_each("cmq $kind set $name --retention forever"); }
+    /// Returns the ledgers that have drops.
+    std::string drops() const {
+        return for_each("cmq $kind show $name -o \"template=$name {dropped}\" | sed '/ 0$/d'");
+    }
+    void check_month(const std::string& earlier_drops = {}) const {
+        must("cmq schedule remove s || :; cmq clock advance 31d");
+        CHECK(drops() == earlier_drops);
+    }
+
     FakeBroker hook;
     Broker own;
     OnCall person{own.options()};
@@ -395,8 +415,38 @@ TEST_SUITE("cli") {
             site.must(trouble.cause);
             site.person.await_finding(trouble.kind);
             CHECK(has(site.person.finding(trouble.kind, "what"), trouble.words));
+            if (!has(trouble.cause, "chaos")) site.keep_everything();  // It would use up faults.
             site.person.cure(trouble.kind, {{"PROGRAM", "cat"}, {"URL", site.hook.url()}});
+            site.check_month();
         }
+    }
+
+    SCENARIO("a remedy keeps a blocking payment, and says that it gives up the order") {
+        for (const std::string existing : {"", "cmq queue create q-dead; "}) {
+            const Site site;
+            site.must(existing +
+                      "cmq queue create q --fifo --retention forever; seq 2 | cmq send q --lines; "
+                      "for n in $(seq 10); do cmq receive q --exec false || true; done");
+            CHECK(has(site.person.await_finding("group-blocked"), "gives up the order"));
+            site.person.cure("group-blocked");
+            site.check_month();
+            CHECK(site.own.cmq({"receive", "q-dead"}).out == "1\n");
+        }
+    }
+
+    SCENARIO("a remedy does not deliver a transaction that was never committed") {
+        const Site site;
+        site.must(
+            "cmq queue create d --retention forever; "
+            "cmq queue create q --dead-letter d --max-receives 1 --retention forever; "
+            "cmq send q undecided --transaction; cmq clock advance 16d");
+        const auto id = site.own.cmq({"send", "q", "failed"}).out;
+        site.must("! cmq receive q --exec false");
+        CHECK(has(site.person.await_finding("dead-letters"), "never committed"));
+        site.person.follow("dead-letters", {{"ID", id.substr(0, id.find('\n'))}});
+        site.check_month();
+        CHECK(site.own.cmq({"receive", "q", "--drain"}).out == "failed\n");
+        CHECK(site.own.cmq({"receive", "d", "--drain"}).out == "undecided\n");
     }
 
     SCENARIO("a drop is reported for an hour, and the remedy prevents the next") {
@@ -405,11 +455,16 @@ TEST_SUITE("cli") {
             const Site site;
             site.must(loss.setup);
             site.must(loss.cause);
+            site.person.await_finding("messages-dropped");
+            const auto dropped = site.drops();
+            CHECK_FALSE(dropped.empty());
+            if (std::string_view(loss.reason) != "retention") site.keep_everything();
             site.person.follow("messages-dropped");
             site.must("cmq clock advance 50m");
             CHECK(has(site.person.finding("messages-dropped", "what"), loss.reason));
             site.must(std::string("cmq clock advance 10m; ") + loss.cause + "cmq wait");
             CHECK(site.person.finding("messages-dropped").empty());
+            site.check_month(dropped);
         }
     }
 

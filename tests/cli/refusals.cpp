@@ -1,0 +1,104 @@
+// Refused requests in `cmq doctor`.
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include "api/errors.h"
+#include "cluster/route/refusal_log.h"
+#include "diagnosis/diagnosis.h"
+#include "tests/api/run_python.h"
+#include "tests/chaos/nodes.h"
+#include "tests/support/remedy.h"
+#include "tests/support/text.h"
+
+namespace cmq::refusal_tests {
+namespace {
+
+using namespace std::chrono_literals;
+using api::Row, broker::Reason, support::good, support::has, support::OnCall;
+
+/// Returns why doctor does not report an error; null: it does.
+const char* exemption_of(api::ErrorId id) {
+    if (id == Reason::no_message) return "an empty queue is normal";
+    if (id == Reason::not_leader || id == Reason::unknown_outcome)
+        return "clients retry during a change of leader, and a lasting outage is shard-down";
+    if (id == Row::bad_signature || id == Row::malformed_id || id == Row::key_disabled)
+        return "without a valid key, a request belongs to no namespace";
+    if (id == Row::method || id == Row::unknown_action || id == Row::empty_action)
+        return "the request is not known to be a send";
+    return nullptr;
+}
+
+diagnosis::Findings findings_of(cluster::RefusalLog& log, Steady now) {
+    diagnosis::Facts facts;
+    facts.asked.rights.role = broker::Role::cluster_operator;
+    facts.cluster.nodes.emplace_back().health.emplace().refusals = log.recent(now);
+    return diagnosis::diagnose(facts).findings;
+}
+
+}  // namespace
+
+TEST_SUITE("cli") {
+    SCENARIO("refusals: each error of the table is reported, or exempt for a reason") {
+        const cluster::Call send{
+            .what = broker::Command{{1}, broker::Send{"orders", 0, {}, {"body"}}},
+            .client = std::make_shared<const auth::Known>(auth::KeyFacts{})};
+        for (const auto& row : api::error_table()) {
+            INFO(std::string(row.text));
+            const auto reason = static_cast<Reason>(row.id.value);
+            const auto code = std::to_string(row.number);
+            const bool is_exempt = exemption_of(row.id) != nullptr;
+            if (row.id.is_reason) CHECK(cluster::RefusalLog::keeps(reason) != is_exempt);
+            if (is_exempt) continue;
+            cluster::RefusalLog log;
+            if (row.id.is_reason) {
+                log.add(send, {reason, {}}, {}, {});
+            } else {
+                log.add("SendMessage", {.space = 1, .name = "orders", .code = code}, {});
+            }
+            const auto found = findings_of(log, Steady{59min});
+            REQUIRE(found.size() == 1);
+            CHECK(found[0].attention);
+            CHECK(found[0].subject == "orders");
+            CHECK(has(found[0].what, code));
+            CHECK(findings_of(log, Steady{60min}).empty());
+        }
+    }
+
+    SCENARIO("refusals: the counts cover an hour, and their number is bounded") {
+        cluster::RefusalLog log;
+        for (auto time = 0min; time <= 200min; ++time)
+            log.add("SendMessage", {.space = 1, .name = "orders"}, Steady{time});
+        for (int name = 0; name < 600; ++name)
+            log.add("SendMessage", {.space = 2, .name = std::to_string(name)}, Steady{210min});
+        const auto kept = log.recent(Steady{210min});
+        REQUIRE(kept.size() == broker::recent_refusals_max);
+        CHECK(kept[0].count == 50);
+        CHECK(kept[0].total == 201);
+    }
+
+    SCENARIO("refusals: every API counts, and each tenant sees only its own") {
+        const support::Broker own;
+        good(support::run_python(own, "tests/api/refusals.py", {"0"}));
+    }
+
+    SCENARIO("refusals: the counts of all nodes outlast a free slot") {
+        const chaos::Nodes nodes(chaos::steady_places(3));
+        const OnCall person{{.environment = nodes.environment()}};
+        good(person.shell("cmq queue create q --max-messages 1; cmq send q 1"));
+        for (unsigned node = 0; node < 3; ++node)
+            good(person.shell("! cmq send q 2 --endpoint " + nodes.url(node, "https")));
+        good(person.shell("cmq receive q"));
+        CHECK(person.finding("requests-refused", "what") ==
+              "queue \"q\" refused 3 sends in the last hour: it was full (10240)");
+        CHECK(person.finding("requests-refused", "severity") == "suggestion");
+        CHECK(person.shell("cmq doctor --strict").status == 1);
+        person.follow("requests-refused");
+        good(person.shell("seq 3 | cmq send q --lines; cmq queue set q --accept requests-refused"));
+        person.await_end("requests-refused");
+    }
+}
+
+}  // namespace cmq::refusal_tests
