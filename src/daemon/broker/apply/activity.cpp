@@ -198,7 +198,7 @@ private:
 
 }  // namespace
 
-void record_for_hold(Core& core, const Command& command, const Outcome&) {
+void record_for_hold(Core& core, const Command& command) {
     const auto& action = command.action;
     const auto* move = std::get_if<MoveClock>(&action);
     if (move && move->hold == 0) core.hold.reset();

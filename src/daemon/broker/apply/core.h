@@ -349,7 +349,7 @@ SecretsView secrets_of(Core& core, const std::optional<std::string>& root_key);
 /// Names have their namespace before them, unless that is `own`.
 Activity activity_of(Core& core, Namespace own, Stamp now);
 /// Updates Core::hold after a command.
-void record_for_hold(Core& core, const Command& command, const Outcome&);
+void record_for_hold(Core& core, const Command& command);
 
 // facts.cpp
 ShardFacts collect_facts(Core& core, Namespace only, std::uint64_t from, Stamp now);

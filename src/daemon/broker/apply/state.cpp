@@ -185,7 +185,7 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     auto outcome =
         std::visit([&](const auto& action) { return on(core, context, action); }, command.action);
     core.store.blocks.trim();
-    record_for_hold(core, command, outcome);
+    record_for_hold(core, command);
     if (outcome) record_link(core, context, command.action);
     if (outcome) audited.record(context, *outcome);
     core.tenants.finish(core.shards.version_at(index));
