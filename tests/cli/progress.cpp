@@ -167,14 +167,16 @@ TEST_SUITE("cli") {
         WatchedShop().must(healthy_shop);
     }
 
-    SCENARIO("progress: a webhook's failure ends with the message that met it") {
+    SCENARIO("progress: a webhook's failure ends an hour after the last message that met it") {
         const WatchedShop shop;
         shop.must(
             "cmq topic create t; cmq subscribe t s --to $BROKEN --final-4xx on; cmq publish t 1; "
             "cmq wait");
-        CHECK(shop.kinds() == "messages-dropped");
+        CHECK(has(shop.kinds(), "subscription-fails"));
         shop.must("cmq clock advance 3d");
         CHECK(shop.kinds().empty());
+        shop.must("cmq publish t 2; cmq wait");
+        CHECK(has(shop.kinds(), "subscription-fails"));
     }
 
     SCENARIO("progress: a shell loop is one consumer, also between two receives") {

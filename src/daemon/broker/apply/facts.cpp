@@ -117,6 +117,16 @@ private:
                 facts.drops.push_back({std::string(to_string(drop.reason)), drop.messages, ago});
     }
 
+    /// An endpoint whose messages are dropped or become dead letters at once leaves none waiting.
+    /// Its failure counts for an hour after the last one, unless the subscription was changed.
+    bool is_failure_current(const Queue& queue, const Subscription& subscription) const {
+        if (queue.tally.undeleted > 0) return !subscription.is_pushed() || queue.tally.held() > 0;
+        const auto since = now_ - std::chrono::hours(1);
+        return subscription.failed_at >= queue.modified &&
+               (subscription.failed_at > since ||
+                queue.arrivals.period > Arrivals::period_of(since));
+    }
+
     void add_details(const Queue& queue, QueueFacts& facts) {
         if (const auto outbox = parse_outbox_name(queue.space, queue.name)) {
             facts.name = outbox->source;
@@ -129,9 +139,7 @@ private:
             facts.messages_max = static_cast<std::uint64_t>(attributes.max_messages);
             facts.bytes_max = static_cast<std::uint64_t>(attributes.max_bytes);
             facts.accepted = attributes.accepted;
-            // A failure is over once the message that met it is gone.
-            if ((subscription->is_pushed() ? queue.tally.held() : queue.tally.undeleted) > 0)
-                facts.failure = subscription->failure;
+            if (is_failure_current(queue, *subscription)) facts.failure = subscription->failure;
             if (facts.dead_letters.empty()) facts.dead_letters = attributes.redrive_queue;
             if (subscription->protocol == Protocol::queue) facts.target = subscription->address;
             if (subscription->is_pushed()) facts.push = QueueFacts::Push::active;
