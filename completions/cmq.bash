@@ -32,7 +32,7 @@ _cmq() {
         before="${COMP_WORDS[COMP_CWORD-2]}"
     fi
     if ((COMP_CWORD == 1)); then
-        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config console context delete docs doctor events expect export extend health help import init key namespace publish queue receive release repair reset restore results rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version wait with'
+        _cmq_words 'ack apply audit backup bench cancel certificate chaos clock cluster config console context delete docs doctor edit events expect export extend health help import init key namespace publish queue receive release repair reset restore results rewind schedule send serve stop subscribe subscription tail top topic trace transaction verify version wait with'
         return
     fi
     case "$first" in
@@ -89,7 +89,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --account-id --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --var --remote-queue-metrics --no-console --election-timeout --timer-speedup --background --if-not-running --port-file --ready-fd --ready-line --print-env --save-context --verbose --color --help -h'
+                _cmq_words '--dev --config --data --listen --port --name --http-port --cors --strict-aws --account-id --secret-id --secret-key-file --join --token --zone --peer --node-name --copies --queue --seed --var --remote-queue-metrics --no-console --election-timeout --timer-speedup --background --if-not-running --port-file --ready-fd --ready-line --print-env --save-context --verbose --color --help -h'
             fi;;
         'stop')
             case "$before" in
@@ -129,6 +129,9 @@ _cmq() {
                 --queue) COMPREPLY=(); return;;
                 --seed) _cmq_files -f; return;;
                 --var) COMPREPLY=(); return;;
+                --service) COMPREPLY=(); return;;
+                --ready) COMPREPLY=(); return;;
+                --ready-timeout) COMPREPLY=(); return;;
                 --nodes) _cmq_words '1 3 5'; return;;
                 --data) _cmq_files -d; return;;
                 --port) COMPREPLY=(); return;;
@@ -137,7 +140,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--queue --seed --var --nodes --data --port --http-port --account-id --keep-on-failure --color --help -h'
+                _cmq_words '--queue --seed --var --service --ready --ready-timeout --nodes --data --port --http-port --account-id --strict-aws --keep-on-failure --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -170,7 +173,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--file -f --var --defaults --diff --strict --prune --yes --export --all-namespaces --save-secrets --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--file -f --var --defaults --diff --strict --prune --yes --refuse-loss --export --all-namespaces --save-secrets --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_files -f
             fi;;
@@ -264,8 +267,10 @@ _cmq() {
                 --delay) COMPREPLY=(); return;;
                 --max-in-flight) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
+                --burst) COMPREPLY=(); return;;
                 --dead-letter) _cmq_names queue list; return;;
                 --retry-delay) COMPREPLY=(); return;;
+                --accept) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
                 --dedup-by-group) _cmq_words 'on off'; return;;
@@ -285,7 +290,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --fifo --priorities --fair --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --burst --dead-letter --retry-delay --accept --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --fifo --priorities --fair --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -336,8 +341,10 @@ _cmq() {
                 --delay) COMPREPLY=(); return;;
                 --max-in-flight) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
+                --burst) COMPREPLY=(); return;;
                 --dead-letter) _cmq_names queue list; return;;
                 --retry-delay) COMPREPLY=(); return;;
+                --accept) COMPREPLY=(); return;;
                 --trace) _cmq_words 'on off'; return;;
                 --dedup-by-content) _cmq_words 'on off'; return;;
                 --dedup-by-group) _cmq_words 'on off'; return;;
@@ -357,7 +364,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --dead-letter --retry-delay --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--visibility-timeout --polling-wait --retention --rewind --max-message-size --max-messages --max-receives --max-age --delay --max-in-flight --rate --burst --dead-letter --retry-delay --accept --trace --dedup-by-content --dedup-by-group --sqs-redrive --sqs-sizes --results --query-interval --max-queries --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -375,7 +382,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--for --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--for --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -545,10 +552,13 @@ _cmq() {
                 --delay) COMPREPLY=(); return;;
                 --at) COMPREPLY=(); return;;
                 --attempts) COMPREPLY=(); return;;
+                --redeliveries) COMPREPLY=(); return;;
+                --ticket) COMPREPLY=(); return;;
+                --halt) COMPREPLY=(); return;;
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --color --help -h'
+                _cmq_words '--lines --null --file --ndjson --dedup-id --group --priority --attribute --exact --base64 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --delay --at --transaction --results --attempts --redeliveries --ticket --detach --halt --unordered --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -558,6 +568,7 @@ _cmq() {
                 --wait) COMPREPLY=(); return;;
                 --name) COMPREPLY=(); return;;
                 --exec) _cmq_files -f; return;;
+                --colsep) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -578,13 +589,14 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --runtime --lambda-event --batch-size --no-ack --visibility-timeout --color --help -h'
+                _cmq_words '--count --wait --name --drain --follow --until-empty --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --job-timeout --dead-letter-exit --parallel --keep-together --log --output-to --exact --runtime --lambda-event --sns-event --lambda-timing --batch-size --no-ack --visibility-timeout --color --help -h'
             else
                 _cmq_names queue list
             fi;;
         'results')
             case "$before" in
-                --output|-o) _cmq_words 'plain json ndjson template='; return;;
+                --halt) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'table wide plain json ndjson template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
                 --ca-file) _cmq_files -f; return;;
@@ -595,7 +607,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--retry --detach --cancel --delete --halt --unordered --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -671,6 +683,24 @@ _cmq() {
             esac
             if [[ "$word" == -* ]]; then
                 _cmq_words '--delay --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+            else
+                _cmq_names queue list
+            fi;;
+        'edit')
+            case "$before" in
+                --if-sha256) COMPREPLY=(); return;;
+                --output|-o) _cmq_words 'plain json template='; return;;
+                --context) _cmq_names context list; return;;
+                --endpoint) COMPREPLY=(); return;;
+                --ca-file) _cmq_files -f; return;;
+                --secret-id) COMPREPLY=(); return;;
+                --secret-key-file) _cmq_files -f; return;;
+                --timeout) COMPREPLY=(); return;;
+                --namespace) _cmq_names namespace list; return;;
+                --color) _cmq_words 'auto always never'; return;;
+            esac
+            if [[ "$word" == -* ]]; then
+                _cmq_words '--if-sha256 --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -896,10 +926,15 @@ _cmq() {
                 --count) COMPREPLY=(); return;;
                 --match) COMPREPLY=(); return;;
                 --order-by) COMPREPLY=(); return;;
+                --unique-by) COMPREPLY=(); return;;
                 --within) COMPREPLY=(); return;;
                 --advance) COMPREPLY=(); return;;
                 --settle) COMPREPLY=(); return;;
+                --ignore) _cmq_names queue list; return;;
+                --quiet-period) COMPREPLY=(); return;;
+                --lease-grace) COMPREPLY=(); return;;
                 --file) _cmq_files -f; return;;
+                --var) COMPREPLY=(); return;;
                 --ready-file) _cmq_files -f; return;;
                 --junit) _cmq_files -f; return;;
                 --context) _cmq_names context list; return;;
@@ -912,7 +947,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--topic --tag --binding-key --count --match --order-by --no-extra --none --within --advance --settle --consume --file --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--topic --tag --binding-key --count --match --order-by --unique-by --no-extra --none --within --advance --settle --strict --ends-empty --ignore --quiet-period --lease-grace --consume --file --var --ready-file --junit --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 _cmq_names queue list
             fi;;
@@ -1107,13 +1142,16 @@ _cmq() {
                 --max-receives) COMPREPLY=(); return;;
                 --retention) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
+                --burst) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
                 --content-type) COMPREPLY=(); return;;
+                --accept) COMPREPLY=(); return;;
                 --final-4xx) _cmq_words 'on off'; return;;
                 --sns-rules) _cmq_words 'on off'; return;;
                 --exec) _cmq_files -f; return;;
+                --colsep) COMPREPLY=(); return;;
                 --output|-o) _cmq_words 'table wide plain json ndjson raw template='; return;;
                 --context) _cmq_names context list; return;;
                 --endpoint) COMPREPLY=(); return;;
@@ -1125,7 +1163,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --dead-letter --header-file --basic-auth-file --content-type --final-4xx --sns-rules --exec --arg --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --exec --arg --replace --colsep --base64 --null --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1196,10 +1234,12 @@ _cmq() {
                 --max-receives) COMPREPLY=(); return;;
                 --retention) COMPREPLY=(); return;;
                 --rate) COMPREPLY=(); return;;
+                --burst) COMPREPLY=(); return;;
                 --dead-letter) COMPREPLY=(); return;;
                 --header-file) _cmq_files -f; return;;
                 --basic-auth-file) _cmq_files -f; return;;
                 --content-type) COMPREPLY=(); return;;
+                --accept) COMPREPLY=(); return;;
                 --final-4xx) _cmq_words 'on off'; return;;
                 --sns-rules) _cmq_words 'on off'; return;;
                 --keep-old-secret) COMPREPLY=(); return;;
@@ -1214,7 +1254,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --dead-letter --header-file --basic-auth-file --content-type --final-4xx --sns-rules --keep-old-secret --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--tag --binding-key --all-tags --to --retry --content --filter-policy --filter-scope --secret-file --parallel --max-messages --max-size --max-receives --retention --rate --burst --dead-letter --header-file --basic-auth-file --content-type --accept --final-4xx --sns-rules --keep-old-secret --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;
@@ -1232,7 +1272,7 @@ _cmq() {
                 --color) _cmq_words 'auto always never'; return;;
             esac
             if [[ "$word" == -* ]]; then
-                _cmq_words '--for --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
+                _cmq_words '--for --refuse-loss --output -o --context --endpoint --ca-file --secret-id --secret-key-file --timeout --namespace --color --help -h'
             else
                 COMPREPLY=()
             fi;;

@@ -168,7 +168,9 @@ void use_queues(Session& cmq) {
     cmq("send poor --base64", "\xff");
     cmq("receive poor --drain" + of_a_line);
     cmq("receive poor --drain --base64");
-    cmq("cancel poor " + cmq("send poor --delay 1h never")["messages"][0]["id"].get<std::string>());
+    const auto delayed = cmq("send poor --delay 1h never")["messages"][0]["id"].get<std::string>();
+    cmq("edit poor " + delayed + " edited");
+    cmq("cancel poor " + delayed);
     for (const auto* line : {"set poor --rate 5/m --max-in-flight 2", "pause poor --for 1h",
                              "show poor", "resume poor"})
         cmq(std::string("queue ") + line);

@@ -178,6 +178,8 @@ class Tour:
             self("send plain three")
             handle = self("receive plain --no-ack", forms=["json"])["messages"][0]["handle"]
             self(f"{command} plain {handle}")
+        if self.has("edit"):
+            self(f"edit plain {self('send plain four')['messages'][0]['id']} five")
         if self.has("queue consumers"):
             self("queue consumers plain")
         self.variables("receive", self.program.run("receive", "plain", "--exec", "env"))
@@ -247,6 +249,9 @@ class Tour:
             with open("/dev/full", "wb") as full:  # A result that cannot be printed stays with the broker.
                 sender = self.program.start("send", "convert", "--results", "job", stdout=full, stderr=subprocess.PIPE)
             self(re.search(r"results convert \w+", sender.communicate(timeout=PATIENCE)[1].decode())[0], forms=[form])
+        if any(line.startswith("option send: --ticket") for line in self.lines):
+            for line in ("send convert --results --ticket named job", "results convert", "results convert named"):
+                self(line)
         worker.terminate()
         worker.wait(PATIENCE)
 
