@@ -63,9 +63,14 @@ check("3 sends", lambda name: batch(name, "one", "two"), maxMsgHeapNum=1, anyRan
 check("2 receives", lambda name: team.sqs("ReceiveMessage", QueueUrl=name, MaxNumberOfMessages=11))
 check("2 publish", lambda name: team.sns("Publish", TopicArn=ARN + name, Message=""))
 check("(10461)", lambda name: reader.cmq("SendMessage", queueName=name, msgBody="m"))
+check("the log names its key", lambda name: reader.cmq("ReceiveMessage", queueName=name))
 check("2 receives", lambda name: reader.sqs("ReceiveMessage", QueueUrl=name))
 check("2 sends", lambda name: operator.cmq("namespace:SendMessage", namespace="team", queueName=name))
 check(None, lambda name: Key(host, team.id, "wrong").cmq("SendMessage", queueName=name, msgBody="m"))
+
+team.sqs("CreateQueue", QueueName="ordered.fifo", Attributes={"FifoQueue": "true"})
+team.sqs("SendMessage", QueueUrl="ordered.fifo", MessageBody="m", MessageGroupId="g")
+assert "no deduplication id" in reported(team, "ordered.fifo")[0]
 
 team.must("CreateTopic", topicName="filtered")
 team.must("Subscribe", topicName="filtered", subscriptionName="sub", protocol="pull", filterTag__0="tag")

@@ -65,6 +65,9 @@ std::vector<WaitingPlace> waiting_places(QueueRole role) {
                 {{queue + "; cmq send q 1 --delay 1h", ""},
                  {queue + "; cmq send q 1 --delay 1m", "no-consumer"},
                  {queue + "--retry-delay 1h" + fails, ""},
+                 {queue + "--fifo --retry-delay 1h; cmq send q 0" + fails, ""},
+                 {queue + "--fifo --retry-delay 1h; cmq send q 0 --group other" + fails,
+                  "consumers-behind"},
                  {queue + "--rate 1/h; seq 2 | cmq send q --lines; cmq receive q", ""},
                  {queue + "--rate 100; seq 2 | cmq send q --lines; cmq receive q",
                   "consumers-behind"},
@@ -147,6 +150,15 @@ TEST_SUITE("cli") {
         CHECK(diagnosis::diagnose(facts).findings.at(0).kind == "no-progress");
         queues[0].has_rate = true;
         CHECK(diagnosis::diagnose(facts).findings.empty());
+    }
+
+    SCENARIO("progress: dead letters are redriven by id while some sources are unknown") {
+        diagnosis::Facts facts{.asked = {.rights = {cmq::broker::Role::cluster_operator}}};
+        facts.shards[ShardId{1}].queues = {{.name = "q", .dead_letters = "d", .messages_max = 9},
+                                           {.name = "d", .ready = 1, .messages_max = 9}};
+        CHECK(has(diagnosis::diagnose(facts).findings.at(0).remedy, "--id ID"));
+        facts.has_all_queues = true;
+        CHECK_FALSE(has(diagnosis::diagnose(facts).findings.at(0).remedy, "--id ID"));
     }
 
     SCENARIO("progress: failures between growing retry delays need attention") {

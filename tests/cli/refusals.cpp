@@ -84,6 +84,33 @@ TEST_SUITE("cli") {
         good(support::run_python(own, "tests/api/refusals.py", {"0"}));
     }
 
+    SCENARIO("refusals: a remedy looks in the right namespace, and a deleted one has no findings") {
+        const support::Broker own;
+        const OnCall person{own.options()};
+        good(person.shell("cmq namespace create shop; ! cmq receive t.typo --namespace shop"));
+        CHECK(
+            has(person.finding("requests-refused", "remedy"), "cmq queue list --namespace shop "));
+        good(person.shell("cmq topic create t --namespace shop"));
+        CHECK(has(person.finding("requests-refused", "remedy"), "cmq subscription list t "));
+        person.follow("requests-refused");
+        good(
+            person.shell("cmq topic delete t --namespace shop; cmq namespace delete shop --yes; "
+                         "cmq doctor --strict"));
+    }
+
+    SCENARIO("refusals: a subscription can accept that messages pass no filter") {
+        const support::Broker own;
+        const OnCall person{own.options()};
+        good(
+            person.shell("cmq topic create t --max-message-size 1KiB; cmq subscribe t s --tag a; "
+                         "! cmq publish t 1 --tag b"));
+        CHECK(has(person.finding("requests-refused", "remedy"), "--accept requests-refused"));
+        good(person.shell(
+            "cmq subscription set t.s --accept requests-refused; cmq doctor --strict"));
+        good(person.shell("! seq 999 | cmq publish t --tag a"));
+        CHECK(person.shell("cmq doctor --strict").status == 1);
+    }
+
     SCENARIO("refusals: the counts of all nodes outlast a free slot") {
         const chaos::Nodes nodes(chaos::steady_places(3));
         const OnCall person{{.environment = nodes.environment()}};

@@ -151,12 +151,38 @@ std::string lookup_for(const Report& report, const RecentRefusal& refusal,
     if (refusal.is_quota) return "cmq namespace show " + report.namespace_name(named.space);
     if (reason == Reason::nothing_matches || reason == Reason::nobody_subscribes)
         return report.command("subscription list", named);
-    if (reason == Reason::not_permitted || reason == Reason::key_refused) return "cmq key list";
+    if (reason == Reason::not_permitted || reason == Reason::key_refused)
+        return report.command("key list", {.space = named.space});
     if (reason == Reason::disk_low || reason == Reason::shard_unavailable)
         return "cmq cluster status";
     const std::string noun = refusal.is_topic ? "topic" : "queue";
-    return report.find(named.space, named.type, named.name) ? report.command(noun + " show", named)
-                                                            : "cmq " + noun + " list";
+    if (report.find(named.space, named.type, named.name))
+        return report.command(noun + " show", named);
+    if (const auto subscription = broker::subscription_in(named.name))
+        if (const auto* topic = report.find(named.space, Type::topic, subscription->topic);
+            topic && report.may_see(*topic))
+            return report.command("subscription list", *topic);
+    return report.command(noun + " list", {.space = named.space});
+}
+
+/// Returns whether the namespace was deleted, or a subscription accepts that messages pass no
+/// filter of its topic.
+bool is_dismissed(const Facts& facts, const RecentRefusal& refusal) {
+    const broker::Namespace space{refusal.space};
+    const auto accepts = [&](const QueueFacts& one) {
+        if (one.accepted.empty() || one.space != space) return false;
+        const auto subscription = broker::subscription_in(one.name);
+        return subscription && equal_ignoring_case(subscription->topic, refusal.name) &&
+               std::ranges::count(split(one.accepted, ','), "requests-refused") > 0;
+    };
+    bool is_deleted = facts.has_all_queues;
+    for (const auto& [id, shard] : facts.shards) {
+        if (refusal.reason == Reason::nothing_matches && std::ranges::any_of(shard.queues, accepts))
+            return true;
+        if (std::ranges::count(shard.namespaces, space, &broker::NamespaceView::number) > 0)
+            is_deleted = false;
+    }
+    return is_deleted;
 }
 
 void check_refusal(Report& report, const RecentRefusal& refusal) {
@@ -179,6 +205,8 @@ void check_refusal(Report& report, const RecentRefusal& refusal) {
     if (advice.cause.empty()) advice.cause = refusal.detail;
     if (advice.remedy.empty())
         advice.remedy = lookup_for(report, refusal, named) + "   # then correct it, or the client";
+    if (reason == Reason::nothing_matches)
+        advice.remedy += "; if it is intended, give a subscription --accept requests-refused";
     const auto* noun = refusal.is_receive ? "receive"
                        : refusal.is_topic ? "publish request"
                                           : "send";
@@ -250,7 +278,8 @@ void check_limits(Report& report) {
     const auto refusals = summed_refusals(report.facts.cluster);
     for (const auto& [id, shard] : report.facts.shards)
         for (const auto& view : shard.namespaces) check_quotas(report, id, view, refusals);
-    for (const auto& refusal : refusals) check_refusal(report, refusal);
+    for (const auto& refusal : refusals)
+        if (!is_dismissed(report.facts, refusal)) check_refusal(report, refusal);
 }
 
 }  // namespace cmq::diagnosis

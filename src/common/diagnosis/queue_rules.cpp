@@ -37,7 +37,7 @@ std::string add_dead_letter_queue(const Report& report, const QueueFacts& queue)
            " && " +
            report.set(queue, "--dead-letter=" + shell_word(name) + " --max-receives " +
                                  std::to_string(failing_receives)) +
-           "   # a dead letter gives up the order of its group";
+           "   # a dead letter gives up the order, if the queue keeps one";
 }
 
 /// A dead letter does not record whether it was committed, so its source decides.
@@ -48,7 +48,7 @@ std::string redrive_of(const Report& report, const QueueFacts& queue) {
                    equal_ignoring_case(one.dead_letters, queue.name);
         });
     };
-    if (std::ranges::any_of(report.facts.shards, has_source))
+    if (!report.facts.has_all_queues || std::ranges::any_of(report.facts.shards, has_source))
         return report.command("queue redrive", queue, "--id ID") +
                "   # check each first, as some may be transactions that were never committed: " +
                report.command("queue peek", queue);

@@ -69,7 +69,7 @@ std::string Report::command(std::string_view verb, const QueueFacts& queue,
                             const std::string& options) const {
     auto rest = options.empty() ? options : ' ' + options;
     if (namespaces_.size() > 1) rest += " --namespace " + shell_word(namespace_name(queue.space));
-    const auto name = ' ' + shell_word(queue.name);
+    const auto name = queue.name.empty() ? "" : ' ' + shell_word(queue.name);
     return "cmq " + std::string(verb) +
            (queue.name.starts_with('-') ? rest + " --" + name : name + rest);
 }

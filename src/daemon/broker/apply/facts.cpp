@@ -209,15 +209,24 @@ private:
     Stamp ready_since(Queue& queue, std::uint64_t floor) {
         const auto returned = queue.held.first_ready();
         auto since = returned ? returned->first : now_;
-        if (const std::chrono::seconds delay{queue.attributes.retry_delay};
-            returned && delay.count() > 0)
+        const std::chrono::seconds delay{queue.attributes.retry_delay};
+        if (returned && delay.count() > 0)
             if (const auto first = queue.held.find(returned->second)->first_received)
                 since = std::min(*first + delay, now_);
         const auto fresh =
             next_fresh(core_.store, queue, std::max(queue.cursor, floor), queue.next);
         if (!fresh) return since;
-        const auto& block = core_.store.blocks.get(queue.id(), *fresh / block_messages);
-        return std::min(since, block.stored(*fresh).born);
+        const auto born = [&](std::uint64_t sequence) {
+            return core_.store.blocks.get(queue.id(), sequence / block_messages)
+                .stored(sequence)
+                .born;
+        };
+        if (!queue.attributes.fifo || queue.tally.retrying + queue.tally.returned == 0)
+            return std::min(since, born(*fresh));
+        // A group waits out the retry delay of its first message, but the other groups do not.
+        if (const auto head = queue.groups->oldest(floor); head && !queue.held.find(*head))
+            since = std::min(since, born(*head));
+        return std::min(since, born(*fresh) + delay);
     }
 
     Core& core_;
