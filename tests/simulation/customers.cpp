@@ -33,7 +33,8 @@ Customers::Customers(std::uint64_t seed, const VirtualClock& clock, Coverage& co
     lines_.emplace_back(Line::Kind{"repairs", {}, has_sqs}, seed += 7, *this);
     lines_.emplace_back(Line::Kind{"claims", "disputes", has_sqs}, seed += 7, *this);
     timetables_.emplace_back("rounds", seed += 7, *this);
-    if (newest >= broker::ledger_format) metered_.emplace(seed + 11, *this);
+    if (newest >= broker::ledger_format)
+        metered_.emplace(seed + 11, *this, newest >= broker::successor_format);
     if (newest >= broker::ledger_format)
         jobs_.emplace(seed + 13, *this, newest >= broker::successor_format && seed % 4 >= 2);
     webhook_.emplace(seed + 3, *this);

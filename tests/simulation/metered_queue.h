@@ -1,9 +1,11 @@
 // tests/simulation/metered_queue.h: a queue with a rate and a limit in flight, which is paused now
 // and then. Its client makes one call after the other, and deletes only some of its messages.
+// It also edits bodies, and an acknowledged edit must last.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <random>
 #include <string>
@@ -15,7 +17,8 @@ namespace cmq::simulation {
 
 class MeteredQueue {
 public:
-    MeteredQueue(std::uint64_t seed, Counter& counter) : counter_(counter), chance_(seed) {}
+    MeteredQueue(std::uint64_t seed, Counter& counter, bool edits)
+        : counter_(counter), chance_(seed), edits_(edits) {}
 
     void act() {
         if (is_waiting_ || draining_since_) return;
@@ -24,6 +27,7 @@ public:
         if (chosen < 1) return pause_for(broker::forever);
         if (chosen < 4) return pause_for(chosen == 1 ? 1 : 0);
         if (chosen < 7) return look();
+        if (chosen < 10 && edits_) return peek_and_edit();
         if (chosen < 16) return receive();
         call(Operation::send_batch, request_of(broker::Send{name, 0, {}, {"a", "b", "c"}}));
     }
@@ -93,6 +97,34 @@ private:
              });
     }
 
+    /// Every edit makes the body longer, so a shorter one is out of date.
+    void check_body(broker::MessageId id, const auto& body) {
+        const auto edited = edited_.find(id.value);
+        expect(
+            edited == edited_.end() || body.is_damaged() || body.text.starts_with(edited->second),
+            "an edit is lost");
+    }
+
+    void peek_and_edit() {
+        const broker::Peek peek{name, {}, 0, 6, false};
+        call(Operation::describe_queue, engine::Look{{broker::Namespace{1}, peek}, nullptr},
+             [this](const broker::Answer& answer) {
+                 if (!answer.outcome || answer.bodies.empty()) return;
+                 const auto at = chance_() % answer.bodies.size();
+                 const auto& item = std::get<broker::Peeked>(*answer.outcome).items.at(at);
+                 const auto& old = answer.bodies[at];
+                 check_body(item.id, old);
+                 if (old.is_damaged()) return;
+                 const auto body = std::string(old.text) + '+';
+                 const broker::EditMessage edit{
+                     name, {item.sequence, item.id}, {body}, item.body, old.properties};
+                 call(Operation::create_queue, request_of(edit),
+                      [this, id = item.id.value, body](const broker::Answer& done) {
+                          if (done.outcome) edited_[id] = body;
+                      });
+             });
+    }
+
     void receive() {
         call(Operation::receive, request_of(broker::Receive{name, 16}, std::chrono::seconds{1}),
              [this](const broker::Answer& answer) {
@@ -100,6 +132,7 @@ private:
                      return expect(answer.outcome.error().reason != broker::Reason::too_many_held,
                                    "a receive that was held back failed");
                  const auto& got = std::get<broker::Received>(*answer.outcome).deliveries;
+                 check_body(got.front().id, answer.bodies.at(0));
                  expect(!is_paused_, "a message came during a pause");
                  expect(got.size() <= per_second, "more messages came than the rate allows");
                  call(Operation::remove,
@@ -109,6 +142,8 @@ private:
 
     Counter& counter_;
     std::mt19937_64 chance_;
+    bool edits_;
+    std::map<std::uint64_t, std::string> edited_;  // acknowledged bodies, by id
     bool is_waiting_ = false, exists_ = false, is_purged_ = false;
     bool is_paused_ = false;   // for certain
     bool may_resume_ = false;  // by a command whose outcome is unknown, at any time

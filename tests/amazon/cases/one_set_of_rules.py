@@ -90,3 +90,14 @@ def cmq_subscribes_with_a_filter_policy_and_an_envelope(aws):
     cmq("subscription", "set", topic, "dear", "--filter-policy", "{}", "--content", "body")
     aws.sns("Publish", TopicArn=arn_of("sns", topic), Message="any")
     assert bodies(queue.arrived(1).drain()) == ["any"]
+
+
+def an_edited_message_keeps_its_id_attributes_and_place(aws):
+    queue, attributes = aws.fifo_queue(), {"kind": string("order")}
+    sent = queue.send("old", MessageGroupId="g", MessageAttributes=attributes)
+    queue.send("next", MessageGroupId="g")
+    cmq("edit", queue.name, sent["MessageId"], "corrected")
+    first, second = queue.drain(2)
+    assert (first["Body"], second["Body"]) == ("corrected", "next")
+    assert first["MessageId"] == sent["MessageId"]
+    assert first["MD5OfMessageAttributes"] == sent["MD5OfMessageAttributes"]
