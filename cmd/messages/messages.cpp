@@ -383,7 +383,7 @@ struct EditBody final : Command {
             "an SNS envelope, is on its way to another shard, or does not match --if-sha256.");
         arguments.queue(queue);
         arguments.all().back().help = "queue name, or TOPIC.SUBSCRIPTION";
-        arguments.required("id", id, "message id, as printed by cmq send or cmq peek");
+        arguments.required("id", id, "message id, as printed by cmq send or cmq queue peek");
         arguments.required("body", body, "new body, or - for the exact bytes of standard input");
         arguments
             .option("--if-sha256", old_sha256,
@@ -399,11 +399,17 @@ struct EditBody final : Command {
         const auto form = CMQ_TRY(context.form());
         if (!amazon::parse_message_id(id))
             return fail(Code::invalid, in_quotes(id) + " is not a message id");
+        if (old_sha256 && (old_sha256->size() != 64 ||
+                           old_sha256->find_first_not_of("0123456789abcdef") != std::string::npos))
+            return fail(Code::invalid, "--if-sha256: " + in_quotes(*old_sha256) +
+                                           " is not 64 lower-case hex digits");
         if (body == "-") body = CMQ_TRY(read_all(context.in, broker::max_message_bytes.most));
         auto client = CMQ_TRY(context.connect());
         const auto old = CMQ_TRY(find(client));
         auto done = client::edit_message(client, queue, {old.sequence, old.id},
                                          old_sha256.value_or(hex_sha256(old.body)), body);
+        if (!done && is_unknown_action(done.error()))
+            return fail(Code::invalid, "edits need a broker of release 0.4.0 or later");
         CMQ_TRY(explain(client, "edit a message of", queue, std::move(done)));
         print(context.out, "edited " + old.id, messages_record(queue, old.id), form);
         return {};

@@ -75,6 +75,13 @@ struct Rewind final : Command {
         if (ago) target = client.broker_time() - *ago;
         const auto done = to == "oldest" ? restore_all(client)
                                          : restore(client, client.peek_rewind(queue, target));
+        if (const auto* time = std::get_if<Stamp>(&target);
+            !done && api::is(done.error(), broker::Reason::rewind_time) && time &&
+            *time > client.broker_time()) {
+            auto refused = explained(client, "rewind", queue, done.error());
+            refused.value().message += ". " + to_rfc3339(*time) + " is in the future";
+            return refused;
+        }
         if (!done) return explain_refusal(client, done.error());
         print(context.out, sentence(*done), rewind_record(queue, *done), form);
         if (done->count == 0)

@@ -732,9 +732,17 @@ private:
                 "queue", queue.name, queue.undeleted(),
                 [name = queue.name](client::Client& client) { return client.delete_queue(name); });
             last_.back().undecided = queue.undecided;
+            last_.back().loss = lost_results(queue.name, queue.attributes);
             require(last_.back(), broker::Verb::manage, queue.name);
         }
         return {};
+    }
+
+    std::string lost_results(const std::string& queue, const broker::Attributes& attributes) const {
+        const auto tickets = client::Ticket::list(client_, queue);
+        if (!tickets) return attributes.results ? "may drop results of jobs" : "";
+        return tickets->empty() ? ""
+                                : "would drop the results of " + counted(tickets->size(), "ticket");
     }
 
     void remove(const std::string& kind, const std::string& name, std::uint64_t messages,

@@ -670,6 +670,12 @@ Status QueueEmptying::ask(const Context& context, client::Client& client) const 
     auto what = counted(details.undeleted(), "message");
     if (details.undecided > 0)
         what += " and " + counted(details.undecided, "undecided transaction");
+    if (call == &client::Client::delete_queue) {  // A purge keeps the results.
+        const auto tickets = client::Ticket::list(client, queue);
+        if (tickets && !tickets->empty())
+            what += " and the results of " + counted(tickets->size(), "ticket");
+        if (!tickets && details.attributes.results) what += " and any results of jobs";
+    }
     return context.confirm(question + " \"" + queue + "\" with " + what + '?');
 }
 

@@ -54,6 +54,25 @@ TEST_SUITE("cli") {
                    "does not exist");
     }
 
+    SCENARIO("whatever would end a ticket says so first") {
+        const Broker own;
+        good(own.cmq({"queue", "create", "q", "--results", "on"}));
+        good(own.cmq({"send", "q", "x", "--results", "--ticket", "friday", "--detach"}));
+        good(own.cmq({"receive", "q", "--", "cat"}));
+        good(own.cmq({"clock", "advance", "2d"}));
+        check_told(own.cmq({"queue", "delete", "q"}), 2, "0 messages and the results of 1 ticket?");
+        check_told(own.cmq({"queue", "purge", "q"}), 2, "0 messages?");
+        const auto file = (own.directory() / "none.yaml").string();
+        std::ofstream(file) << "queues: {a: {}}";
+        check_told(own.cmq({"apply", file, "--prune", "--yes", "--refuse-loss"}), 7,
+                   "the results of 1 ticket");
+        check_no_loss(own, {"queue", "set", "q", "--retention", "3d"});
+        check_loss(own, {"queue", "set", "q", "--retention", "1d"},
+                   "the results of up to 1 named ticket");
+        good(own.cmq({"clock", "advance", "1m"}));
+        CHECK(own.cmq({"results", "q", "friday"}).status == 3);
+    }
+
     SCENARIO("a pause says what expires before its end, unless that becomes a dead letter") {
         const Broker own;
         good(own.cmq({"queue", "create", "dead"}));
@@ -127,6 +146,7 @@ TEST_SUITE("cli") {
         check_told(own.cmq({"rewind", "q", "--to", "oldest"}), 0, "cmq queue set q --rewind 4d");
         check_told(own.cmq({"rewind", "q", "--to", "yesterday"}), 2,
                    "the earliest possible time is 2");
+        check_told(own.cmq({"rewind", "q", "--to", "tomorrow 12:00"}), 2, "is in the future");
         good(own.cmq({"clock", "freeze"}));
         good(own.cmq({"send", "q", "kept"}));
         good(own.cmq({"receive", "q"}));

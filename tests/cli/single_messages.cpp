@@ -95,6 +95,7 @@ TEST_SUITE("cli") {
         };
         refused({id, "new", "--if-sha256", hex_sha256("other")}, 7, "has changed");
         refused({id, std::string(1'023, 'x')}, 2, "size");
+        refused({id, "new", "--if-sha256", ""}, 2, "--if-sha256");
         refused({id, "-"}, 2, "empty");
         refused({"1", "new"}, 3, "has no message 1");
         refused({wrapped, "new"}, 7, "SNS envelope");

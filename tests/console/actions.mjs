@@ -585,11 +585,13 @@ export const fullRunOnly = {
     await broker.shell(`
       cmq queue create orders; seq 5 | cmq send orders --lines
       cmq topic create news; cmq subscribe news a; seq 3 | cmq publish news --lines
+      cmq queue create jobs --results on; cmq send jobs x --results --ticket friday --detach
       cmq clock advance 3h`);
     const tab = await test.console(broker);
     for (const [name, press, confirm, values, loss] of [
       ["news.a", "Pause", "Pause", { For: "3d" }, "3 of 3 messages and new messages, because"],
       ["news.a", "Edit", "Save", { Retention: "2h" }, "3 of 3 messages"],
+      ["jobs", "Edit", "Save", { Retention: "2h" }, "1 of 1 message and the results of up to 1"],
       ["orders", "Edit", "Save", { Retention: "2h" }, "5 of 5 messages."],
     ]) {
       const state = () => broker.shell(`cmq queue show ${name} -o 'template={ready} {paused}'`);

@@ -1,5 +1,6 @@
 #include "cli/attributes.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "api/limits.h"
@@ -474,6 +475,40 @@ broker::PeekLoss loss_query(const std::string& name, const broker::SubscriptionC
     return query;
 }
 
+namespace {
+
+/// Returns whether the present settings alone show that `change` drops nothing.
+bool is_harmless_change(client::Client& client, const broker::PeekLoss& change) {
+    if (change.pause || change.max_messages || change.max_bytes) return false;
+    const auto queue = client.queue(change.queue);
+    if (!queue) return false;
+    const auto& present = queue->attributes;
+    return change.retention.value_or(present.retention) >= present.retention &&
+           change.rewind.value_or(present.rewind) >= present.rewind &&
+           (present.dead_letters.empty() ||
+            (change.max_age != 0 && change.has_dead_letters.value_or(true)));
+}
+
+/// Describes the named tickets that a shorter retention would end. The count is an upper bound: a
+/// ticket's retention counts from its last change, and the list has only its age.
+std::string expiring_tickets(client::Client& client, const broker::PeekLoss& change) {
+    if (!change.retention || broker::subscription_in(change.queue)) return {};
+    const auto retention = *change.retention;
+    const auto queue = client.queue(change.queue);
+    if (queue && retention >= queue->attributes.retention) return {};
+    const auto tickets = client::Ticket::list(client, change.queue);
+    if (!tickets)
+        return queue && !queue->attributes.results
+                   ? ""
+                   : "any older named tickets, which could not be listed";
+    const auto count = std::ranges::count_if(*tickets, [&](const auto& ticket) {
+        return broker::is_ticket_name(ticket.name) && ticket.age >= retention;
+    });
+    return count == 0 ? "" : "the results of up to " + counted(count, "named ticket");
+}
+
+}  // namespace
+
 void LossCheck::describe(Arguments& arguments) {
     arguments.flag(
         "--refuse-loss", refuses,
@@ -489,7 +524,8 @@ Result<std::string> LossCheck::forecast(client::Client& client, const broker::Pe
         const auto& error = loss.error();
         const std::string unknown = "may drop messages, which cannot be counted";
         if (is_unknown_action(error) || is_format_too_old(error))
-            return unknown + " until all nodes are upgraded";
+            return is_harmless_change(client, change) ? ""
+                                                      : unknown + " until all nodes are upgraded";
         if (error.code == Code::forbidden || error.code == Code::throttled)
             return unknown + ": " + error.message;
         // The change itself fails for the same reason, with a better explanation.
@@ -502,6 +538,8 @@ Result<std::string> LossCheck::forecast(client::Client& client, const broker::Pe
     if (loss->rewindable > 0)
         parts.push_back(counted(loss->rewindable, "deleted message") +
                         " that a rewind could restore");
+    if (auto tickets = expiring_tickets(client, change); !tickets.empty())
+        parts.push_back(std::move(tickets));
     if (loss->outlasted > 0)
         parts.push_back(std::string("new messages, ") +
                         (change.pause == broker::forever ? "if" : "because") +

@@ -82,6 +82,27 @@ function editCommand(queue, values) {
 }
 
 /**
+ * Returns an upper bound of the named tickets that a new retention would end.
+ * @param {Context["api"]} api
+ * @param {string} queueName
+ * @param {number} retention
+ * @param {AbortSignal} signal
+ */
+async function expiringTickets(api, queueName, retention, signal) {
+  if (!retention || splitSubscription(queueName)) return 0;
+  const queue = await api.read("GetQueueAttributes", { queueName }, signal);
+  if (retention >= queue.msgRetentionSeconds) return 0;
+  let expiring = 0;
+  for (let startSequence = 0; startSequence !== undefined; ) {
+    const page = await api.read("ListTickets", { queueName, startSequence }, signal);
+    for (const { ticket, ageSeconds } of page.ticketList)
+      if (ageSeconds >= retention && !/^[\da-f]{32}$/.test(ticket)) ++expiring;
+    startSequence = page.nextSequence;
+  }
+  return expiring;
+}
+
+/**
  * Says what new attributes of a queue or subscription would drop; returns "" if nothing.
  * @param {Context} context
  * @param {string} queueName
@@ -100,9 +121,11 @@ export async function lossWarning({ api }, queueName, changes, signal) {
   if (!loss) return "This may drop messages, which cannot be counted until all nodes are upgraded.";
   const { msgNum, droppedMsgNum, rewindMsgNum, outlastedSeconds } = loss;
   const isOpenEnded = changes.pauseSeconds === settings.forever;
+  const tickets = await expiringTickets(api, queueName, Number(changes.msgRetentionSeconds), signal);
   const parts = [
     droppedMsgNum && `${count(droppedMsgNum)} of ${counted(msgNum, "message")}`,
     rewindMsgNum && `${counted(rewindMsgNum, "deleted message")} that a rewind could restore`,
+    tickets && `the results of up to ${counted(tickets, "named ticket")}`,
     outlastedSeconds &&
       `new messages, ${isOpenEnded ? "if" : "because"} the pause outlasts their retention of ` +
         span(outlastedSeconds),
@@ -230,7 +253,9 @@ export function deleteQueue(context, queue) {
     title: `Delete ${queueName}?`,
     confirm: "Delete",
     isDestructive: true,
-    text: "The queue is deleted with all its messages. This cannot be undone.",
+    text:
+      `The queue is deleted with all its messages${queue.results ? ", tickets and results" : ""}. ` +
+      "This cannot be undone.",
     preview: contentsOf(context, queueName),
     command: () => command("queue delete", [queueName]),
     async run() {
