@@ -24,6 +24,14 @@ struct support::Fields<cluster::Call> {
     }
 };
 
+template <>
+struct support::Fields<broker::EditMessage> {
+    static auto of(auto& edit) {
+        auto& [queue, message, bodies, replaced, block, old_sha256, block_owner] = edit;
+        return std::tie(queue, message, bodies, replaced, block);
+    }
+};
+
 namespace {
 
 using support::printed;
@@ -38,6 +46,7 @@ void constrain(broker::Send& send) {
 }
 void constrain(broker::Publish& publish) { publish.block = {}; }
 void constrain(broker::DeliverOutbox& delivery) { delivery.block = {}; }  // decoding checks it
+void constrain(broker::EditMessage& edit) { edit.block = {}; }            // the same
 void constrain(broker::Receive& receive) {
     if (!receive.sqs_rules) receive.attempt = 0;
     receive.holder = 0;  // stays at the leader
