@@ -47,6 +47,9 @@ void constrain(broker::Send& send) {
 void constrain(broker::Publish& publish) { publish.block = {}; }
 void constrain(broker::DeliverOutbox& delivery) { delivery.block = {}; }  // decoding checks it
 void constrain(broker::EditMessage& edit) { edit.block = {}; }            // the same
+void constrain(broker::ChangeVisibility& change) {
+    if (change.report) change.needs_lease = false;  // only SQS sets it, and SQS has no reports
+}
 void constrain(broker::Receive& receive) {
     if (!receive.sqs_rules) receive.attempt = 0;
     receive.holder = 0;  // stays at the leader
