@@ -526,7 +526,8 @@ Result<std::string> LossCheck::forecast(client::Client& client, const broker::Pe
         if (is_unknown_action(error) || is_format_too_old(error))
             return is_harmless_change(client, change) ? ""
                                                       : unknown + " until all nodes are upgraded";
-        if (error.code == Code::forbidden || error.code == Code::throttled)
+        if (error.code == Code::forbidden || error.code == Code::throttled ||
+            error.code == Code::timed_out)
             return unknown + ": " + error.message;
         // The change itself fails for the same reason, with a better explanation.
         if (error.code == Code::not_found || error.code == Code::invalid) return std::string();
