@@ -26,7 +26,7 @@ constexpr std::array topics{
     Topic{"publish, subscribe, transaction", "use topics; commit or roll back sends"},
     Topic{"queue, topic, subscription", "create, list, show, change, delete"},
     Topic{"delete, release, extend", "act on a message by its receipt handle"},
-    Topic{"cancel, rewind, schedule", "cancel, replay or schedule messages"},
+    Topic{"cancel, edit, rewind, schedule", "cancel, edit, replay or schedule messages"},
     Topic{"console, top, trace, tail, events", "watch a broker, in a browser or a terminal"},
     Topic{"doctor, health, verify, repair", "diagnose and repair problems"},
     Topic{"namespace, key, audit", "manage teams and keys; see who changed what"},
