@@ -103,7 +103,7 @@ Result<broker::LossPeeked> Admin::peek_loss(const broker::PeekLoss& change) {
                                       {"maxMsgHeapBytes", change.max_bytes}})
         if (value) parameters.emplace_back(name, std::to_string(*value));
     add_choice(parameters, "withDeadLetters", change.has_dead_letters);
-    return decode_loss(CMQ_TRY(session_.call("PeekLoss", parameters, Session::Repeat::elsewhere)));
+    return decode_loss(CMQ_TRY(session_.preview("PeekLoss", parameters)));
 }
 
 Result<RewindPeeked> Admin::oldest_rewind(std::string_view queue, Stamp estimate) {

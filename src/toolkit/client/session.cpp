@@ -83,6 +83,8 @@ public:
 
     Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
                              Repeat repeat) override;
+    Result<std::string> preview(std::string_view action,
+                                const auth::Parameters& parameters) override;
     Result<std::string> settle(std::string_view action,
                                const auth::Parameters& parameters) override;
     Result<std::string> receive(std::string_view action, const auth::Parameters& parameters,
@@ -387,6 +389,13 @@ Result<std::string> NetworkSession::ask(const Question& question, Post post) {
 Result<std::string> NetworkSession::call(std::string_view action,
                                          const auth::Parameters& parameters, Repeat repeat) {
     return answer_to({action, parameters, repeat, options_.deadline});
+}
+
+Result<std::string> NetworkSession::preview(std::string_view action,
+                                            const auth::Parameters& parameters) {
+    auto end = options_.deadline;
+    if (end) *end -= (*end - Time::clock::now()) / 2;
+    return answer_to({action, parameters, Repeat::elsewhere, end});
 }
 
 /// A processed message must not be delivered again because its delete began after the deadline.

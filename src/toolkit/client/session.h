@@ -44,6 +44,11 @@ public:
     /// text of the answer.
     virtual Result<std::string> call(std::string_view action, const auth::Parameters& parameters,
                                      Repeat repeat = Repeat::never) = 0;
+    /// The same for a query before a change: it leaves half of the time to that change.
+    virtual Result<std::string> preview(std::string_view action,
+                                        const auth::Parameters& parameters) {
+        return call(action, parameters, Repeat::elsewhere);
+    }
     /// The same for a call that settles a received message: it gets `settle_time` even after the
     /// deadline.
     virtual Result<std::string> settle(std::string_view action,
