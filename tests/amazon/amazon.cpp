@@ -186,6 +186,15 @@ rules: amazon
         CHECK(one != first_id());
     }
 
+    SCENARIO("a queue from --queue takes the sizes of SQS although the first commits are slow") {
+        const TemporaryDirectory parent;
+        const auto data = parent.path() / "data";
+        passes({strace(), "-fqq", "-o/dev/null", "-EASAN_OPTIONS=detect_leaks=0", "-P",
+                data / "log/1.seg-wal", "-etrace=fdatasync", "-einject=fdatasync:delay_exit=200000",
+                cmq_binary(), "with", "--data", data, "--queue", "jobs", "--", python({"botocore"}),
+                "tests/amazon/first_message.py"});
+    }
+
     SCENARIO("a file for cmq apply keeps which queues and topics take the sizes of SQS") {
         const TemporaryDirectory home;
         const auto exported = [&](const std::string& seed) {

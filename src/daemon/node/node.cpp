@@ -137,6 +137,13 @@ std::vector<std::string> endpoints_in(Neighbours* neighbours, raft::NodeId excep
     return endpoints;
 }
 
+/// A new log begins in the oldest format, which lacks most settings of --queue and --seed. If a
+/// failing disk keeps the format from rising, the requests that follow report that.
+void await_newest_format(const engine::Engine& engine, const Clock& clock) {
+    const auto end = clock.steady() + std::chrono::seconds{10};
+    while (engine.format() < broker::newest_format() && clock.steady() < end) ::poll(nullptr, 0, 1);
+}
+
 }  // namespace
 
 Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -149,6 +156,8 @@ Result<std::unique_ptr<Node>> Node::open(Options options) {
     CMQ_TRY(parts->prepare_listeners());
     parts->open_keys();
     CMQ_TRY(parts->start_engine());
+    if (parts->identity.is_new && parts->identity.node == cluster::founder)
+        await_newest_format(*parts->engine, parts->clock);
     CMQ_TRY(parts->start_listeners());
     return std::unique_ptr<Node>(new Node(std::move(parts)));
 }
