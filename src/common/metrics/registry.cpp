@@ -46,17 +46,20 @@ void write_sample(std::string& text, const std::string& name, const Labels& labe
 void write_histogram(std::string& text, const std::string& name, const Labels& labels,
                      const Histogram& histogram) {
     std::uint64_t below = 0;
-    auto with_bound = labels;
-    with_bound.emplace_back("le", "");
-    for (std::size_t bucket = 0; bucket < Histogram::buckets; ++bucket) {
+    static const auto bounds = [] {
+        std::array<std::string, Histogram::buckets + 1> all;
+        for (std::size_t bucket = 0; bucket < Histogram::buckets; ++bucket)
+            all[bucket] = to_text(static_cast<double>(Histogram::bound(bucket).count()) / 1e6);
+        all.back() = "+Inf";
+        return all;
+    }();
+    auto head = name + "_bucket" + (labels.empty() ? "{" : to_text(labels));
+    if (!labels.empty()) head.back() = ',';
+    for (std::size_t bucket = 0; bucket < bounds.size(); ++bucket) {
         below += histogram.count(bucket);
-        const auto bound = static_cast<double>(Histogram::bound(bucket).count()) / 1e6;
-        with_bound.back().second = to_text(bound);
-        write_sample(text, name + "_bucket", with_bound, std::to_string(below));
+        text.append(head).append("le=\"").append(bounds[bucket]).append("\"} ");
+        text.append(std::to_string(below)).push_back('\n');
     }
-    below += histogram.count(Histogram::buckets);
-    with_bound.back().second = "+Inf";
-    write_sample(text, name + "_bucket", with_bound, std::to_string(below));
     write_sample(text, name + "_sum", labels,
                  to_text(static_cast<double>(histogram.nanoseconds()) / 1e9));
     write_sample(text, name + "_count", labels, std::to_string(below));

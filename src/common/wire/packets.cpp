@@ -57,16 +57,20 @@ std::string rest_of(std::int32_t command, std::string_view body) {
 }  // namespace
 
 std::optional<Packet> read(std::string_view bytes) {
-    const Message message(bytes);
-    const auto number = message.number(field::number);
-    const auto code = message.number(field::command);
-    if (!message.is_whole() || !number || !code) return std::nullopt;
+    std::optional<std::uint64_t> number, code;
+    ProtobufField last;  // that has bytes; usually the body
+    const bool is_whole = visit_fields(bytes, [&](const ProtobufField& each) {
+        if (each.has_bytes) last = each;
+        if (!each.has_bytes && each.number == field::number) number = each.value;
+        if (!each.has_bytes && each.number == field::command) code = each.value;
+    });
+    if (!is_whole || !number || !code) return std::nullopt;
     Packet packet{static_cast<std::int64_t>(*number), static_cast<std::int32_t>(*code), {}};
     const auto* row = row_of(packet.command);
     const auto place = row                                       ? row->field
                        : packet.command == command::authenticate ? field::introduction
                                                                  : field::action;
-    packet.body = message.bytes(place);
+    packet.body = last.number == place ? last.bytes : Message(bytes).bytes(place);
     return packet;
 }
 

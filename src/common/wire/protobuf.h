@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -132,22 +133,32 @@ public:
         return *this;
     }
     void reserve(std::size_t bytes) { out_.reserve(bytes); }
-    std::size_t size() const { return out_.size(); }
-    std::string_view written() const { return out_; }
     std::string take() { return std::move(out_); }
 
 private:
     std::string out_;
 };
 
+/// Counts the bytes that a ProtobufWriter would write.
+struct ProtobufCounter {
+    constexpr ProtobufCounter& number(std::uint32_t field, std::uint64_t value) {
+        const auto varint_size = [](std::uint64_t one) {
+            return (70 - std::countl_zero(one | 1)) / 7;
+        };
+        size += varint_size(std::uint64_t{field} << 3) + varint_size(value);
+        return *this;
+    }
+    constexpr ProtobufCounter& bytes(std::uint32_t field, std::string_view value) {
+        size += value.size();
+        return number(field, value.size());
+    }
+
+    std::size_t size = 0;
+};
+
 /// The encoded size of a field whose content has so many bytes.
 constexpr std::size_t protobuf_size(std::uint32_t field, std::size_t bytes) {
-    const auto varint_size = [](std::uint64_t value) {
-        std::size_t size = 1;
-        while (value >>= 7) ++size;
-        return size;
-    };
-    return varint_size(std::uint64_t{field} << 3) + varint_size(bytes) + bytes;
+    return ProtobufCounter{bytes}.number(field, bytes).size;
 }
 
 }  // namespace cmq::protocol

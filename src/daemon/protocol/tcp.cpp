@@ -164,8 +164,11 @@ Decode decoder_of(std::int32_t code) {
     return nullptr;
 }
 
-Writer reply_to(const Packet& asked, int result) {
+/// Has room for a field of `more` bytes.
+Writer reply_to(const Packet& asked, int result, std::size_t more = 0) {
+    constexpr std::size_t head_bytes = 32;
     Writer reply;
+    if (more > 0) reply.reserve(head_bytes + more);
     reply.number(field::number, static_cast<std::uint64_t>(asked.number))
         .number(field::command, static_cast<std::uint64_t>(asked.command))
         .number(field::result, static_cast<std::uint64_t>(result));
@@ -176,11 +179,11 @@ std::uint64_t seconds_of(Stamp stamp) {
     return static_cast<std::uint64_t>(milliseconds_of(stamp) / 1'000);
 }
 
-/// Writes the fields of a delivery that surround its body, and returns where the body belongs.
-std::size_t write_around_body(Writer& out, const broker::Delivery& delivery, std::size_t bytes) {
-    out.number(1, delivery.id.value).number(3, delivery.handle.value).begin(4, bytes);
-    const auto gap = out.size();
-    out.number(5, seconds_of(delivery.enqueued))
+void write_delivery(auto& out, const broker::Delivery& delivery, std::string_view body) {
+    out.number(1, delivery.id.value)
+        .number(3, delivery.handle.value)
+        .bytes(4, body)
+        .number(5, seconds_of(delivery.enqueued))
         .number(6, seconds_of(delivery.next_visible))
         .number(7, seconds_of(delivery.first_received))
         .number(8, delivery.receives);
@@ -188,48 +191,33 @@ std::size_t write_around_body(Writer& out, const broker::Delivery& delivery, std
         out.bytes(9, origin->queue)
             .number(10, seconds_of(origin->born))
             .number(11, origin->receives);
-    return gap;
 }
 
-/// Each body is copied only once. The other fields are written first, to learn their size.
+/// Each body is copied only once.
 std::string encode(const Packet& asked, const broker::Received& received,
                    const std::vector<broker::Body>& bodies) {
     constexpr std::uint32_t in_list = 1;
-    constexpr std::size_t fields_bytes = 64;  // of a usual delivery, or of the packet itself
-    struct Extent {
-        std::size_t begin, gap, end;  // in `around`
+    const auto size_of = [&](std::size_t at) {
+        ProtobufCounter counter;
+        write_delivery(counter, received.deliveries[at], bodies[at].text);
+        return counter.size;
     };
     const bool is_batch = asked.command != command::receive;
     const auto count = is_batch ? received.deliveries.size() : 1;
-    Writer around;
-    around.reserve(count * fields_bytes);
-    std::vector<Extent> extents;
-    extents.reserve(count);
     std::size_t bytes = 0;
-    for (std::size_t at = 0; at < count; ++at) {
-        const auto begin = around.size(), body_bytes = bodies[at].text.size();
-        const auto gap = write_around_body(around, received.deliveries[at], body_bytes);
-        extents.push_back({begin, gap, around.size()});
-        bytes += protobuf_size(in_list, around.size() - begin + body_bytes);
-    }
-    auto reply = reply_to(asked, 0);
-    reply.reserve(bytes + fields_bytes);
+    for (std::size_t at = 0; at < count; ++at) bytes += protobuf_size(in_list, size_of(at));
+    auto reply = reply_to(asked, 0, bytes);
     if (is_batch) reply.begin(field::all_received, bytes);
     for (std::size_t at = 0; at < count; ++at) {
-        const auto [begin, gap, end] = extents[at];
-        const std::string_view body = bodies[at].text;
-        reply.begin(is_batch ? in_list : field::received, end - begin + body.size())
-            .fields(around.written().substr(begin, gap - begin))
-            .fields(body)
-            .fields(around.written().substr(gap, end - gap));
+        reply.begin(is_batch ? in_list : field::received, size_of(at));
+        write_delivery(reply, received.deliveries[at], bodies[at].text);
     }
     return reply.take();
 }
 
 std::string encode(const Packet& asked, const broker::Sent& sent) {
     constexpr std::size_t id_bytes_max = 12;
-    auto reply = reply_to(asked, 0);
-    reply.reserve(reply.size() + sent.count * id_bytes_max);
+    auto reply = reply_to(asked, 0, sent.count > 1 ? sent.count * id_bytes_max : 0);
     for (std::uint64_t id = sent.first.value; id < sent.first.value + sent.count; ++id)
         reply.number(field::ids, id);
     return reply.take();
@@ -304,7 +292,11 @@ std::string encode(const Packet& asked, const broker::Answer& answer) {
 }
 
 std::string encode_error(const Packet& asked, const WireError& error) {
-    return reply_to(asked, error.module).bytes(field::error, error.message()).take();
+    return encode_error(asked, error.module, error.message());
+}
+
+std::string encode_error(const Packet& asked, int result, std::string_view message) {
+    return reply_to(asked, result, message.size()).bytes(field::error, message).take();
 }
 
 std::string check_back(std::string_view queue, broker::MessageId id) {
@@ -319,7 +311,7 @@ std::string check_back(std::string_view queue, broker::MessageId id) {
 std::string encode_done(const Packet& asked) { return reply_to(asked, 0).take(); }
 
 std::string encode_answer(const Packet& asked, std::string_view answer) {
-    return reply_to(asked, 0).bytes(field::action, answer).take();
+    return reply_to(asked, 0, answer.size()).bytes(field::action, answer).take();
 }
 
 }  // namespace cmq::protocol::tcp

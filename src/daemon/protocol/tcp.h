@@ -19,6 +19,7 @@ std::string_view target_of(const Packet& packet);
 // Replies.
 std::string encode(const Packet& asked, const broker::Answer& answer);
 std::string encode_error(const Packet& asked, const WireError& error);
+std::string encode_error(const Packet& asked, int result, std::string_view message);
 std::string encode_done(const Packet& asked);                           // success, without a result
 std::string encode_answer(const Packet& asked, std::string_view json);  // to command::action
 

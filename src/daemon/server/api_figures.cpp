@@ -20,7 +20,7 @@ ApiFigures::ApiFigures(metrics::Registry& registry)
             "cmq_request_seconds",
             "Time from the last byte of a request to its response, including long polling",
             {{"action", name}});
-        by_action_.emplace(name, Figures{counter("ok"), counter("error"), took});
+        by_action_.emplace(action, Figures{counter("ok"), counter("error"), took});
     }
 }
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include <chrono>
-#include <map>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 
 #include "metrics/registry.h"
 
@@ -26,7 +26,7 @@ private:
         metrics::Counter* bad;
         metrics::Histogram* took;
     };
-    std::map<std::string, Figures, std::less<>> by_action_;  // fixed after construction
+    std::unordered_map<std::string_view, Figures> by_action_;  // fixed after construction
     metrics::Counter& refused_;
     metrics::Counter& forbidden_;
 };

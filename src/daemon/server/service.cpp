@@ -223,9 +223,10 @@ decltype(cluster::Call::what) routed(What& what) {
     return request;
 }
 
+/// std::holds_alternative would search the alternatives at run time.
 template <class... Kinds, class Variant>
 bool holds_one_of(const Variant& variant) {
-    return (std::holds_alternative<Kinds>(variant) || ...);
+    return (std::get_if<Kinds>(&variant) || ...);
 }
 
 bool is_about_tenants(const cluster::Call& call) {
@@ -366,7 +367,7 @@ void submit_edit(const std::shared_ptr<Exchange>& exchange, cluster::Call call) 
 
 }  // namespace
 
-Exchange::Exchange(Service& its_service, net::Request its_request, Steady its_time)
+Exchange::Exchange(Service& its_service, net::Request&& its_request, Steady its_time)
     : Errand(its_time),
       service(its_service),
       session(std::static_pointer_cast<const Session>(std::move(its_request.session))),
@@ -431,21 +432,21 @@ std::optional<protocol::WireError> Service::objection_to(const protocol::Call& c
 }
 
 /// A receive finds what was sent before it on the same TCP connection. One that waits does anyway.
-void Service::serve(const Shared& exchange, protocol::Call call) {
+void Service::serve(const Shared& exchange, protocol::Call&& call) {
     using namespace broker;
     const auto& session = exchange->session;
     const auto* action = session ? action_in(call) : nullptr;
     exchange->request->is_send = action && traits_of(*action).effect == Effect::enqueues;
     if (exchange->request->is_send) session->last_send = exchange;
-    const bool may_miss =
-        action && std::holds_alternative<Receive>(*action) && call.polling_wait.value_or(0s) == 0s;
+    const bool may_miss = std::get_if<Receive>(action) && call.polling_wait.value_or(0s) == 0s;
     const auto send = may_miss ? session->last_send.lock() : nullptr;
     if (!send) return begin(exchange, std::move(call));
-    send->request->followers.emplace_back([this, exchange, call] { begin(exchange, call); });
+    send->request->followers.emplace_back(
+        [this, exchange, call = std::move(call)]() mutable { begin(exchange, std::move(call)); });
 }
 
 /// Faults are errors that a client asked for, to test itself (server/faults.h).
-void Service::begin(const Shared& exchange, protocol::Call call) {
+void Service::begin(const Shared& exchange, protocol::Call&& call) {
     using enum protocol::Fault::Kind;
     if (const auto objection = objection_to(call)) return refuse(*exchange, *objection);
     // A test that waits for its program must not use up the faults that are meant for that.
@@ -457,14 +458,17 @@ void Service::begin(const Shared& exchange, protocol::Call call) {
     if (fault->kind == refusal) return refuse(*exchange, fault->error);
     exchange->loses_answer = fault->kind == lost_answer;
     if (fault->kind != delay) return submit(exchange, std::move(call));
-    options_.later(fault->delay, [this, exchange, call] { submit(exchange, call); });
+    options_.later(fault->delay,
+                   [this, exchange, call] { submit(exchange, protocol::Call(call)); });
 }
 
-/// Answers what this node can answer alone. All other calls go to the router, which calls
-/// `exchange->answered` itself.
-void Service::submit(const Shared& exchange, protocol::Call call) {
-    auto& what = call.what;
-    const auto done = [exchange](const broker::Answer& answer) { exchange->answered(answer); };
+/// Answers what this node can answer alone. Returns false if the call is for the router.
+bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
+    const auto& what = call.what;
+    const auto done = [exchange](const broker::Answer& answer) {
+        exchange->answered(answer);
+        return true;
+    };
     if (const auto demand = own_demand(what))
         if (const auto refusal = router.objection_to(exchange->request->client, *demand))
             return done({tl::unexpected(*refusal), {}});
@@ -474,34 +478,43 @@ void Service::submit(const Shared& exchange, protocol::Call call) {
     if (wish) faults.take(*wish);
     if (wish || std::holds_alternative<protocol::RouteQuery>(what))
         return done({broker::Reply{broker::Done{}}, {}});
-    if (auto own = own_call(what)) {
-        if (const auto refusal = router.charge(charged_as(what, exchange->request->client)))
-            return done({tl::unexpected(*refusal), {}});
-        if (std::holds_alternative<broker::QueryTrack>(*own))
-            return options_.on_own(*own, [this, exchange](const broker::Answer& answer) {
-                exchange->answered(visible_track(answer, exchange->request->client, router));
-            });
-        if (auto* asked = std::get_if<broker::Diagnose>(&*own))
-            asked->rights = router.rights_of(exchange->request->client);
-        return options_.on_own(*own, done);
-    }
-    if (submit_about_shards(exchange, call)) return;
-    const auto& request = *exchange->request;
+    auto own = own_call(what);
+    if (!own) return submit_about_shards(exchange, call);
+    if (const auto refusal = router.charge(charged_as(what, exchange->request->client)))
+        return done({tl::unexpected(*refusal), {}});
+    if (auto* asked = std::get_if<broker::Diagnose>(&*own))
+        asked->rights = router.rights_of(exchange->request->client);
+    const bool is_track = std::holds_alternative<broker::QueryTrack>(*own);
+    options_.on_own(*own, [this, exchange, is_track](const broker::Answer& answer) {
+        exchange->answered(is_track ? visible_track(answer, exchange->request->client, router)
+                                    : answer);
+    });
+    return true;
+}
+
+/// The router calls `exchange->answered` itself.
+void Service::submit(const Shared& exchange, protocol::Call&& call) {
+    auto& what = call.what;
+    if (!action_in(call) && answer_here(exchange, call)) return;
+    auto& request = *exchange->request;
     auto* query = std::get_if<broker::Query>(&what);
     if (query && std::holds_alternative<broker::ListSchedulePage>(query->question) &&
         router.format() < broker::content_format)
         query->question = broker::ListSchedules{};  // the leader may not know pages
     if (auto* change = std::get_if<broker::Command>(&what)) fit_to_format(change->action, router);
-    cluster::Call asked{routed(what), call.polling_wait, request.remote, request.client->id,
-                        request.client};
-    asked.label = call.label || !exchange->session ? call.label : exchange->session->label;
+    auto& asked =
+        request.call.emplace(routed(what), call.polling_wait, std::string_view(request.remote),
+                             std::string_view(request.client->id), request.client);
+    if (receive_in(asked) || call.next_count > 0)
+        asked.label = call.label || !exchange->session ? call.label : exchange->session->label;
     exchange->crosses_namespaces = namespace_of_call(asked) != request.client->space;
     if (call.for_development) reported_reads_.clear();  // It may advance the clock.
     if (redacted_change_in(asked)) return submit_redacted_change(exchange, std::move(asked));
     if (edit_in(asked)) return submit_edit(exchange, std::move(asked));
-    exchange->set_call(std::move(asked));
-    if (!exchange->is_receive() && is_about_tenants(*exchange->call()))
-        return options_.on_tenants(*exchange->call(), done);
+    exchange->borrow_call(asked);
+    if (is_about_tenants(asked))
+        return options_.on_tenants(
+            asked, [exchange](const broker::Answer& answer) { exchange->answered(answer); });
     if (options_.development && exchange->action == "DescribeActivity")
         return describe_activity(exchange);
     // An older leader gets the request as it came, and only deletes.

@@ -62,12 +62,13 @@ struct Incoming : net::Request {
     std::vector<std::function<void()>> followers{};
     std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds
     std::shared_ptr<AnswerPair> answers{};         // of a delete that also receives
+    std::optional<cluster::Call> call{};           // which the exchange borrows
 };
 
 /// One request, until its answer is written. An API derives from it.
 class Exchange : public cluster::Errand {
 public:
-    Exchange(Service& its_service, net::Request its_request, Steady its_time);
+    Exchange(Service& its_service, net::Request&& its_request, Steady its_time);
     ~Exchange() override;
 
     /// The answer for the client. Called on the loop of its connection.
@@ -141,7 +142,7 @@ public:
 
     /// Executes the call of an authenticated client. It points into the exchange. On the loop of
     /// its connection.
-    void serve(const Shared& exchange, protocol::Call call);
+    void serve(const Shared& exchange, protocol::Call&& call);
     void refuse(Exchange& exchange, const protocol::WireError& error);
     /// The same for an authenticated request to the queue or topic `name`, which is also counted
     /// for the diagnosis. The router counts what it refuses.
@@ -166,8 +167,9 @@ public:
 
 private:
     std::optional<protocol::WireError> objection_to(const protocol::Call& call) const;
-    void begin(const Shared& exchange, protocol::Call call);
-    void submit(const Shared& exchange, protocol::Call call);
+    void begin(const Shared& exchange, protocol::Call&& call);
+    void submit(const Shared& exchange, protocol::Call&& call);
+    bool answer_here(const Shared& exchange, const protocol::Call& call);
     void delete_and_receive(const Shared& deletion, std::uint32_t count);
     void describe_activity(const Shared& exchange);
     bool submit_about_shards(const Shared& exchange, const protocol::Call& call);

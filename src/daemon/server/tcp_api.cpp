@@ -18,11 +18,17 @@ const protocol::WireError other_cluster{tcp::not_authenticated, tcp::not_authent
 
 class TcpApi::Exchange final : public server::Exchange {
 public:
-    Exchange(TcpApi& api, net::Request its_request, net::Responder answer)
+    /// `its_packet` points into `read_from`, the body before the move. A short one changes its
+    /// address.
+    Exchange(TcpApi& api, net::Request&& its_request, net::Responder&& answer,
+             const tcp::Packet& its_packet, const char* read_from)
         : server::Exchange(api.service_, std::move(its_request), api.service_.clock.steady()),
-          packet(tcp::read(request->body).value_or(tcp::Packet{})),
+          packet(its_packet),
           api_(api),
           answer_(std::move(answer)) {
+        if (packet.body)
+            packet.body.emplace(request->body.data() + (packet.body->data() - read_from),
+                                its_packet.body->size());
         is_admitted = session != nullptr;
         if (session) request->client = session->key;
     }
@@ -42,7 +48,8 @@ public:
         if (answer.bodies.empty()) return response;
         // Sent instead if the client has too many unread answers. The messages then go back.
         static const auto too_many = protocol::wire_error({broker::Reason::throttled, {}});
-        response.instead = tcp::encode_error(packet, too_many);
+        static const auto message = too_many.message();
+        response.instead = tcp::encode_error(packet, too_many.module, message);
         return response;
     }
     net::Response refusal(const protocol::WireError& error) const override {
@@ -80,7 +87,7 @@ private:
             check_backs.know(space, end->queue, {answer_, session}, {});
     }
 
-    net::Response packed(std::string text) const {
+    net::Response packed(std::string&& text) const {
         return {200, {}, std::move(text), false, is_admitted};
     }
 
@@ -93,7 +100,9 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
     if (!packet) return answer.cut();
     if (request.session && packet->command == tcp::command::action)
         return actions_.on_packet(std::move(request), std::move(answer));
-    const auto exchange = std::make_shared<Exchange>(*this, std::move(request), std::move(answer));
+    const auto* bytes = request.body.data();
+    auto exchange =
+        std::make_shared<Exchange>(*this, std::move(request), std::move(answer), *packet, bytes);
     if (packet->command == tcp::command::heartbeat)
         return exchange->reply(tcp::write({packet->number, packet->command}));
     if (packet->command == tcp::command::authenticate) return authenticate(exchange);
@@ -103,7 +112,7 @@ void TcpApi::on_request(net::Request request, net::Responder answer) {
     if (!call)
         return service_.refuse(*exchange, call.error(), exchange->session->key->space,
                                tcp::target_of(exchange->packet));
-    service_.serve(exchange, *std::move(call));
+    service_.serve(std::move(exchange), *std::move(call));
 }
 
 void TcpApi::authenticate(const std::shared_ptr<Exchange>& exchange) {

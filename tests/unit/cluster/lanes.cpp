@@ -45,6 +45,21 @@ struct OneLane {
 }  // namespace
 
 TEST_SUITE("unit/cluster") {
+    SCENARIO("a command skips the queue of its lane only if it can overtake no other") {
+        OneLane lane;
+        const auto follows = [&](std::uint64_t number, raft::NodeId node) {
+            return lane.lanes.follow({&lane, number}, node) == node;
+        };
+        CHECK_FALSE(follows(1, lane.leader));
+        REQUIRE(lane.add(1) == "1>1 ");
+        CHECK_FALSE(follows(2, raft::NodeId{2}));
+        REQUIRE(follows(2, lane.leader));
+        CHECK(lane.put_back(1) == "");
+        CHECK_FALSE(follows(3, lane.leader));
+        CHECK(lane.put_back(2) == "1>0 ");
+        CHECK_FALSE(follows(3, lane.leader));
+    }
+
     SCENARIO("the commands of a connection keep their order") {
         OneLane lane;
         REQUIRE(lane.add(1) == "1>1 ");

@@ -32,6 +32,13 @@ void UnderWay::cancel() {
 }
 
 void Errand::set_call(Call call) {
+    if (receive_in(call)) return borrow_call(call);
+    auto owned = std::make_unique<const Call>(std::move(call));
+    const auto* kept = owned.get();
+    call_ = Whole{kept, std::move(owned)};
+}
+
+void Errand::borrow_call(Call& call) {
     if (const auto* receive = receive_in(call)) {
         call_ =
             Receive{.space = std::get<broker::Command>(call.what).space,
@@ -45,24 +52,22 @@ void Errand::set_call(Call call) {
                     .client = std::move(call.client),
                     .label = std::move(call.label)};
     } else {
-        call_ = std::make_shared<const Call>(std::move(call));
+        call_ = Whole{&call, nullptr};
     }
 }
 
-std::shared_ptr<const Call> Errand::call() const {
-    const auto* kept = std::get_if<Receive>(&call_);
-    if (!kept) return std::get<std::shared_ptr<const Call>>(call_);
+Errand::CallView::CallView(const Errand& errand) {
+    const auto* kept = std::get_if<Receive>(&errand.call_);
+    if (!kept) {
+        call_ = std::get<Whole>(errand.call_).call;
+        return;
+    }
     const broker::Receive receive{kept->queue, kept->count, kept->visibility_timeout,
                                   kept->sqs_rules, kept->attempt};
     const auto id = kept->client ? std::string_view(kept->client->id) : std::string_view();
-    return std::make_shared<const Call>(Call{broker::Command{kept->space, receive},
-                                             kept->wait,
-                                             kept->remote,
-                                             id,
-                                             kept->client,
-                                             {},
-                                             {},
-                                             kept->label});
+    call_ = &rebuilt_.emplace(broker::Command{kept->space, receive}, kept->wait,
+                              std::string_view(kept->remote), id, kept->client, ShardId{},
+                              std::nullopt, kept->label);
 }
 
 std::optional<engine::Receiver> Errand::receiver() const {
@@ -73,7 +78,7 @@ std::optional<engine::Receiver> Errand::receiver() const {
 
 const auth::Known* Errand::client() const {
     if (const auto* kept = std::get_if<Receive>(&call_)) return kept->client.get();
-    return std::get<std::shared_ptr<const Call>>(call_)->client.get();
+    return std::get<Whole>(call_).call->client.get();
 }
 
 std::optional<engine::GiveBack> Errand::leases_in(const broker::Answer& answer) const {
@@ -83,6 +88,7 @@ std::optional<engine::GiveBack> Errand::leases_in(const broker::Answer& answer) 
     if (!received || !receive) return std::nullopt;
     if (receive->attempt != 0) return std::nullopt;  // a repetition may have got the same ones
     engine::GiveBack given{receive->space, receive->queue, {}};
+    given.handles.reserve(received->deliveries.size());
     for (const auto& delivery : received->deliveries)
         given.handles.push_back(delivery.handle.value);
     return given;

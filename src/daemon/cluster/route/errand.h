@@ -53,8 +53,25 @@ public:
     explicit Errand(Steady its_time) : asked_at(its_time) {}
     Errand(const Errand&) = delete;
 
-    void set_call(Call call);                  // once, before the router gets the errand
-    std::shared_ptr<const Call> call() const;  // points into this errand
+    /// The call of an errand, which it points into. That of a receive is rebuilt from its small
+    /// form.
+    class CallView {
+    public:
+        explicit CallView(const Errand& errand);
+        CallView(const CallView&) = delete;
+        const Call& operator*() const { return *call_; }
+        const Call* operator->() const { return call_; }
+
+    private:
+        std::optional<Call> rebuilt_;
+        const Call* call_ = nullptr;
+    };
+
+    void set_call(Call call);  // once, before the router gets the errand
+    /// The same without an allocation. Unless it is a receive, `call` must live as long as the
+    /// errand.
+    void borrow_call(Call& call);
+    CallView call() const { return CallView(*this); }
     bool is_receive() const { return std::holds_alternative<Receive>(call_); }
     /// Returns the leases of the messages in `answer`, to give back if it does not reach the
     /// client.
@@ -76,6 +93,10 @@ public:
 private:
     friend class Router;
 
+    struct Whole {
+        const Call* call;
+        std::unique_ptr<const Call> owned;  // null: it is borrowed
+    };
     /// All of a Call that a receive uses.
     struct Receive {
         broker::Namespace space;
@@ -92,7 +113,7 @@ private:
 
     const auth::Known* client() const;  // null: the call is a node's own
 
-    std::variant<std::shared_ptr<const Call>, Receive> call_;
+    std::variant<Whole, Receive> call_;
     const Router* router_ = nullptr;                // once that has it
     Routing routing_{Routing::Twice::harmful, {}};  // not used if it is forwarded
     Lanes::Place place_;                            // without a connection: it keeps no order

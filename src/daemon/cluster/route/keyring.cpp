@@ -10,6 +10,11 @@ std::shared_ptr<const auth::Credentials> Keyring::table() const {
     return table_;
 }
 
+broker::Quotas Keyring::quotas_of(broker::Namespace space) const {
+    const std::lock_guard lock(mutex_);
+    return table_->quotas_of(space);
+}
+
 /// In this order: whoever sees that a key is outdated must find the new table.
 void Keyring::replace(auth::Credentials table) {
     const auto next = std::make_shared<const auth::Credentials>(std::move(table));

@@ -13,6 +13,7 @@ namespace cmq::cluster {
 class Keyring {
 public:
     std::shared_ptr<const auth::Credentials> table() const;
+    broker::Quotas quotas_of(broker::Namespace space) const;
     /// Puts `table` in force. Keys that it does not share with the previous one become outdated.
     void replace(auth::Credentials table);
 

@@ -12,6 +12,18 @@ constexpr raft::NodeId nobody{};
 
 }  // namespace
 
+raft::NodeId Lanes::follow(Place place, raft::NodeId leader) {
+    const std::lock_guard lock(mutex_);
+    const auto found = lanes_.find(place.lane());
+    if (found == lanes_.end() || leader == nobody) return nobody;
+    auto& lane = found->second;
+    if (lane.is_served || lane.has_failed || !lane.waiting.empty() || leader != lane.node ||
+        place.number <= lane.refuses_up_to)
+        return nobody;
+    ++lane.under_way;
+    return leader;
+}
+
 bool Lanes::add(Place place, Shared errand) {
     const std::lock_guard lock(mutex_);
     auto& lane = lanes_[place.lane()];

@@ -54,6 +54,9 @@ public:
         bool is_refused = false;  // it must not be sent
     };
 
+    /// Returns `leader` if the command has its turn at once, because all earlier ones are under way
+    /// to that node. Otherwise it returns 0, and the command must be added.
+    raft::NodeId follow(Place place, raft::NodeId leader);
     [[nodiscard]] bool add(Place place, Shared errand);
     /// Each turn ends with `put_back` or `end`.
     std::optional<Turn> next(Key key, const LeaderFor& leader_for);

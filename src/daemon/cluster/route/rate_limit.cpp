@@ -28,7 +28,7 @@ bool has_reserve(const Call& call) {
     if (const auto* command = std::get_if<broker::Command>(&call.what)) {
         const auto* set = std::get_if<broker::SetKey>(&command->action);
         return set ? !set->enabled.value_or(true)
-                   : std::holds_alternative<broker::DeleteKey>(command->action);
+                   : std::get_if<broker::DeleteKey>(&command->action) != nullptr;
     }
     return call.client->rights.role != broker::Role::none &&
            asks_one_of<broker::ListKeys, broker::ListNamespaces>(call);
@@ -97,6 +97,9 @@ double RateLimit::limit_for(Direction direction) const {
 
 std::optional<broker::Refusal> RateLimit::take(const Call& call, Steady now,
                                                const broker::Quotas& quotas) {
+    if (limits_.messages == 0 && limits_.control == 0 && !quotas.messages_per_second &&
+        !quotas.control_per_second)
+        return {};
     const auto need = need_of(call);
     if (!need || take_reserve(call, now)) return {};
     return take(*need, is_exempt_from_quotas(call) ? broker::Quotas{} : quotas, now, false);

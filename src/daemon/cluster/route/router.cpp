@@ -34,7 +34,7 @@ bool is_routine(const broker::Answer& answer) {
     if (const auto* sent = std::get_if<broker::Sent>(&*answer.outcome)) return sent->copies == 0;
     if (const auto* received = std::get_if<broker::Received>(&*answer.outcome))
         return received->deliveries.size() == 1;
-    return std::holds_alternative<broker::Deleted>(*answer.outcome);
+    return std::get_if<broker::Deleted>(&*answer.outcome) != nullptr;
 }
 
 Routing::Twice twice(const Call& call) {
@@ -112,7 +112,7 @@ broker::Demand demand_in(const Call& call) {
 /// Operators are exempt, so that a suspension can always be lifted.
 std::optional<broker::Refusal> suspension_of(const auth::Known* key, const Keyring& keyring) {
     if (key == nullptr || key->rights.role == broker::Role::cluster_operator ||
-        !keyring.table()->quotas_of(key->space).is_suspended())
+        !keyring.quotas_of(key->space).is_suspended())
         return std::nullopt;
     return broker::Refusal{broker::Reason::not_permitted,
                            "an operator has suspended this namespace"};
@@ -214,8 +214,8 @@ broker::Answer Router::refused(broker::Reason reason) {
 
 void Router::ask(const Shared& errand, Lanes::Connection connection) {
     errand->router_ = this;
-    if (errand->is_forwarded()) return submit(errand, {});
     const auto call = errand->call();
+    if (errand->is_forwarded()) return submit(errand, *call, {});
     const auto wait = call->wait.value_or(std::chrono::seconds{30});
     errand->routing_ = {twice(*call), call->deadline.value_or(errand->asked_at + wait + patience)};
     if (const auto refusal = objection_to(*call))
@@ -223,11 +223,13 @@ void Router::ask(const Shared& errand, Lanes::Connection connection) {
     errand->is_permitted_ = true;
     if (call->client) call->client->secret->note_use(clock_.wall());
     if (errand->is_receive() && !leader_may_be_old()) errand->release_request();
-    if (!options_.links) return submit(errand, {});
-    if (!connection) return dispatch(errand, {});
+    if (!options_.links) return submit(errand, *call, {});
+    if (!connection) return dispatch(errand, *call, {});
+    const auto leader = leader_for(*errand);
     if (errand->is_receive() || !std::holds_alternative<broker::Command>(call->what))
-        return send_to(errand, leader_for(*errand));  // the same way as the commands around it
+        return send_to(errand, *call, leader);  // the same way as the commands around it
     errand->place_ = {connection, ++arrivals_, routes_.lane_of(*call)};
+    if (lanes_.follow(errand->place_, leader) != NodeId{}) return send_to(errand, *call, leader);
     if (lanes_.add(errand->place_, errand)) serve_lane(errand->place_.lane());
 }
 
@@ -237,13 +239,12 @@ void Router::hint_leader(ShardId shard, NodeId leader) {
         options_.links->hurry(replaced, Stream::calls, clock_.steady() + replaced_leader_patience);
 }
 
-void Router::dispatch(const Shared& errand, raft::NodeId tried) {
+void Router::dispatch(const Shared& errand, const Call& call, raft::NodeId tried) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
-    auto call = errand->call();
-    if (errand->is_single_ || !takes_several_calls(routes_, *call)) {
-        const auto next = routes_.begin(*call, errand->routing_, tried, clock_.steady());
+    if (errand->is_single_ || !takes_several_calls(routes_, call)) {
+        const auto next = routes_.begin(call, errand->routing_, tried, clock_.steady());
         const auto* here = std::get_if<Routing::Here>(&next);
-        return here ? submit(errand, here->tried) : go_on(errand, next);
+        return here ? submit(errand, call, here->tried) : go_on(errand, next);
     }
     const auto ask_part = [this](Call part, engine::Continuation done) {
         const Shared own =
@@ -254,12 +255,13 @@ void Router::dispatch(const Shared& errand, raft::NodeId tried) {
     const auto merged = [this, errand](const std::optional<broker::Answer>& answer) {
         if (answer) return end(errand, *answer);
         errand->is_single_ = true;
-        dispatch(errand, {});
+        dispatch(errand, *errand->call(), {});
     };
     FanOutPorts ports{&routes_, &clock_, ask_part, merged};
-    if (may_move_between_shards(routes_, *call))
-        return move_between_shards(std::move(ports), options_.later, std::move(call));
-    fan_out(std::move(ports), std::move(call));
+    auto kept = std::make_shared<const Call>(call);
+    if (may_move_between_shards(routes_, call))
+        return move_between_shards(std::move(ports), options_.later, std::move(kept));
+    fan_out(std::move(ports), std::move(kept));
 }
 
 /// Returns 0 for a call that must go through `dispatch`. In a lane it then goes alone, so that no
@@ -273,11 +275,10 @@ raft::NodeId Router::leader_for(const Errand& errand) const {
 
 /// A call for another node does not pass through this node's engine: that could hold it, become the
 /// leader, and carry it out before an earlier one has come back. `node` 0: it finds the leader.
-void Router::send_to(const Shared& errand, raft::NodeId node) {
-    if (node == raft::NodeId{}) return dispatch(errand, {});
-    if (routes_.is_scaled())
-        routes_.begin_at(*errand->call(), errand->routing_, node, clock_.steady());
-    if (node == options_.links->self()) return submit(errand, {});
+void Router::send_to(const Shared& errand, const Call& call, raft::NodeId node) {
+    if (node == raft::NodeId{}) return dispatch(errand, call, {});
+    if (routes_.is_scaled()) routes_.begin_at(call, errand->routing_, node, clock_.steady());
+    if (node == options_.links->self()) return submit(errand, call, {});
     forward(errand, node);
 }
 
@@ -285,7 +286,7 @@ void Router::serve_lane(Lanes::Key lane) {
     const Lanes::LeaderFor leader = [this](const Errand& errand) { return leader_for(errand); };
     while (const auto turn = lanes_.next(lane, leader))
         turn->is_refused ? end(turn->errand, refused(broker::Reason::not_leader))
-                         : send_to(turn->errand, turn->node);
+                         : send_to(turn->errand, *turn->errand->call(), turn->node);
     if (lane.name != 0 || !routes_.has_several_shards()) return;
     for (const auto released : lanes_.take_released()) serve_lane(released);
 }
@@ -345,23 +346,22 @@ broker::Quotas Router::quotas_of(const Call& call) const {
     const auto space = call.client ? customer_of(call) : std::nullopt;
     const auto is_own = [&](const auth::Key& key) { return !key || key->space == space; };
     const bool is_charged = space && (is_own(call.client) || is_own(keyring_.latest(call.client)));
-    return is_charged ? keyring_.table()->quotas_of(*space) : broker::Quotas{};
+    return is_charged ? keyring_.quotas_of(*space) : broker::Quotas{};
 }
 
-void Router::submit(const Shared& errand, raft::NodeId tried) {
+void Router::submit(const Shared& errand, const Call& call, raft::NodeId tried) {
     if (stops_) return end(errand, refused(broker::Reason::stopping));
-    const auto call = errand->call();
-    if (const auto refusal = refuses(*errand, *call))
+    if (const auto refusal = refuses(*errand, call))
         return end(errand, {tl::unexpected(*refusal), {}});
     // A plain capture would be const, and so be copied whenever the function is moved.
     auto done = [this, errand = errand](const broker::Answer& answer) {
         on_answered_here(errand, answer);
     };
-    const auto& what = call->what;
+    const auto& what = call.what;
     if (const auto* command = std::get_if<broker::Command>(&what)) {
         if (auth::may_have_secrets(command->action))
-            return submit_sealed(errand, *call, tried, std::move(done));
-        return submit(errand, request_of(*call), tried, std::move(done));
+            return submit_sealed(errand, call, tried, std::move(done));
+        return submit(errand, request_of(call), tried, std::move(done));
     }
     if (const auto* request = std::get_if<engine::ClusterRequest>(&what)) {
         const auto is_taken = [this, request, done] {
@@ -375,7 +375,7 @@ void Router::submit(const Shared& errand, raft::NodeId tried) {
         engine_.submit(*request, heard, tried, errand.get());
     } else if (const auto* query = std::get_if<broker::Query>(&what)) {
         engine::Look look{*query, errand};
-        look.query.key = call->key;
+        look.query.key = call.key;
         engine_.submit(std::move(look), std::move(done), tried, errand.get());
     } else if (const auto* track = std::get_if<broker::QueryTrack>(&what)) {
         engine_.look_back(*track, std::move(done));  // any replica answers
@@ -403,16 +403,16 @@ bool names_caller(const engine::Engine& engine, const Call& call) {
     if (engine.keeps_track()) return true;
     const auto& command = std::get<broker::Command>(call.what);
     const auto& action = command.action;
-    const bool is_transaction = std::holds_alternative<broker::EndTransactions>(action) ||
+    const bool is_transaction = std::get_if<broker::EndTransactions>(&action) ||
                                 (broker::kind_of(command.space) == broker::Kind::transaction &&
-                                 std::holds_alternative<broker::Send>(action));
+                                 std::get_if<broker::Send>(&action));
     if (is_transaction) return call.client && engine.format() >= broker::ledger_format;
     if (const auto* send = std::get_if<broker::Send>(&action); send && !send->ticket.empty())
         return call.client &&
                std::max(engine.format(), broker::version_of(action)) >= broker::successor_format;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
-                            std::holds_alternative<broker::DeleteSelected>(action) ||
-                            std::holds_alternative<broker::RecordCall>(action);
+                            std::get_if<broker::DeleteSelected>(&action) ||
+                            std::get_if<broker::RecordCall>(&action);
     if (!is_control || !call.client) return false;
     return engine.format() >= broker::tenant_format ||
            broker::version_of(action) >= broker::tenant_format ||
@@ -429,8 +429,8 @@ engine::Request Router::request_of(const Call& call) const {
     return engine::request_of({command.space, command.action, caller}, call.wait);
 }
 
-void Router::submit(const Shared& errand, engine::Request request, raft::NodeId tried,
-                    engine::Continuation done) {
+void Router::submit(const Shared& errand, engine::Request&& request, raft::NodeId tried,
+                    engine::Continuation&& done) {
     auto* poll = std::get_if<engine::Poll>(&request);
     if (!poll)
         return void(engine_.submit(std::move(request), std::move(done), tried, errand.get()));
@@ -506,12 +506,14 @@ void Router::go_on(const Shared& errand, const Routing::Next& next) {
         if (lanes_.put_back(place, errand)) serve_lane(place.lane());
         return;
     }
-    if (const auto* here = std::get_if<Routing::Here>(&next)) return submit(errand, here->tried);
+    if (const auto* here = std::get_if<Routing::Here>(&next))
+        return submit(errand, *errand->call(), here->tried);
     const auto* again = std::get_if<Routing::Again>(&next);
     if (!again) return forward(errand, std::get<Routing::There>(next).leader);
-    if (again->pause.count() == 0) return dispatch(errand, again->tried);
+    if (again->pause.count() == 0) return dispatch(errand, *errand->call(), again->tried);
     options_.later(again->pause, [this, errand, tried = again->tried] {
-        if (!errand->under_way_.is_cancelled() && !errand->has_ended_) dispatch(errand, tried);
+        if (!errand->under_way_.is_cancelled() && !errand->has_ended_)
+            dispatch(errand, *errand->call(), tried);
     });
 }
 
@@ -582,7 +584,8 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
             refusals.add(*call, answer.outcome.error(), quotas_of(*call), clock_.steady());
     }
     const bool may_be_done = !errand->is_forwarded() && errand->routing_.may_be_done();
-    errand->answered(may_be_done ? told_after_failure(answer) : answer);
+    if (may_be_done) return errand->answered(told_after_failure(answer));
+    errand->answered(answer);
 }
 
 /// Returns the receives that have waited at another node for `age`, which then counts anew.

@@ -115,15 +115,15 @@ private:
 
     static broker::Answer refused(broker::Reason reason);
     /// Finds the shard of a call, and begins to look for its leader.
-    void dispatch(const Shared& errand, raft::NodeId tried);
+    void dispatch(const Shared& errand, const Call& call, raft::NodeId tried);
     raft::NodeId leader_for(const Errand& errand) const;
-    void send_to(const Shared& errand, raft::NodeId node);
+    void send_to(const Shared& errand, const Call& call, raft::NodeId node);
     void serve_lane(Lanes::Key lane);
     void leave_lane(const Errand& errand, bool has_succeeded);
     /// Asks this node's engine. `tried` is as in Engine::submit.
-    void submit(const Shared& errand, raft::NodeId tried);
-    void submit(const Shared& errand, engine::Request request, raft::NodeId tried,
-                engine::Continuation done);
+    void submit(const Shared& errand, const Call& call, raft::NodeId tried);
+    void submit(const Shared& errand, engine::Request&& request, raft::NodeId tried,
+                engine::Continuation&& done);
     void submit_sealed(const Shared& errand, Call call, raft::NodeId tried,
                        engine::Continuation done);
     void end_opened(const Shared& errand, broker::Answer answer);
