@@ -28,12 +28,23 @@ inline constexpr std::size_t index_in<Kind, std::variant<Kinds...>> = [] {
     return ((++index, std::is_same_v<Kind, Kinds>) || ...) ? index - 1 : std::variant_npos;
 }();
 
+/// Returns whether `variant` holds one of `Kinds`. With clang, libstdc++'s std::holds_alternative
+/// searches a long list of alternatives at run time, which takes hundreds of instructions.
+template <class... Kinds, class... All>
+constexpr bool holds(const std::variant<All...>& variant) {
+    static_assert(((index_in<Kinds, std::variant<All...>> != std::variant_npos) && ...));
+    return ((variant.index() == index_in<Kinds, std::variant<All...>>) || ...);
+}
+
 template <class Variant>
 class LargeVariant : public Variant {
 public:
     template <class Kind>
-    requires(index_in<Kind, Variant> != std::variant_npos) LargeVariant(Kind kind)
+    requires(index_in<Kind, Variant> != std::variant_npos) LargeVariant(Kind&& kind)
     noexcept : LargeVariant(index_in<Kind, Variant>, &kind) {}
+    template <class Kind>
+    requires(index_in<Kind, Variant> != std::variant_npos) LargeVariant(const Kind& kind)
+        : LargeVariant(Kind(kind)) {}
 
     LargeVariant();
     LargeVariant(const LargeVariant&);

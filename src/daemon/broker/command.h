@@ -154,7 +154,8 @@ struct Send {
     std::uint64_t first_job = 0;  // of a named ticket, from 1. Jobs that it has are only compared
     std::vector<std::uint64_t> lines{};  // one for each body; none: the numbers of the jobs
 
-    Traits traits() const {
+    /// Most callers need only one of the traits.
+    [[gnu::always_inline]] Traits traits() const {
         const bool is_for_sqs =
             dedup_by != DedupBy::id_and_content || skips_delay || counted_bytes > 0;
         const bool is_plain = stream.source.empty() && properties.empty();
