@@ -52,7 +52,7 @@ unless_chosen_quick := $(if $(filter file,$(origin FLAVOUR)),FLAVOUR=quick)
 
 include src/make/compile.mk
 
-.PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
+.PHONY: all help deps build-deps soak try run-try demo run-demo demo-cluster run-demo-cluster chaos run-chaos package bench bench-cost bench-catch-up bench-shards bench-peers parts install uninstall fmt lint lint-new analyse fuzz clean unit only
 .DEFAULT_GOAL := all
 all: $(product) $(BUILD)/cmq
 
@@ -76,6 +76,7 @@ help:
 	  'make test-arm64   cross-build for arm64, then run the demo and some tests under qemu' \
 	  'make deps       install what building and testing need; build-deps: for building only' \
 	  'make bench      throughput and latency on this machine; NODES=3 of a cluster' \
+	  'make bench-cost   instructions and allocations for a round trip in each protocol' \
 	  'make bench-catch-up   what a node costs the others that was away for 10 million messages' \
 	  'make bench-shards   seven nodes: the cost of forwarding, one shard and two, a split, healing' \
 	  'make bench-peers   three nodes beside three each of RabbitMQ, NATS and Valkey; tables and a chart in a quarter of an hour' \
@@ -219,6 +220,8 @@ run-chaos: $(BUILD)/cmq_test $(BUILD)/cmq
 	+CHAOS=$(CHAOS) $(for_tests) $< --test-suite=chaos
 bench: $(BUILD)/cmq
 	@tests/bench/nodes.sh $<
+bench-cost: $(BUILD)/cmq
+	+@$(PYTHON) -B tests/bench/counts.py $< build/bench-cost $(ARGS)
 bench-shards: $(BUILD)/cmq
 	+@tests/bench/shards.sh $<
 bench-catch-up: $(BUILD)/cmq

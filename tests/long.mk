@@ -23,6 +23,7 @@ long-gcc:
 	@$(MAKE) check-unit-links CXX=g++ BUILD=build/gcc WERROR=1
 long-dockerfile:   test-dockerfile
 long-costs: all
+	@$(MAKE) bench-cost ARGS=--check
 	+@$(PYTHON) -B tests/bench/unauthenticated.py $(BUILD)/cmq
 long-analyzer:
 	@$(MAKE) lint-new LINT_ANALYZE='*' LINT_SECONDS=inf

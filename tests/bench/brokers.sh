@@ -30,7 +30,7 @@ has_started() {
 start() {
     local number=$1
     rm -f "$folder/$number.json"
-    ALLOCATIONS="$folder/$number.allocations" "${with_counter[@]}" "$cmq" serve --config "$folder/$number/cmq.yaml" \
+    "${with_counter[@]}" "$cmq" serve --config "$folder/$number/cmq.yaml" \
         --port-file "$folder/$number.json" --copies "${COPIES:-in-sync}" 2>"$folder/$number.log" &
     brokers[number]=$!
     wait_until "node $number to start" has_started "$number"

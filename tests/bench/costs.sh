@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# What a message costs where: thread wake-ups, CPU time, system calls and allocations.
+# What a message costs where: thread wake-ups, CPU time and system calls. counts.py has instructions and allocations.
 # costs.sh BINARY
 #
 # NODES (3), SENDERS (8) with one send outstanding each, SECONDS_EACH (3) for each run: the first is
-# only watched; the second is traced, and so slow that its rate says nothing. Needs strace and cc.
+# only watched; the second is traced, and so slow that its rate says nothing. Needs strace.
 # Leaves nothing running and no files.
 set -euo pipefail
 cmq=$(readlink -f "$1")
@@ -34,29 +34,15 @@ for number, broker in enumerate(sys.argv[1:], 1):
 PY
 }
 
-# allocations: of each broker
-allocations() {
-    python3 - "$folder" "$nodes" <<'PY'
-import sys
-for number in range(1, int(sys.argv[2]) + 1):
-    print(int.from_bytes(open(f"{sys.argv[1]}/{number}.allocations", "rb").read(8), "little"))
-PY
-}
-
 export CMQ_ENDPOINT
 use_http() { CMQ_ENDPOINT="http://127.0.0.1:$(port_file http)"; }
 
-# Every broker counts its allocations, which costs nothing that shows.
-cc -shared -fPIC -O2 -o "$folder/allocations.so" "$(dirname "$0")/allocations_preload.c"
-with_counter=(env LD_PRELOAD="$folder/allocations.so")
 start_all "$nodes"
 use_http
 bench >"$folder/warm"
-allocations >"$folder/allocations.before"
 threads >"$folder/before"
 read -r rate median < <(bench)
 threads >"$folder/after"
-allocations >"$folder/allocations.after"
 echo "$nodes nodes, $senders senders with one send outstanding: $rate sends/s, median $median ms"
 python3 - "$folder" "$((rate * seconds))" <<'PY'
 import collections, sys
@@ -74,9 +60,6 @@ for (role, thread), (wakes, ran) in sorted(sums.items()):
     if wakes / messages >= 0.02 or ran / messages >= 1:
         print(f"{role + ' ' + thread:28} {wakes / messages:9.2f} {ran / messages:9.1f}")
 PY
-
-paste "$folder/allocations.before" "$folder/allocations.after" |
-    awk -v messages=$((rate * seconds)) '{ printf "%-28s %9.1f\n", "allocations of node " NR, ($2 - $1) / messages }'
 
 for number in $(seq "$nodes"); do
     strace -c -f -qq -o "$folder/calls.$number" -p "${brokers[number]}" &

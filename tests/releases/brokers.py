@@ -74,8 +74,11 @@ class Program:
     def now(self):
         return int(time.time()) + self.offset
 
+    def command(self, words):
+        return [self.binary, *map(str, words)]
+
     def start(self, *words, **options):
-        process = subprocess.Popen([self.binary, *map(str, words)], env=self.environment, cwd=self.home, **options)
+        process = subprocess.Popen(self.command(words), env=self.environment, cwd=self.home, **options)
         self.started.append(process)
         return process
 

@@ -1,0 +1,121 @@
+"""Counts one node's instructions and allocations for a round trip of a message of 1 KiB, with callgrind.
+
+Sends, receives and deletes go in fixed bursts over one connection, so the counts repeat on a busy machine, too.
+Hashing is counted apart, because OpenSSL chooses its code by the processor.
+"""
+
+import argparse
+import collections
+import platform
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "releases"), str(HERE.parent / "api")]
+
+from brokers import PATIENCE, Broker, Program  # noqa: E402
+from counts_clients import CLIENTS, connect  # noqa: E402
+
+BUDGETS = HERE / "budgets.txt"
+TOLERANCE = 1.05
+BURST, WARM_UP_BURSTS, COUNTED_BURSTS = 32, 8, 64
+BODY = "0123456789abcdef" * 64
+# These call each other, and only the outermost call counts.
+ALLOCATOR = re.compile(r"malloc|calloc|realloc|aligned_alloc|\w*memalign.*")
+
+
+class ProfiledProgram(Program):
+    """Runs `cmq serve` under callgrind."""
+
+    def command(self, words):
+        callgrind = ["valgrind", "-q", "--tool=callgrind", "--callgrind-out-file=profile"]
+        return (callgrind if words[0] == "serve" else []) + super().command(words)
+
+    def control(self, broker, option):
+        subprocess.run(["callgrind_control", option, str(broker.process.pid)], env=self.environment, check=True,
+                       capture_output=True, timeout=PATIENCE)
+
+
+def make_round_trips(client, bursts):
+    for _ in range(bursts):
+        client.ask([client.send(BODY) for _ in range(BURST)])
+        messages = [client.message_in(answer) for answer in client.ask([client.receive() for _ in range(BURST)])]
+        if any(body != BODY for body, _ in messages):
+            raise RuntimeError("a received body differs from the one sent")
+        client.ask([client.delete(handle) for _, handle in messages])
+
+
+def write_profile(binary, protocol, target):
+    with tempfile.TemporaryDirectory() as home, ProfiledProgram(binary, home) as program:
+        broker = Broker(program, "data", "--port", "0")
+        client = connect(protocol, broker)
+        program.run("queue", "create", "q", "--visibility-timeout", "10m")
+        make_round_trips(client, WARM_UP_BURSTS)
+        program.control(broker, "--zero")
+        make_round_trips(client, COUNTED_BURSTS)
+        program.control(broker, "--dump")
+        shutil.copy(Path(home, "profile.1"), target)
+
+
+def counts_in(profile):
+    """Returns the counts for one round trip."""
+    totals, names, current = collections.Counter(), {}, {}
+    lines = iter(profile.read_text().splitlines())
+    for line in lines:
+        if found := re.fullmatch(r"(c?(ob|fn))=\((\d+)\) ?(.*)", line):  # A name is spelled out only once.
+            current[found[1]] = names.setdefault(found.group(2, 3), found[4])
+        elif found := re.match(r"calls=(\d+)", line):
+            next(lines)  # the callee's cost, which its own lines have, too
+            if ALLOCATOR.fullmatch(current["cfn"]) and not ALLOCATOR.fullmatch(current["fn"]):
+                totals["allocations"] += int(found[1])
+        elif found := re.fullmatch(r"[-+*\d]+ (\d+)", line):
+            totals["hashing" if "libcrypto" in current["ob"] else "instructions"] += int(found[1])
+    if not totals["instructions"] or not totals["allocations"]:
+        raise RuntimeError(f"{profile} has no instructions or no allocations")
+    return collections.Counter({name: total / (BURST * COUNTED_BURSTS) for name, total in totals.items()})
+
+
+def compiler_of(binary):
+    """Returns a name such as clang-16-x86_64. The C library's start-up code names GCC in every binary."""
+    comments = subprocess.check_output(["readelf", "-p", ".comment", binary], text=True, timeout=PATIENCE)
+    found = re.search(r"(clang) version (\d+)", comments) or re.search(r"(GCC): \(.*\) (\d+)", comments)
+    return f"{found[1].lower()}-{found[2]}-{platform.machine()}" if found else "unknown"
+
+
+def budget_problems(compiler, protocol, counts):
+    for row in map(str.split, BUDGETS.read_text(encoding="utf-8-sig").splitlines()):
+        if row[:2] == [compiler, protocol]:
+            return [f"{protocol}: {counts[name]:.1f} {name} exceed the budget of {budget} by more than 5 %"
+                    for name, budget in zip(("instructions", "allocations"), row[2:], strict=True)
+                    if counts[name] > float(budget) * TOLERANCE]
+    return [f"{protocol}: {BUDGETS.name} has no budget for {compiler}; add the row above, without its last column"]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary")
+    parser.add_argument("profiles", type=Path, help="the directory for PROTOCOL.callgrind")
+    parser.add_argument("--protocol", action="append", choices=CLIENTS, help="count only this protocol")
+    parser.add_argument("--check", action="store_true", help=f"fail if a count exceeds {BUDGETS.name} by 5 %%")
+    options = parser.parse_args()
+    if not shutil.which("valgrind"):
+        return "valgrind is missing; run: make deps"
+    options.profiles.mkdir(parents=True, exist_ok=True)
+    compiler, problems = compiler_of(options.binary), []
+    print(f"{'compiler':18}{'protocol':8}{'instructions':>14}{'allocations':>13}{'hashing':>9}")
+    for protocol in options.protocol or CLIENTS:
+        profile = options.profiles / f"{protocol}.callgrind"
+        write_profile(options.binary, protocol, profile)
+        counts = counts_in(profile)
+        print(f"{compiler:18}{protocol:8}{counts['instructions']:14.0f}{counts['allocations']:13.1f}"
+              f"{counts['hashing']:9.0f}", flush=True)
+        problems += budget_problems(compiler, protocol, counts) if options.check else []
+    return "\n".join(problems) or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
