@@ -1,4 +1,4 @@
-"""The clients of counts.py. Each writes a burst of signed requests for the queue `q` at once, and checks the answers."""
+"""The clients of counts.py. Each writes a burst of signed requests for the queue `q`, and checks the answers."""
 
 import hashlib
 import hmac
