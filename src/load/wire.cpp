@@ -7,37 +7,15 @@
 #include <array>
 #include <cstring>
 
-#include "base/byte_search.h"
 #include "base/hash.h"
 #include "base/result.h"
 #include "base/text.h"
 #include "client/answer.h"
 #include "wire/error_codes.h"
 #include "wire/form.h"
+#include "wire/json_input.h"
 #include "wire/packets.h"
 #include "wire/signature.h"
-
-namespace cmq::load {
-
-/// An answer that RapidJSON decodes in place, with strings in runs (see wire/json_input.h).
-struct LoadAnswerStream : rapidjson::InsituStringStream {
-    explicit LoadAnswerStream(std::string& text)
-        : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}
-    const char* end;
-};
-
-}  // namespace cmq::load
-
-template <>
-template <>
-inline void rapidjson::Reader::ScanCopyUnescapedString(cmq::load::LoadAnswerStream& from,
-                                                       cmq::load::LoadAnswerStream& to) {
-    const auto count =
-        cmq::plain_json_bytes({from.src_, static_cast<std::size_t>(from.end - from.src_)});
-    char* const place = to.Push(count);
-    if (place != from.src_) std::memmove(place, from.src_, count);
-    from.src_ += count;
-}
 
 namespace cmq::load {
 namespace {
@@ -298,7 +276,7 @@ Result<LoadAnswer> read_load_answer(std::string& text) {
     if (!is_json(text)) return read_packet(text);
     Collector collector(answer);
     rapidjson::Reader reader;
-    LoadAnswerStream stream(text);
+    protocol::InPlaceJsonInput stream(text);
     const auto parsed = reader.Parse<rapidjson::kParseInsituFlag>(stream, collector);
     if (parsed.IsError() || answer.code < 0)
         return fail(Code::internal, parsed.IsError() ? rapidjson::GetParseError_En(parsed.Code())

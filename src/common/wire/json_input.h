@@ -1,4 +1,4 @@
-// wire/json_input.h: an input stream from which RapidJSON reads strings in runs.
+// wire/json_input.h: input streams from which RapidJSON reads strings in runs.
 //
 // RapidJSON copies strings byte by byte. Its own fast version (RAPIDJSON_SSE2) is only for x86, and
 // reads beyond the end of the text.
@@ -8,6 +8,7 @@
 #include <rapidjson/reader.h>
 
 #include <cstring>
+#include <span>
 #include <string_view>
 
 #include "base/byte_search.h"
@@ -23,9 +24,30 @@ struct JsonInput : rapidjson::MemoryStream {
     }
 };
 
+/// For kParseInsituFlag, which decodes strings inside `text`. A null byte must follow the text.
+struct InPlaceJsonInput : rapidjson::InsituStringStream {
+    explicit InPlaceJsonInput(std::span<char> text)
+        : rapidjson::InsituStringStream(text.data()), end(text.data() + text.size()) {}
+    const char* end;
+};
+
 }  // namespace cmq::protocol
 
 namespace rapidjson {
+
+/// Without these traits, kParseNumbersAsStringsFlag yields the text behind a number.
+template <>
+struct StreamTraits<cmq::protocol::InPlaceJsonInput> : StreamTraits<InsituStringStream> {};
+
+template <>
+template <>
+inline void Reader::ScanCopyUnescapedString(cmq::protocol::InPlaceJsonInput& from,
+                                            cmq::protocol::InPlaceJsonInput& to) {
+    const auto count = cmq::plain_json_bytes({from.src_, from.end});
+    char* const place = to.Push(count);
+    if (place != from.src_) std::memmove(place, from.src_, count);
+    from.src_ += count;
+}
 
 template <>
 template <>

@@ -1,6 +1,7 @@
 #include "wire/sqs_message.h"
 
 #include <array>
+#include <charconv>
 
 #include "api/attributes.h"
 #include "base/byte_search.h"
@@ -57,13 +58,24 @@ Texts system_attributes_of(const Scope& scope, std::string_view queue,
 
 }  // namespace
 
-std::string uuid_of(std::string_view seed) { return uuid_with(hex_sha256(seed)); }
+std::string uuid_of(std::string_view seed) {
+    const auto uuid = uuid_with(hex_sha256(seed));
+    return {uuid.data(), uuid.size()};
+}
 
-std::string uuid_with(std::string_view digits) {
-    std::string uuid("xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx");
-    std::size_t used = 0;
-    for (auto& place : uuid)
-        if (place == 'x') place = digits.at(used++);
+Uuid uuid_with(std::string_view digits) {
+    CMQ_CHECK(digits.size() >= 30);
+    Uuid uuid{};
+    char* end = uuid.data();
+    const auto add = [&](std::string_view fixed, std::size_t count) {
+        end = std::copy_n(digits.data(), count, std::copy(fixed.begin(), fixed.end(), end));
+        digits.remove_prefix(count);
+    };
+    add("", 8);
+    add("-", 4);
+    add("-4", 3);
+    add("-8", 3);
+    add("-", 12);
     return uuid;
 }
 
@@ -78,6 +90,7 @@ bool is_xml_text(std::string_view text) {
     const auto is_control = [](auto byte) {
         return (byte < ' ') & (byte != '\t') & (byte != '\n') & (byte != '\r');
     };
+    text.remove_prefix(bytes_before(text, [](auto byte) { return (byte < ' ') | (byte > 0x7f); }));
     return is_utf8(text) && bytes_before(text, is_control) == text.size() &&
            text.find("\xef\xbf\xbe") == text.npos && text.find("\xef\xbf\xbf") == text.npos;
 }
@@ -134,7 +147,8 @@ std::string message_id_of(broker::MessageId id, std::uint32_t salt, std::uint16_
     prepend(id.value, 10, 19);
     prepend(copy, 16, 3);
     prepend(salt, 16, 8);
-    return uuid_with({digits.data(), digits.size()});
+    const auto uuid = uuid_with({digits.data(), digits.size()});
+    return {uuid.data(), uuid.size()};
 }
 
 std::optional<ParsedId> parse_message_id(std::string_view message_id) {
@@ -160,7 +174,11 @@ std::string sequence_number_of(broker::MessageId id) {
 }
 
 std::string receipt_of(std::string_view queue, std::uint64_t handle) {
-    return std::to_string(handle) + '-' + std::to_string(xxh3(queue, handle));
+    constexpr std::size_t digits_max = 20;
+    std::array<char, 2 * digits_max + 1> text{};
+    char* end = std::to_chars(text.data(), text.data() + digits_max, handle).ptr;
+    *end++ = '-';
+    return {text.data(), std::to_chars(end, end + digits_max, xxh3(queue, handle)).ptr};
 }
 
 std::string subscription_name_for(std::string_view queue) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,7 +28,8 @@ struct Scope {
 
 /// Returns a UUID that looks random, and follows from `seed`.
 std::string uuid_of(std::string_view seed);
-std::string uuid_with(std::string_view digits);  // at least 30, hexadecimal
+using Uuid = std::array<char, 36>;
+Uuid uuid_with(std::string_view digits);  // at least 30, hexadecimal
 
 /// Whether `text` is UTF-8 with only characters that XML can carry. SQS has this rule in all its
 /// protocols.

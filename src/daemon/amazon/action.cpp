@@ -19,14 +19,25 @@ tl::unexpected<Failure> wrong_type(std::string_view name, std::string_view wante
     return refuse(errors::invalid, std::string(name) + " must be " + std::string(wanted) + '.');
 }
 
-/// The members of a list or a map, if each is of type `each`. In the Query protocol an empty one is
-/// an empty text.
-Checked<const Json*> members_in(const Json* all, std::string_view name, Json::value_t type,
-                                Json::value_t each) {
-    static const Json none = Json::object();
-    if (!all || *all == "") return &none;
-    const auto fits = [each](const Json& one) { return one.type() == each; };
-    if (all->type() == type && std::ranges::all_of(*all, fits)) return all;
+/// The members of a list, or those of a map sorted by name, if each is of type `each`. In the Query
+/// protocol an empty one is an empty text.
+Checked<std::vector<const FlatJson::Value*>> members_in(const FlatJson::Value* all,
+                                                        std::string_view name, Json::value_t type,
+                                                        Json::value_t each) {
+    std::vector<const FlatJson::Value*> members;
+    if (!all || (all->type == Json::value_t::string && all->text.empty())) return members;
+    members.reserve(all->descendants);
+    for (const auto* one = all->first(); one != all->next(); one = one->next())
+        members.push_back(one);
+    if (type == Json::value_t::object) {
+        std::ranges::sort(members, [](const auto* a, const auto* b) {
+            return a->name == b->name ? a > b : a->name < b->name;  // The last of a name stays.
+        });
+        const auto is_repeat = [](const auto* a, const auto* b) { return a->name == b->name; };
+        members.erase(std::unique(members.begin(), members.end(), is_repeat), members.end());
+    }
+    const auto fits = [each](const auto* one) { return one->type == each; };
+    if (all->type == type && std::ranges::all_of(members, fits)) return members;
     return wrong_type(name, std::string(type == Json::value_t::array ? "a list of " : "a map of ") +
                                 Json(each).type_name() + 's');
 }
@@ -48,16 +59,18 @@ Step ask_for_more_names(broker::Namespace space, std::string_view prefix, std::u
 
 }  // namespace
 
-const Json* Input::find(std::string_view name) const {
-    const auto found = object_->find(name);
-    return found == object_->end() || found->is_null() ? nullptr : &*found;
+const FlatJson::Value* Input::find(std::string_view name) const {
+    const FlatJson::Value* found = nullptr;
+    for (const auto* one = object_->first(); one != object_->next(); one = one->next())
+        if (one->name == name) found = one->type == Json::value_t::null ? nullptr : one;
+    return found;
 }
 
 Checked<std::optional<std::string_view>> Input::text(std::string_view name) const {
     const auto* value = find(name);
     if (!value) return std::nullopt;
-    if (!value->is_string()) return wrong_type(name, "a string");
-    return value->get_ref<const std::string&>();
+    if (value->type != Json::value_t::string) return wrong_type(name, "a string");
+    return value->text;
 }
 
 Checked<std::string_view> Input::required(std::string_view name) const {
@@ -70,9 +83,8 @@ Checked<std::optional<std::int64_t>> Input::number(std::string_view name, std::i
                                                    std::int64_t most) const {
     const auto* value = find(name);
     if (!value) return std::nullopt;
-    const auto given = value->is_number_unsigned() ? value->get<std::uint64_t>()
-                       : value->is_string() ? parse_digits(value->get_ref<const std::string&>())
-                                            : std::nullopt;
+    const auto given =
+        value->type == Json::value_t::number_unsigned ? value->number : parse_digits(value->text);
     if (given && std::cmp_less_equal(least, *given) && std::cmp_less_equal(*given, most))
         return static_cast<std::int64_t>(*given);
     return wrong_type(name,
@@ -81,40 +93,40 @@ Checked<std::optional<std::int64_t>> Input::number(std::string_view name, std::i
 
 Checked<std::vector<std::string_view>> Input::texts(std::string_view name) const {
     std::vector<std::string_view> all;
-    for (const auto& one :
-         *CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::string)))
-        all.push_back(one.get_ref<const std::string&>());
+    for (const auto* one :
+         CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::string)))
+        all.push_back(one->text);
     return all;
 }
 
 Checked<std::vector<Input>> Input::objects(std::string_view name) const {
     std::vector<Input> all;
-    for (const auto& one :
-         *CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::object)))
-        all.emplace_back(one);
+    for (const auto* one :
+         CMQ_TRY(members_in(find(name), name, Json::value_t::array, Json::value_t::object)))
+        all.emplace_back(*one);
     return all;
 }
 
 Checked<Input::Pairs> Input::map_of_texts(std::string_view name) const {
-    const auto* map =
+    const auto map =
         CMQ_TRY(members_in(find(name), name, Json::value_t::object, Json::value_t::string));
     Pairs all;
-    for (const auto& [key, value] : map->get_ref<const Json::object_t&>())
-        all.emplace_back(key, value.get_ref<const std::string&>());
+    for (const auto* one : map) all.emplace_back(one->name, one->text);
     return all;
 }
 
 Checked<std::vector<std::pair<std::string_view, Input>>> Input::map_of_objects(
     std::string_view name) const {
-    const auto* map =
+    const auto map =
         CMQ_TRY(members_in(find(name), name, Json::value_t::object, Json::value_t::object));
     std::vector<std::pair<std::string_view, Input>> all;
-    for (const auto& [key, value] : map->get_ref<const Json::object_t&>())
-        all.emplace_back(key, Input(value));
+    for (const auto* one : map) all.emplace_back(one->name, Input(*one));
     return all;
 }
 
-std::string Talk::new_uuid() { return uuid_of(random + std::to_string(++uuids)); }
+std::string Talk::new_uuid() {
+    return uuid_of(std::string(random.data(), random.size()) + std::to_string(++uuids));
+}
 
 namespace {
 std::string event_key(const Talk& talk, std::string_view event, std::string_view subject) {

@@ -4,7 +4,8 @@
 // answers. It checks everything that it can before its first command, so a refusal changes nothing.
 #pragma once
 
-#include <deque>
+#include <array>
+#include <forward_list>
 #include <functional>
 #include <span>
 #include <string>
@@ -12,17 +13,19 @@
 #include <vector>
 
 #include "amazon/conversation.h"
+#include "amazon/flat_json.h"
 #include "amazon/wire.h"
 
 namespace cmq::amazon {
 
-/// The members of a JSON object. One that is null counts as not given. All errors are `invalid`,
-/// for a wrong type or range, or `missing`.
+/// The members of a JSON object. Of those with the same name the last one counts, and one that is
+/// null counts as not given. All errors are `invalid`, for a wrong type or range, or `missing`.
 class Input {
 public:
-    explicit Input(const Json& object) : object_(&object) {}
+    explicit Input(const FlatJson& object) : object_(&object.root()) {}
+    explicit Input(const FlatJson::Value& object) : object_(&object) {}
 
-    const Json* find(std::string_view name) const;
+    const FlatJson::Value* find(std::string_view name) const;
     Checked<std::optional<std::string_view>> text(std::string_view name) const;
     Checked<std::string_view> required(std::string_view name) const;  // and not empty
     Checked<std::optional<std::int64_t>> number(std::string_view name, std::int64_t least,
@@ -36,24 +39,24 @@ public:
         std::string_view name) const;
 
 private:
-    const Json* object_;
+    const FlatJson::Value* object_;
 };
 
 /// A request. It outlives all steps, so these may refer to it and to what it keeps.
 struct Talk {
-    Json parameters;
+    FlatJson parameters;
     Dialect dialect = Dialect::sqs_query;
     broker::Namespace space;
     Scope scope;
     std::string origin;  // as the client sees it: "http://localhost:7801"
     std::string path;
     std::string trace_header{};  // X-Amzn-Trace-Id; empty: none that a message can carry
-    std::string random;
+    std::array<char, Conversation::random_size> random{};
     bool development = false;
     Stamp now;  // of the present step
 
     Input input() const { return Input(parameters); }
-    std::string_view keep(std::string text) { return kept.emplace_back(std::move(text)); }
+    std::string_view keep(std::string text) { return kept.emplace_front(std::move(text)); }
     std::string new_uuid();
 
     std::string url_of(std::string_view queue) const;
@@ -68,7 +71,7 @@ struct Talk {
     void remember(std::string_view event, std::string_view subject) const;
     bool is_recent(std::string_view event, std::string_view subject) const;
 
-    std::deque<std::string> kept{};
+    std::forward_list<std::string> kept{};
     std::uint64_t uuids = 0;
     const Options* options = nullptr;  // only for the first step
     auth::Key client{};                // null until it is authenticated
@@ -94,7 +97,7 @@ struct Step {
     std::function<Next(const Answers&)> then{};
     std::optional<std::chrono::seconds> wait{};
     std::chrono::seconds pause{0};
-    Writing more{};  // of `result`. It may refer to the answers that led to this step.
+    Writing more{};  // of `result`. It may refer to the previous `then`, and to its answers.
 };
 
 inline Step finish(Json result = {}) {

@@ -208,15 +208,18 @@ private:
 
 }  // namespace
 
-Step finish_with(const Talk& talk, Work work) {
-    return attempt(broker::Command{talk.space, std::move(work.command)},
-                   [result = std::move(work.result)](const broker::Outcome& outcome) -> Next {
-                       auto texts = CMQ_TRY(result(outcome));
-                       if (texts.empty()) return finish();
-                       return finish_writing([all = std::move(texts)](Output& out) {
-                           for (const auto& [name, value] : all) out.text(name, value);
-                       });
-                   });
+Step finish_with(const Talk& talk, Work&& work) {
+    Step step;
+    step.calls.emplace_back(broker::Command{talk.space, std::move(work.command)});
+    step.then = [result = std::move(work.result),
+                 texts = Texts()](const Answers& answers) mutable -> Next {
+        texts = CMQ_TRY(result(answers[0].outcome));
+        if (texts.empty()) return finish();
+        return finish_writing([&texts](Output& out) {
+            for (const auto& [name, value] : texts) out.text(name, value);
+        });
+    };
+    return step;
 }
 
 Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,

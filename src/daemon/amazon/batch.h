@@ -23,7 +23,7 @@ struct Work {
     std::string_view order{};  // entries with the same are done one after the other; empty: none
     std::size_t bytes = 0;
 };
-Step finish_with(const Talk& talk, Work work);
+Step finish_with(const Talk& talk, Work&& work);
 /// Does the work of up to ten entries in `list`, and returns which succeeded and which failed.
 Next finish_batch(Talk& talk, std::string_view list, std::size_t bytes_max,
                   const std::function<Checked<Work>(Input entry)>& work_of);

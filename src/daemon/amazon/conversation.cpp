@@ -17,14 +17,24 @@
 namespace cmq::amazon {
 namespace {
 
-constexpr std::string_view sqs_version = "Version=2012-11-05", sns_version = "Version=2010-03-31";
-constexpr std::string_view sts_version = "Version=2011-06-15";
+constexpr std::string_view sqs_version = "2012-11-05", sns_version = "2010-03-31";
+constexpr std::string_view sts_version = "2011-06-15";
 constexpr std::string_view sqs_target = "AmazonSQS.";
 
 /// Requests of CMQ cannot match: they encode '=' in values.
-bool begins_with_parameter(const Request& request, std::string_view parameter) {
-    const auto form = request.method == "GET" ? request.query : request.body;
-    return form.substr(0, 1'024).find(parameter) != form.npos;
+bool begins_with_amazon_parameter(const Request& request) {
+    const auto form = (request.method == "GET" ? request.query : request.body).substr(0, 1'024);
+    for (auto at = form.find('='); at != form.npos; at = form.find('=', at + 1)) {
+        const auto before = form.substr(0, at), after = form.substr(at + 1);
+        if (before.ends_with("Version") &&
+            (after.starts_with(sqs_version) || after.starts_with(sns_version) ||
+             after.starts_with(sts_version)))
+            return true;
+        if (before.ends_with("Action") && (after.starts_with("ConfirmSubscription&") ||
+                                           after.starts_with("Unsubscribe&SubscriptionArn=")))
+            return true;
+    }
+    return false;
 }
 
 /// Set-up tools ask this first, to learn the account.
@@ -48,6 +58,7 @@ const Action* find_action(Dialect dialect, std::string_view name) {
 }
 
 Checked<auth::Parameters> form_in(std::string_view text) {
+    if (text.empty()) return {};
     auto parameters = protocol::parse_form(text);
     if (!parameters) return refuse(errors::malformed, parameters.error().text);
     return *std::move(parameters);
@@ -66,8 +77,7 @@ auth::Parameters outline_of(const Request& request) {
 /// Returns the service that an unsigned form is for; empty: none of ours.
 std::string_view service_of(const auth::Parameters& parameters) {
     const protocol::Fields fields(parameters);
-    if (const auto number = fields.find("Version")) {
-        const auto version = std::string("Version=").append(*number);
+    if (const auto version = fields.find("Version")) {
         if (version == sqs_version) return "sqs";
         return version == sns_version ? "sns" : version == sts_version ? "sts" : "";
     }
@@ -94,6 +104,7 @@ Checked<Claim> claim_or_default(const Request& request, const auth::Parameters& 
 /// Parsed, a value takes up to a hundred times its size.
 bool has_too_many_values(std::string_view json) {
     constexpr int values_max = 10'000;
+    if (std::ssize(json) <= values_max) return false;
     int values = 0;
     bool is_quoted = false;
     for (std::size_t at = 0; at < json.size() && values <= values_max; ++at) {
@@ -119,8 +130,9 @@ std::string_view trace_header_of(const Request& request) {
 /// Where the client thinks that the broker is, also behind a port mapping or a proxy.
 std::string origin_of(const Request& request) {
     const bool is_secure = request.secure || request.header("X-Forwarded-Proto") == "https";
-    return (is_secure ? "https://" : "http://") +
-           std::string(request.header("Host").substr(0, 300));
+    std::string origin(is_secure ? "https://" : "http://");
+    origin += request.header("Host").substr(0, 300);
+    return origin;
 }
 
 }  // namespace
@@ -135,11 +147,7 @@ bool is_amazon(const Request& request) {
     return request.header("Authorization").starts_with(signing_algorithm) ||
            !request.header("X-Amz-Target").empty() || is_emulator_path(request.path) ||
            request.query.find("X-Amz-Algorithm=") != request.query.npos ||
-           begins_with_parameter(request, sqs_version) ||
-           begins_with_parameter(request, sns_version) ||
-           begins_with_parameter(request, "Action=ConfirmSubscription&") ||
-           begins_with_parameter(request, "Action=Unsubscribe&SubscriptionArn=") ||
-           begins_with_parameter(request, sts_version);
+           begins_with_amazon_parameter(request);
 }
 
 /// Some actions have the same name in the CMQ API, whose parameters begin in lower case.
@@ -177,16 +185,20 @@ struct Conversation::Parts {
             talk.dialect = Dialect::sns_query;
         if (claim.service == "sts" && talk.dialect != Dialect::sqs_json)
             talk.dialect = Dialect::sts_query;
-        claimed = credentials.share(claim.key_id);
-        const auto caller = CMQ_TRY(verify(claim, request, query, credentials, options, talk.now));
-        talk.client = caller.key;
+        auto caller = verify(claim, request, query, credentials, options, talk.now);
+        if (!caller) {
+            claimed = credentials.share(claim.key_id);
+            return tl::unexpected(std::move(caller).error());
+        }
+        talk.client = std::move(caller->key);
         if (talk.dialect != Dialect::sts_query &&
             claim.service != (talk.dialect == Dialect::sns_query ? "sns" : "sqs"))
             return refuse(errors::unknown_action,
                           "This is a cmq broker. Of Amazon's services it has SQS and SNS, not " +
                               quoted_text(claim.service) + '.');
-        talk.space = caller.space;
-        talk.scope = {std::string(claim.region), options.account_id};
+        talk.space = caller->space;
+        talk.scope.region = claim.region;
+        talk.scope.account_id = options.account_id;
         talk.origin = origin_of(request);
         talk.path = request.path;
         talk.trace_header = trace_header_of(request);
@@ -221,7 +233,7 @@ struct Conversation::Parts {
         talk.client = owner.key;
         talk.space = owner.space;
         talk.is_link = true;
-        talk.parameters = CMQ_TRY(input_of(link, talk.dialect));
+        talk.parameters = FlatJson(CMQ_TRY(input_of(link, talk.dialect)));
         const auto name = CMQ_TRY(talk.input().required("Action"));
         if (name != "ConfirmSubscription" && name != "Unsubscribe") return refuse_token();
         action = find_action(talk.dialect, name);
@@ -233,15 +245,16 @@ struct Conversation::Parts {
         if (talk.dialect == Dialect::sqs_json) {
             if (has_too_many_values(request.body))
                 return refuse(errors::malformed, "The body may have 10000 JSON values.");
-            talk.parameters = request.body.empty() ? Json::object() : from_text(request.body);
-            if (!talk.parameters.is_object())
+            auto parsed = FlatJson::parse(request.body.empty() ? "{}" : request.body);
+            if (!parsed || parsed->root().type != Json::value_t::object)
                 return refuse(errors::malformed, "The body must be a JSON object in UTF-8.");
+            talk.parameters = *std::move(parsed);
             const auto target = request.header("X-Amz-Target");
             return target.substr(target.starts_with(sqs_target) ? sqs_target.size() : 0);
         }
         for (auto& parameter : CMQ_TRY(form_in(request.body)))
             query.push_back(std::move(parameter));
-        talk.parameters = CMQ_TRY(input_of(query, talk.dialect));
+        talk.parameters = FlatJson(CMQ_TRY(input_of(query, talk.dialect)));
         return talk.input().required("Action");
     }
 
@@ -253,10 +266,11 @@ struct Conversation::Parts {
             if (!step && !has_command && step.error().kind->is_senders_fault())
                 talk.own_refusal = step.error();
             is_forbidden = !step && step.error().is(errors::forbidden);
-            turn.response = step ? encode(talk.dialect, action->name, *step->result, id, step->more)
-                                 : encode(talk.dialect, step.error(), id);
+            turn.response =
+                step ? encode(talk.dialect, action->name, *step->result, id(), step->more)
+                     : encode(talk.dialect, step.error(), id());
             if (step && peeks_in_json)
-                turn.response = peek_in_json(*std::move(turn.response), *step->result, id);
+                turn.response = peek_in_json(*std::move(turn.response), *step->result, id());
         }
         if (!step) return turn;
         then = std::move(step->then);
@@ -269,20 +283,23 @@ struct Conversation::Parts {
         return turn;
     }
 
+    std::string_view id() const { return {uuid.data(), uuid.size()}; }
+
     Talk talk;
-    std::string id;
+    Uuid uuid{};
     const Action* action = nullptr;
     std::function<Next(const Answers&)> then;
     bool has_answered = false, has_command = false;
     bool is_forbidden = false;
     bool peeks_in_json = false;
     std::string failure;
-    auth::Key claimed;
+    auth::Key claimed;  // only if the signature was refused
 };
 
-Conversation::Conversation(std::string random) : parts_(std::make_unique<Parts>()) {
-    parts_->id = uuid_with(hex_encode(std::string_view(random).substr(0, 16)));
-    parts_->talk.random = std::move(random);
+Conversation::Conversation(std::string_view random) : parts_(std::make_unique<Parts>()) {
+    CMQ_CHECK(random.size() == random_size);
+    parts_->uuid = uuid_with(hex_encode(random.substr(0, random_size / 2)));
+    random.copy(parts_->talk.random.data(), random_size);
 }
 Conversation::~Conversation() = default;
 
@@ -304,7 +321,7 @@ Response Conversation::refusal(const protocol::WireError& error) const {
             protocol::wire_error(same).module == error.module)
             failure.kind = refuse(same).value().kind;
     if (failure.is(errors::throttled)) failure.message.insert(0, "Request is throttled. ");
-    return encode(parts_->talk.dialect, failure, parts_->id);
+    return encode(parts_->talk.dialect, failure, parts_->id());
 }
 
 std::optional<broker::RecentRefusal> Conversation::own_refusal() const {

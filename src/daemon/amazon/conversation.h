@@ -10,7 +10,7 @@
 //     wire        JSON, forms and XML         topics                    those of SNS
 //     action      what all actions share      content                   what a message carries
 //     browsers    which web pages may ask     kept, permissions         what has no effect
-//     peek        LocalStack's /_aws
+//     peek        LocalStack's /_aws          flat_json                 the parameters
 //
 // Source: the API references of SQS (2012-11-05) and SNS (2010-03-31); cmq-sqs(7) has the
 // differences.
@@ -48,7 +48,8 @@ bool is_bare_call(const Request& request);
 
 struct Response {
     int status = 200;
-    std::string content_type, body;
+    std::string_view content_type;  // a literal
+    std::string body;
     std::string fields;  // more header fields, each with CR LF before it
 };
 
@@ -88,8 +89,9 @@ struct Options {
 /// Used by one thread at a time.
 class Conversation {
 public:
-    /// `random`  32 bytes. The id of the request shows half of them; other ids are digests of all.
-    explicit Conversation(std::string random);
+    static constexpr std::size_t random_size = 32;
+    /// The id of the request shows half of the `random` bytes; other ids are digests of all.
+    explicit Conversation(std::string_view random);
     ~Conversation();
 
     /// Checks the signature first: a request without a valid one learns nothing else.

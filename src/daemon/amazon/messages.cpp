@@ -43,6 +43,7 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
             "The request include parameter that is not valid for this queue type. In a FIFO queue "
             "DelaySeconds is an attribute of the queue, not of a message.");
     Texts sums;
+    sums.reserve(4);  // The ids join them.
     if (!content.attributes.empty())
         sums.emplace_back("MD5OfMessageAttributes", md5_of(content.attributes));
     sums.emplace_back("MD5OfMessageBody", hex_md5(content.body));
@@ -58,7 +59,8 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
         sums.emplace_back("MD5OfMessageSystemAttributes", md5_of(system));
     }
     broker::Send send{queue, delay.value_or(0), content.dedup_id, {content.body}};
-    send.properties = content.properties;
+    const auto order = is_fifo ? content.properties.group : "";
+    send.properties = std::move(content.properties);
     send.dedup_by = content.dedup_by;
     send.counted_bytes = static_cast<std::uint32_t>(content.bytes);
     send.skips_delay = !is_fifo && delay == 0;
@@ -70,8 +72,7 @@ Checked<Work> sending(Talk& talk, std::string_view queue, Input input) {
         if (is_fifo) all.emplace_back("SequenceNumber", sequence_number_of(sent.first));
         return std::move(all);
     };
-    return Work{std::move(send), std::move(result), is_fifo ? content.properties.group : "",
-                content.bytes};
+    return Work{std::move(send), std::move(result), order, content.bytes};
 }
 
 /// Libraries recognise this error by its text. Amazon has another code for an entry of a batch.
@@ -125,10 +126,11 @@ using WorkOf = Checked<Work> (*)(Talk&, std::string_view queue, Input);
 template <WorkOf work_of>
 Next for_one(Talk& talk) {
     const auto queue = CMQ_TRY(talk.queue());
-    auto work = CMQ_TRY(work_of(talk, queue, talk.input()));
-    if (work.bytes > message_bytes_max)
+    auto work = work_of(talk, queue, talk.input());
+    if (!work) return tl::unexpected(std::move(work).error());
+    if (work->bytes > message_bytes_max)
         return refuse({broker::Reason::body_too_large, std::to_string(message_bytes_max)});
-    return finish_with(talk, std::move(work));
+    return finish_with(talk, *std::move(work));
 }
 
 template <WorkOf work_of>
@@ -141,12 +143,13 @@ Next for_batch(Talk& talk) {
 void write_messages(Output& out, const Talk& talk, std::string_view queue, const Wanted& wanted,
                     const broker::Answer& answer) {
     const auto& deliveries = std::get<broker::Received>(*answer.outcome).deliveries;
-    out.list("Messages", deliveries.size(), [&](std::size_t at) {
+    const auto write = [&](std::size_t at) {
         const auto& body = answer.bodies[at];
         const auto properties =
             broker::decode_properties(body.properties).value_or(broker::Properties{});
         out.message(message_of(talk.scope, queue, deliveries[at], body.text, properties, wanted));
-    });
+    };
+    out.list("Messages", deliveries.size(), std::cref(write));
 }
 
 Next receive_message(Talk& talk) {
@@ -171,12 +174,13 @@ Next receive_message(Talk& talk) {
     if (const auto wait = CMQ_TRY(input.number("WaitTimeSeconds", 0, wait_seconds_max)))
         step.wait.emplace(*wait);
     step.calls.emplace_back(broker::Command{talk.space, receive});
-    step.then = [&talk, queue = receive.queue, wanted](const Answers& answers) -> Next {
+    step.then = [&talk, queue = receive.queue,
+                 names = std::move(wanted)](const Answers& answers) -> Next {
         const auto& outcome = answers[0].outcome;
         if (is_refused(outcome, broker::Reason::no_message)) return finish(Json::object());
         if (!outcome) return refuse(outcome.error());
         return finish_writing(
-            [&](Output& out) { write_messages(out, talk, queue, wanted, answers[0]); });
+            [&](Output& out) { write_messages(out, talk, queue, names, answers[0]); });
     };
     return step;
 }

@@ -66,7 +66,7 @@ void add_peeked(const Talk& talk, Peeking& peeking, const broker::Peeked::Item& 
     const auto write = [&](Output& out) {
         out.message(message_of(talk.scope, peeking.queue, delivery, body.text, properties, all));
     };
-    auto message = from_text(encode(Dialect::sqs_json, {}, {}, {}, write).body);
+    auto message = Json::parse(encode(Dialect::sqs_json, {}, {}, {}, write).body);
     message["ReceiptHandle"] = "SQS/BACKDOOR/ACCESS";
     auto& attributes = message["Attributes"];
     if (item.receives > 0) attributes.erase("ApproximateFirstReceiveTimestamp");  // It is unknown.

@@ -50,7 +50,7 @@ constexpr std::size_t allowed_sources_max = 10;
 
 Checked<std::int64_t> number_in(std::string_view name, std::string_view value, std::int64_t least,
                                 std::int64_t most) {
-    const Json one{{name, value}};
+    const FlatJson one(Json{{name, value}});
     const auto number = Input(one).number(name, least, most);
     if (!number) return refuse(errors::attribute_value, number.error().message);
     return **number;
@@ -79,9 +79,10 @@ Checked<std::string> set_redrive_policy(Talk& talk, std::string_view queue, std:
     const auto policy = object_in("RedrivePolicy", value);
     if (!policy) return refuse(errors::invalid, policy.error().message);
     if (policy->empty()) return std::string();
-    const auto arn = CMQ_TRY(Input(*policy).text("deadLetterTargetArn"));
+    const FlatJson members(*policy);
+    const auto arn = CMQ_TRY(Input(members).text("deadLetterTargetArn"));
     const auto target = name_in(arn.value_or(""), "sqs");
-    changes.max_receives = CMQ_TRY(Input(*policy).number(
+    changes.max_receives = CMQ_TRY(Input(members).number(
         "maxReceiveCount", broker::max_receives.least, broker::max_receives.most));
     if (!target || !broker::is_queue_name(*target) || !changes.max_receives)
         return refuse(
@@ -98,7 +99,7 @@ Checked<std::string> set_redrive_policy(Talk& talk, std::string_view queue, std:
 /// Returns whether the RedriveAllowPolicy `value` lets `source` send its dead letters.
 Checked<bool> allows(std::string_view value, std::string_view source) {
     if (value.empty()) return true;
-    const auto policy = CMQ_TRY(object_in("RedriveAllowPolicy", value));
+    const FlatJson policy(CMQ_TRY(object_in("RedriveAllowPolicy", value)));
     const auto permission = CMQ_TRY(Input(policy).text("redrivePermission"));
     const auto arns = CMQ_TRY(Input(policy).texts("sourceQueueArns"));
     if (arns.empty() && (permission == "allowAll" || permission == "denyAll"))
@@ -353,7 +354,7 @@ Next get_queue_attributes(Talk& talk) {
         for (const auto name : std::set(names.begin(), names.end()))
             if (name == "All") {
                 result["Attributes"] = all;
-            } else if (const auto* value = Input(all).find(name)) {
+            } else if (const auto value = all.find(name); value != all.end() && !value->is_null()) {
                 result["Attributes"][std::string(name)] = *value;
             } else if (std::ranges::count(optional_attributes, name) == 0) {
                 return unknown_attribute(name);

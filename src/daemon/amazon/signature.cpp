@@ -1,9 +1,12 @@
 #include "amazon/signature.h"
 
 #include <algorithm>
+#include <array>
+#include <span>
 
 #include "amazon/action.h"
 #include "amazon/browsers.h"
+#include "base/byte_search.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "wire/form.h"
@@ -14,30 +17,56 @@ namespace {
 constexpr std::string_view scope_end = "aws4_request";
 constexpr std::uint64_t lifetime_max = 604'800;  // s, of a signature in the query
 constexpr std::size_t region_bytes_max = 64;
+constexpr std::size_t signed_names_max = 32;  // each is looked for among all fields
 
-/// The value of `name` in "ALGORITHM Credential=..., SignedHeaders=..., Signature=...".
-std::string part_of(std::string_view authorization, std::string_view name) {
-    for (const auto part : split(authorization.substr(signing_algorithm.size()), ','))
-        if (trimmed(part).starts_with(name)) return std::string(trimmed(part).substr(name.size()));
+using TextParts = std::span<std::string_view>;
+
+/// Returns the parts between separators, at the beginning of `room`; none if they do not fit.
+TextParts split_into(TextParts room, std::string_view text, char separator) {
+    for (std::size_t count = 0; count < room.size(); ++count) {
+        const auto end = text.find(separator);
+        room[count] = text.substr(0, end);
+        if (end == text.npos) return room.first(count + 1);
+        text.remove_prefix(end + 1);
+    }
     return {};
 }
+
+/// The first value of each name in "ALGORITHM Credential=..., SignedHeaders=..., Signature=...".
+struct Authorization {
+    explicit Authorization(std::string_view field) {
+        for (auto at = signing_algorithm.size(); at < field.size();) {
+            const auto end = std::min(field.find(',', at), field.size());
+            const auto part = trimmed(field.substr(at, end - at));
+            const auto read = [part](std::string_view name, auto& value) {
+                if (!value && part.starts_with(name)) value = part.substr(name.size());
+            };
+            read("Credential=", credential);
+            read("SignedHeaders=", signed_headers);
+            read("Signature=", signature);
+            at = end + 1;
+        }
+    }
+    std::optional<std::string_view> credential, signed_headers, signature;
+};
 
 bool is_region(std::string_view name) {
     return name.size() <= region_bytes_max && has_only(name, "-_");
 }
 
-std::optional<Stamp> time_in(const std::string& text) {
+std::optional<Stamp> time_in(std::string_view text) {
     if (text.size() != 16) return {};
-    const auto time =
-        parse_rfc3339(text.substr(0, 4) + '-' + text.substr(4, 2) + '-' + text.substr(6, 5) + ':' +
-                      text.substr(11, 2) + ':' + text.substr(13));
+    auto extended = std::to_array("....-..-.....:..:...");
+    std::size_t used = 0;
+    for (auto& place : extended)
+        if (place == '.') place = text[used++];
+    const auto time = parse_rfc3339({extended.data(), extended.size() - 1});
     return time ? std::optional(*time) : std::nullopt;
 }
 
-/// Returns the time of signing in the form of X-Amz-Date. Without that field, Date has the time,
-/// in the same form or in that of HTTP; Python writes its zone as -0000.
-std::string signing_time_of(const Request& request) {
-    if (const auto own = request.header("X-Amz-Date"); !own.empty()) return std::string(own);
+/// Returns the field Date in the form of X-Amz-Date. It is in the same form or in that of HTTP;
+/// Python writes its zone as -0000.
+std::string time_in_date_field(const Request& request) {
     std::string date(request.header("Date"));
     if (date.ends_with(" -0000") || date.ends_with(" +0000"))
         date.replace(date.size() - 5, 5, "GMT");
@@ -50,6 +79,7 @@ std::string signing_time_of(const Request& request) {
 
 /// The path without empty segments, "." and "..", and encoded once more.
 std::string canonical_path(std::string_view path) {
+    if (path == "/") return "/";
     std::vector<std::string_view> segments;
     for (const auto segment : split(path, '/')) {
         if (segment == ".." && !segments.empty()) segments.pop_back();
@@ -61,23 +91,32 @@ std::string canonical_path(std::string_view path) {
     return text;
 }
 
-/// All values of a header field, with commas between them and one space for each run of blanks.
-std::string canonical_field(const Request& request, std::string_view name) {
-    std::string all;
-    for (const auto& [own, value] : request.headers)
-        if (equal_ignoring_case(own, name)) all.append(",").append(value);
-    all.erase(0, 1);  // an empty value keeps its comma: else one could be put before a signed one
-    std::ranges::replace(all, '\t', ' ');
-    const auto are_blanks = [](char a, char b) { return a == ' ' && b == ' '; };
-    all.erase(std::unique(all.begin(), all.end(), are_blanks), all.end());
-    return all;
+/// Appends the line of a header field: all its values, with commas between them and one space for
+/// each run of blanks.
+void append_canonical_field(std::string& text, const Request& request, std::string_view name) {
+    text.append(name) += ':';
+    bool is_first = true;
+    for (const auto& [own, value] : request.headers) {
+        if (own.size() != name.size() || !equal_ignoring_case(own, name)) continue;
+        // An empty value keeps its comma: else one could be put before a signed one.
+        if (!std::exchange(is_first, false)) text += ',';
+        for (std::string_view rest = value;; text += ' ') {
+            const auto word =
+                bytes_before(rest, [](auto byte) { return (byte == ' ') | (byte == '\t'); });
+            text.append(rest.substr(0, word));
+            if (word == rest.size()) break;
+            rest.remove_prefix(std::min(rest.find_first_not_of(" \t", word), rest.size()));
+        }
+    }
+    text += '\n';
 }
 
-std::string canonical_request(const Claim& claim, const Request& request,
+std::string canonical_request(const Claim& claim, TextParts names, const Request& request,
                               const auth::Parameters& query) {
     std::string text;
     text.reserve(512);
-    text.append(request.method).append("\n").append(canonical_path(request.path));
+    text.append(request.method) += '\n';
+    text += canonical_path(request.path);
     auth::Parameters sorted;
     for (const auto& [name, value] : query)
         if (name != "X-Amz-Signature")
@@ -87,34 +126,36 @@ std::string canonical_request(const Claim& claim, const Request& request,
     for (const auto& [name, value] : sorted)
         text.append(text.back() == '\n' ? "" : "&").append(name).append("=").append(value);
     text += '\n';
-    auto names = split(claim.signed_headers, ';');
-    std::ranges::sort(names);
-    names.erase(std::unique(names.begin(), names.end()), names.end());
-    for (const auto name : names)
-        text.append(name).append(":").append(canonical_field(request, name)).append("\n");
-    return std::move(text) + '\n' + claim.signed_headers + '\n' + hex_sha256(request.body);
+    for (const auto name : names) append_canonical_field(text, request, name);
+    text += '\n';
+    text.append(claim.signed_headers) += '\n';
+    text += hex_sha256(request.body);
+    return text;
 }
 
-bool is_signed(const Claim& claim, const Request& request, const auth::Parameters& query,
-               const auth::HmacKey& secret) {
+/// `digest` is that of the canonical request.
+bool is_signed(const Claim& claim, std::string_view digest, const auth::HmacKey& secret) {
     const auto key = secret.derived({claim.date, claim.region, claim.service, scope_end});
-    const auto digest = hex_sha256(canonical_request(claim, request, query));
-    const auto mac = key->mac({signing_algorithm, "\n", claim.time, "\n", claim.date, "/",
-                               claim.region, "/", claim.service, "/", scope_end, "\n", digest});
+    const auto mac =
+        key->mac({signing_algorithm, "\n", claim.time, "\n", claim.scope, "\n", digest});
     return auth::equal_in_constant_time(hex_encode(mac), claim.signature);
 }
 
-/// The fields that say where a request goes and what it does must be signed.
-Checked<void> check_coverage(const Claim& claim, const Request& request) {
-    constexpr std::size_t fields_max = 32;  // each is looked for among all
-    const auto names = split(claim.signed_headers, ';');
-    if (names.size() > fields_max || claim.signed_headers != lower(claim.signed_headers))
+/// Returns the names of the signed fields in `room`, sorted and without repeats. The fields that
+/// say where a request goes and what it does must be among them.
+Checked<TextParts> signed_names_of(const Claim& claim, const Request& request, TextParts room) {
+    const auto names = split_into(room, claim.signed_headers, ';');
+    const auto is_capital = [](auto byte) { return (byte >= 'A') & (byte <= 'Z'); };
+    if (names.empty() ||
+        bytes_before(claim.signed_headers, is_capital) < claim.signed_headers.size())
         return refuse(errors::incomplete_signature,
                       "SignedHeaders takes up to 32 names in lower case.");
-    for (const std::string name : {"host", "x-amz-target"})
-        if (!request.header(name).empty() && std::ranges::find(names, name) == names.end())
-            return refuse(errors::incomplete_signature, "SignedHeaders must include " + name + '.');
-    return {};
+    for (const std::string_view name : {"host", "x-amz-target"})
+        if (std::ranges::find(names, name) == names.end() && !request.header(name).empty())
+            return refuse(errors::incomplete_signature,
+                          "SignedHeaders must include " + std::string(name) + '.');
+    if (!std::ranges::is_sorted(names)) std::ranges::sort(names);
+    return TextParts(names.begin(), std::unique(names.begin(), names.end()));
 }
 
 /// Any web page can make a browser send a request to this machine, with a signature in the query.
@@ -132,17 +173,16 @@ bool may_come_from_web_page(const Claim& claim, const Request& request, const Op
 
 Checked<Claim> claim_of(const Request& request, const auth::Parameters& query) {
     const protocol::Fields fields(query);
-    const auto field = [&](std::string_view name) {
-        return std::string(fields.find(name).value_or(""));
-    };
+    const auto field = [&](std::string_view name) { return fields.find(name).value_or(""); };
     const auto authorization = request.header("Authorization");
     Claim claim;
-    std::string credential;
+    std::string_view credential;
     if (authorization.starts_with(signing_algorithm)) {
-        credential = part_of(authorization, "Credential=");
-        claim.signed_headers = part_of(authorization, "SignedHeaders=");
-        claim.signature = part_of(authorization, "Signature=");
-        claim.time = signing_time_of(request);
+        const Authorization parts(authorization);
+        credential = parts.credential.value_or("");
+        claim.signed_headers = parts.signed_headers.value_or("");
+        claim.signature = parts.signature.value_or("");
+        claim.time = request.header("X-Amz-Date");
         claim.token = request.header("X-Amz-Security-Token");
     } else if (field("X-Amz-Algorithm") == signing_algorithm) {
         credential = field("X-Amz-Credential");
@@ -155,20 +195,22 @@ Checked<Claim> claim_of(const Request& request, const auth::Parameters& query) {
     } else {
         return refuse(errors::no_signature, "The request must be signed with Signature Version 4.");
     }
-    const auto scope = split(credential, '/');
-    if (scope.size() != 5 || !is_region(scope[2]) || scope[4] != scope_end)
+    std::array<std::string_view, 5> scope;
+    if (split_into(scope, credential, '/').size() != scope.size() || !is_region(scope[2]) ||
+        scope[4] != scope_end)
         return refuse(errors::incomplete_signature,
                       "Credential must be KEY/DATE/REGION/SERVICE/aws4_request.");
     claim.key_id = scope[0];
+    claim.scope = credential.substr(scope[0].size() + 1);
     claim.date = scope[1];
     claim.region = scope[2];
     claim.service = scope[3];
     return claim;
 }
 
-Checked<auth::Caller> verify(const Claim& claim, const Request& request,
-                             const auth::Parameters& query, const auth::Credentials& credentials,
-                             const Options& options, Stamp now) {
+Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Parameters& query,
+                             const auth::Credentials& credentials, const Options& options,
+                             Stamp now) {
     const bool takes_any =
         !options.development_key.empty() && !may_come_from_web_page(claim, request, options);
     auto known = credentials.share(claim.key_id);
@@ -179,15 +221,18 @@ Checked<auth::Caller> verify(const Claim& claim, const Request& request,
                       "The security token included in the request is invalid. The broker has no "
                       "key with this id. Are the id and the secret swapped?");
     if (takes_any && known->enabled) return auth::Caller(std::move(known));
+    const auto date_field =
+        claim.time.empty() && !claim.lifetime ? time_in_date_field(request) : std::string();
+    if (claim.time.empty()) claim.time = date_field;
     const auto time = time_in(claim.time);
     if (!time || claim.time.substr(0, 8) != claim.date)
         return refuse(errors::incomplete_signature,
                       "X-Amz-Date, or else Date, must be a time such as 20260101T120000Z, on the "
                       "day of the credential.");
-    CMQ_TRY(check_coverage(claim, request));
-    const auto signs = [&](const auto& one) {
-        return is_signed(claim, request, query, one.aws4());
-    };
+    std::array<std::string_view, signed_names_max> room;
+    const auto names = CMQ_TRY(signed_names_of(claim, request, room));
+    const auto digest = hex_sha256(canonical_request(claim, names, request, query));
+    const auto signs = [&](const auto& one) { return is_signed(claim, digest, one.aws4()); };
     if (!known->secret->signer(signs))
         return refuse(errors::wrong_signature,
                       "The request signature we calculated does not match the signature you "

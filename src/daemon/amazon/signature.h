@@ -8,7 +8,7 @@
 // Source: IAM User Guide, "Create a signed AWS API request".
 #pragma once
 
-#include <string>
+#include <string_view>
 
 #include "amazon/conversation.h"
 #include "amazon/failure.h"
@@ -17,11 +17,12 @@ namespace cmq::amazon {
 
 inline constexpr std::string_view signing_algorithm = "AWS4-HMAC-SHA256";
 
-/// What a request says of its signature.
+/// What a request says of its signature. It points into the request and its decoded query.
 struct Claim {
-    std::string key_id, date, region, service;
-    std::string time;  // 20260101T120000Z
-    std::string signed_headers, signature, token;
+    std::string_view key_id, date, region, service;
+    std::string_view scope;  // DATE/REGION/SERVICE/aws4_request
+    std::string_view time;   // X-Amz-Date: 20260101T120000Z
+    std::string_view signed_headers, signature, token;
     std::optional<std::chrono::seconds> lifetime{};  // only if the signature is in the query
 };
 
@@ -29,8 +30,8 @@ struct Claim {
 Checked<Claim> claim_of(const Request& request, const auth::Parameters& query);
 
 /// errors  unknown_key, wrong_signature, expired.
-Checked<auth::Caller> verify(const Claim& claim, const Request& request,
-                             const auth::Parameters& query, const auth::Credentials& credentials,
-                             const Options& options, Stamp now);
+Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Parameters& query,
+                             const auth::Credentials& credentials, const Options& options,
+                             Stamp now);
 
 }  // namespace cmq::amazon

@@ -1,6 +1,7 @@
 // The actions of SNS: topics, subscriptions, and publishing.
 #include <algorithm>
 #include <array>
+#include <deque>
 #include <set>
 #include <utility>
 

@@ -98,12 +98,14 @@ Checked<Json> shaped(Json tree, Dialect dialect) {
 class JsonOutput final : public Output {
 public:
     std::string document(const Writing& write) && {
-        out_.reserve(256);
         object([&] { write(*this); });
         return std::move(out_);
     }
 
     void text(std::string_view name, std::string_view value) override {
+        constexpr std::size_t punctuation = 6, spare = 256;  // for the short members that follow
+        const auto needed = out_.size() + name.size() + value.size() + punctuation;
+        if (needed > out_.capacity()) out_.reserve(std::max(needed + spare, 2 * out_.size()));
         append_json_string(key(name), value);
     }
     void member(std::string_view name, const Json& value) override {
@@ -128,7 +130,9 @@ public:
 private:
     /// Names are those of the API, which need no escapes.
     std::string& key(std::string_view name) {
-        return out_.append(out_.back() == '{' ? "\"" : ",\"").append(name).append("\":");
+        if (out_.back() != '{') out_ += ',';
+        out_ += '"';
+        return out_.append(name).append("\":");
     }
     void object(const auto& write_members) {
         out_ += '{';
@@ -259,8 +263,12 @@ private:
 };
 
 Response response_of(Dialect dialect, int status, std::string body, std::string_view request_id) {
+    constexpr std::string_view name = "\r\nx-amzn-RequestId: ";
+    std::string fields;
+    fields.reserve(name.size() + request_id.size());
+    fields.append(name).append(request_id);
     return {status, dialect == Dialect::sqs_json ? "application/x-amz-json-1.0" : "text/xml",
-            std::move(body), "\r\nx-amzn-RequestId: " + std::string(request_id)};
+            std::move(body), std::move(fields)};
 }
 
 }  // namespace

@@ -14,10 +14,21 @@ amazon::Request amazon_request_of(const net::Request& request) {
             request.body,   request.headers, request.secure};
 }
 
-net::Response net_response_of(amazon::Response response) {
-    net::Response made{response.status, std::move(response.content_type), std::move(response.body)};
+net::Response net_response_of(amazon::Response&& response) {
+    net::Response made{response.status, {}, std::move(response.body)};
+    made.content_type = response.content_type;
     made.fields = std::move(response.fields);
     return made;
+}
+
+/// Returns random bytes for one request, valid until this thread's next call. One system call
+/// serves many requests.
+std::string_view random_for_request() {
+    constexpr std::size_t size = amazon::Conversation::random_size, requests = 64;
+    thread_local std::string stock;
+    thread_local std::size_t used = 0;
+    if (used % requests == 0) stock = random_bytes(requests * size);
+    return std::string_view(stock).substr(used++ % requests * size, size);
 }
 
 }  // namespace
@@ -34,14 +45,14 @@ public:
               std::optional<engine::GiveBack> leases);
 
 private:
-    void carry_out(amazon::Turn turn);
-    void ask(const amazon::Turn& turn);
-    void respond(amazon::Response response);
+    void carry_out(amazon::Turn&& turn);
+    void ask(amazon::Turn& turn);  // takes its calls
+    void respond(amazon::Response&& response);
 
     AmazonApi& api_;
     Service& service_;
     const Steady asked_at_ = service_.clock.steady();
-    amazon::Conversation conversation_{random_bytes(32)};
+    amazon::Conversation conversation_{random_for_request()};
     std::optional<net::Responder> answer_;  // until it is used
     std::string remote_, cors_fields_;
     broker::SharedLabel label_;
@@ -90,25 +101,28 @@ void AmazonApi::Visit::begin(net::Request request) {
     carry_out(std::move(turn));
 }
 
-void AmazonApi::Visit::carry_out(amazon::Turn turn) {
+void AmazonApi::Visit::carry_out(amazon::Turn&& turn) {
     if (!turn.unapplied.empty())
         log::warn("not_applied", {{"key", conversation_.key()},
                                   {"action", conversation_.action()},
                                   {"detail", turn.unapplied}});
-    if (turn.response) respond(*std::exchange(turn.response, {}));
+    if (turn.response) respond(*std::move(turn.response));
+    if (turn.calls.empty()) return;
     if (turn.pause.count() == 0) return ask(turn);
-    api_.loops_.post_after(turn.pause, [self = shared_from_this(), turn] { self->ask(turn); });
+    api_.loops_.post_after(turn.pause,
+                           [self = shared_from_this(), turn]() mutable { self->ask(turn); });
 }
 
-void AmazonApi::Visit::ask(const amazon::Turn& turn) {
-    answers_.assign(turn.calls.size(), {});
+void AmazonApi::Visit::ask(amazon::Turn& turn) {
+    answers_.clear();
+    answers_.resize(turn.calls.size());
     unanswered_ = turn.calls.size();
     for (std::size_t place = 0; place < turn.calls.size(); ++place) {
         const auto part =
             std::make_shared<Part>(shared_from_this(), place, service_.clock.steady());
         std::visit(
-            [&](const auto& what) {
-                part->set_call({what,
+            [&](auto& what) {
+                part->set_call({std::move(what),
                                 turn.wait,
                                 remote_,
                                 conversation_.key(),
@@ -136,7 +150,7 @@ void AmazonApi::Visit::take(std::size_t place, const broker::Answer& answer,
     });
 }
 
-void AmazonApi::Visit::respond(amazon::Response response) {
+void AmazonApi::Visit::respond(amazon::Response&& response) {
     const auto answer = *std::exchange(answer_, {});
     memory_.reset();
     const auto action = conversation_.action();
