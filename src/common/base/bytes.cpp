@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
@@ -32,12 +33,9 @@ Encoder& Encoder::u64(std::uint64_t value) {
 }
 
 Encoder& Encoder::varint(std::uint64_t value) {
-    if (value < 0x80) return u8(static_cast<std::uint8_t>(value));
-    std::array<char, 10> bytes{};
-    std::size_t size = 0;
-    for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
-    bytes[size++] = static_cast<char>(value);
-    return raw({bytes.data(), size});
+    for (; value >= 0x80; value >>= 7) out_.push_back(static_cast<char>(value | 0x80));
+    out_.push_back(static_cast<char>(value));
+    return *this;
 }
 
 Encoder& Encoder::zigzag(std::int64_t value) {
@@ -84,15 +82,7 @@ std::int64_t Decoder::zigzag() {
     return static_cast<std::int64_t>(value >> 1) ^ -static_cast<std::int64_t>(value & 1);
 }
 
-std::string_view Decoder::text() {
-    const auto size = varint();
-    if (size > in_.size()) {
-        ok_ = false;
-        in_ = {};
-        return {};
-    }
-    return raw(size);
-}
+std::string_view Decoder::text() { return raw(std::min<std::uint64_t>(varint(), SIZE_MAX)); }
 
 std::string_view Decoder::raw(std::size_t count) {
     if (count > in_.size()) {

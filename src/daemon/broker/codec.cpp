@@ -195,12 +195,13 @@ void put(Encoder& out, const std::vector<std::uint64_t>& handles) {
     for (const auto handle : handles) out.u64(handle);
 }
 
-std::vector<std::uint64_t> get_handles(Decoder& in) {
+/// Reuses the memory of `handles`.
+std::vector<std::uint64_t> get_handles(Decoder& in, std::vector<std::uint64_t>&& handles = {}) {
     const auto count = in.varint();
-    std::vector<std::uint64_t> handles;
+    handles.clear();
     handles.reserve(std::min<std::uint64_t>(count, in.left() / 8));
     for (std::uint64_t i = 0; i < count && in.ok(); ++i) handles.push_back(in.u64());
-    return handles;
+    return std::move(handles);
 }
 
 void put(Encoder& out, const std::vector<std::string_view>& texts) {
@@ -208,12 +209,13 @@ void put(Encoder& out, const std::vector<std::string_view>& texts) {
     for (const auto text : texts) out.text(text);
 }
 
-std::vector<std::string_view> get_texts(Decoder& in) {
+/// Reuses the memory of `texts`.
+std::vector<std::string_view> get_texts(Decoder& in, std::vector<std::string_view>&& texts = {}) {
     const auto count = in.varint();
-    std::vector<std::string_view> texts;
+    texts.clear();
     texts.reserve(std::min<std::uint64_t>(count, in.left()));
     for (std::uint64_t i = 0; i < count && in.ok(); ++i) texts.push_back(in.text());
-    return texts;
+    return std::move(texts);
 }
 
 void put(Encoder& out, const std::optional<std::vector<std::string_view>>& texts) {
@@ -545,17 +547,17 @@ Action get_set_time(Decoder& in) {
 }
 
 // These read the fields one by one, as function arguments are evaluated in any order.
-Result<Action> get_send(Decoder& in, FormatVersion version) {
-    Send send;
+Status get_send(Decoder& in, FormatVersion version, Send& send,
+                std::vector<std::string_view>&& spare) {
     send.queue = in.text();
     send.delay = in.zigzag();
     send.dedup_id = in.text();
-    send.bodies = get_texts(in);
+    send.bodies = get_texts(in, std::move(spare));
     if (version >= topic_format) {
         send.stream.source = in.text();
         send.stream.positions = get_handles(in);
         send.block = in.text();
-        send.properties = CMQ_TRY(decode_properties(send.block));
+        if (!send.block.empty()) send.properties = CMQ_TRY(decode_properties(send.block));
     }
     if (version >= sqs_format) {
         send.dedup_by = static_cast<DedupBy>(in.u8());
@@ -573,27 +575,24 @@ Result<Action> get_send(Decoder& in, FormatVersion version) {
         send.first_job = in.varint();
         send.lines = get_handles(in);
     }
-    return send;
+    return {};
 }
 
-Action get_receive(Decoder& in, FormatVersion version) {
-    Receive receive;
+void get_receive(Decoder& in, FormatVersion version, Receive& receive) {
     receive.queue = in.text();
     // More than fits is far out of range anyhow, and stays so.
     receive.count = static_cast<std::uint32_t>(std::min<std::uint64_t>(in.varint(), UINT32_MAX));
     if (version >= transaction_format) receive.visibility_timeout = in.zigzag();
     receive.sqs_rules = version >= sqs_format;
     if (receive.sqs_rules) receive.attempt = in.varint();
-    return receive;
 }
 
-Action get_delete_messages(Decoder& in, FormatVersion version) {
-    DeleteMessages command;
+void get_delete_messages(Decoder& in, FormatVersion version, DeleteMessages& command,
+                         std::vector<std::uint64_t>&& spare) {
     command.queue = in.text();
-    command.handles = get_handles(in);
+    command.handles = get_handles(in, std::move(spare));
     command.may_be_late = version >= ledger_format ? in.u8() != 0 : version >= sqs_format;
     if (version >= ledger_format) command.report = get_report(in);
-    return command;
 }
 
 Action get_rewind(Decoder& in) {
@@ -984,8 +983,8 @@ Result<Action> get_later_action(Decoder& in, unsigned tag, FormatVersion version
     return get_tenant_action(in, tag, version);
 }
 
-Result<Action> get_action(Decoder& in, FormatVersion version) {
-    const auto tag = in.u8();
+/// All commands but those that CommandReader decodes in place.
+Result<Action> get_action(Decoder& in, unsigned tag, FormatVersion version) {
     switch (tag) {
         case tag_found:
             return Action{FoundCluster{in.text()}};
@@ -1000,12 +999,6 @@ Result<Action> get_action(Decoder& in, FormatVersion version) {
             return Action{ClearQueue{in.text(), tag == tag_reset_queue}};
         case tag_rewind_queue:
             return get_rewind(in);
-        case tag_send:
-            return get_send(in, version);
-        case tag_receive:
-            return get_receive(in, version);
-        case tag_delete_messages:
-            return get_delete_messages(in, version);
         case tag_change_visibility:
             return get_change_visibility(in, version);
         case tag_unreceive:
@@ -1117,41 +1110,61 @@ bool is_publish(std::string_view bytes) {
     return tag_in(called) == tag_publish;
 }
 
-namespace {
+Status CommandReader::read_action(Decoder& in, FormatVersion version) {
+    auto& action = command_.action;
+    if (auto* last = std::get_if<Send>(&action)) spare_bodies_.swap(last->bodies);
+    if (auto* last = std::get_if<DeleteMessages>(&action)) spare_handles_.swap(last->handles);
+    const auto tag = in.u8();
+    if (tag == tag_send)
+        return get_send(in, version, action.emplace<Send>(), std::move(spare_bodies_));
+    if (tag == tag_receive) {
+        get_receive(in, version, action.emplace<Receive>());
+    } else if (tag == tag_delete_messages) {
+        get_delete_messages(in, version, action.emplace<DeleteMessages>(),
+                            std::move(spare_handles_));
+    } else {
+        action = CMQ_TRY(get_action(in, tag, version));
+    }
+    return {};
+}
 
-Result<Command> decode_bare(std::string_view bytes) {
+Status CommandReader::read_bare(std::string_view bytes) {
     Decoder in(bytes);
     const FormatVersion version{in.u8()};
     if (!in.ok()) return fail(Code::corrupt, "command: no bytes");
     if (version > newest_format()) return tl::unexpected(too_new(version, newest_format()));
-    const Namespace space{in.varint()};
-    auto action = get_action(in, version);  // CMQ_TRY would move it once more
-    if (!action) return tl::unexpected(std::move(action.error()));
+    command_.space = {in.varint()};
+    command_.caller = {};
+    CMQ_TRY(read_action(in, version));
     if (!in.done()) {
         return fail(Code::corrupt, in.ok() ? "command: bytes after its end" : "command: cut short");
     }
-    if (version != version_of(*action))
+    if (version != version_of(command_.action))
         return fail(Code::corrupt, "command: says nothing of version " +
                                        std::to_string(version.value) + ", which it begins with");
-    return Command{space, *std::move(action)};
+    return {};
 }
 
-}  // namespace
-
-Result<Command> decode(std::string_view bytes) {
+Status CommandReader::read(std::string_view bytes) {
     Decoder in(bytes);
     const FormatVersion version{in.u8()};
     const Namespace space{in.varint()};
     if (in.u8() != tag_called || version < topic_format || version > newest_format())
-        return decode_bare(bytes);
+        return read_bare(bytes);
     const auto caller = in.text();
     const auto called = in.text();
     if (!in.done() || caller.empty()) return fail(Code::corrupt, "command: no caller");
-    auto command = CMQ_TRY(decode_bare(called));
-    if (command.space != space || std::max(version_of(called), topic_format) != version)
+    CMQ_TRY(read_bare(called));
+    if (command_.space != space || std::max(version_of(called), topic_format) != version)
         return fail(Code::corrupt, "command: is not what its caller asked for");
-    command.caller = caller;
-    return command;
+    command_.caller = caller;
+    return {};
+}
+
+Result<Command> decode(std::string_view bytes) {
+    CommandReader reader;
+    CMQ_TRY(reader.read(bytes));
+    return std::move(reader.command());
 }
 
 }  // namespace cmq::broker

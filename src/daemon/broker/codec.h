@@ -2,9 +2,12 @@
 // has a new version (api/format_version.h), which is the first byte.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "base/bytes.h"
 #include "base/result.h"
 #include "broker/command.h"
 
@@ -16,6 +19,22 @@ void encode(const Command& command, std::string& out);
 /// All of `bytes` as one command, which points into them.
 /// errors  corrupt: not what encode writes; exists: of a version that this program does not know.
 Result<Command> decode(std::string_view bytes);
+
+/// Decodes one command after the other into the same memory.
+class CommandReader {
+public:
+    /// Replaces `command()`, which is unspecified after an error. errors  as decode.
+    Status read(std::string_view bytes);
+    Command& command() { return command_; }
+
+private:
+    Status read_bare(std::string_view bytes);
+    Status read_action(Decoder& in, FormatVersion version);
+
+    Command command_;
+    std::vector<std::string_view> spare_bodies_;
+    std::vector<std::uint64_t> spare_handles_;
+};
 
 /// Returns `command` with only `count` of its bodies, from `first` on, and without its caller,
 /// dedupId and stream: so a repetition would not be recognised.

@@ -179,32 +179,31 @@ CommandAudit::CommandAudit(Core& core, const Command& command) : core_(core), co
         deleted_.number = core.tenants.find_namespace(deletion->space).value_or(command.space);
         if (const auto* row = core.tenants.find(deleted_.number)) deleted_.name = row->name;
     }
-    if (std::holds_alternative<DeleteKey>(command.action))
+    if (holds<DeleteKey>(command.action))
         parent_key_ = audited_parent(core, command.caller.substr(command.caller.find(' ') + 1));
     if (const auto* drop = std::get_if<DropNode>(&command.action);
         drop && core.format >= ledger_format)
         ends_backup_ = std::ranges::any_of(core.directory.nodes(), [drop](const NodeEntry& entry) {
             return entry.node == drop->node && is_backup_node(entry);
         });
-    if (!std::holds_alternative<DeclareKeys>(command.action)) return;
+    if (!holds<DeclareKeys>(command.action)) return;
     for (const auto* row : core.tenants.keys()) keys_.push_back(*row);
 }
 
 void CommandAudit::record(const Context& context, const Reply& reply) const {
     if (core_.format < tenant_format) return;
     const auto& action = command_.action;
-    if (std::holds_alternative<Tick>(action))
+    if (holds<Tick>(action))
         return core_.audit_log.expire(audit_horizon(core_, context.now), audit_expiries_max);
     if (const auto* declared = std::get_if<DeclareKeys>(&action))
         return record_file(context, declared->node);
     if (const auto* skip = std::get_if<SkipNumbers>(&action))
         return audit_offline_change(core_, context, *skip);
     // A namespace that is only closing gets its record when it is deleted.
-    if (std::holds_alternative<DeleteNamespace>(action) && core_.tenants.find(deleted_.number))
-        return;
-    const bool adds_node = std::holds_alternative<AddNode>(action);
-    if (command_.caller.empty() && !adds_node && !std::holds_alternative<DropNode>(action)) return;
-    auto summary = std::holds_alternative<DeleteNamespace>(action)
+    if (holds<DeleteNamespace>(action) && core_.tenants.find(deleted_.number)) return;
+    const bool adds_node = holds<AddNode>(action);
+    if (command_.caller.empty() && !adds_node && !holds<DropNode>(action)) return;
+    auto summary = holds<DeleteNamespace>(action)
                        ? summary_of(command_, NamespaceList{1, {deleted_}}, core_.format)
                        : summary_of(command_, reply, core_.format);
     if (!summary || (adds_node && has_audit_record(core_.audit_log, *summary))) return;

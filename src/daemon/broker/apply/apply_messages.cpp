@@ -34,14 +34,14 @@ std::string id_of_attempt(std::uint64_t attempt) {
 }
 
 /// Remembers the leases that a receive got. Their numbers follow each other.
-void remember_attempt(Core& core, Queue& queue, std::uint64_t attempt,
-                      const std::vector<Held*>& leased, Stamp now) {
+void remember_attempt(Core& core, Queue& queue, std::uint64_t attempt, const Leased& leased,
+                      Stamp now) {
     const Sent leases{{leased.front()->lease}, static_cast<std::uint32_t>(leased.size())};
     core.remember(queue, id_of_attempt(attempt), {leases, attempt}, now);
 }
 
 struct Taken {
-    std::vector<Held*> leased{};
+    Leased leased{};
     bool is_cut_short = false;  // by the allowance, or the limit on dead letters of one command
 };
 
@@ -83,7 +83,7 @@ Taken take_messages(Core& core, Queue& queue, Receive receive, Stamp now) {
         core.wake(queue);  // receives that wait go on with what is left
         core.look_at_ages(queue);
     }
-    return {std::move(leased), dead_lettering.budget <= 0};
+    return {leased, dead_lettering.budget <= 0};
 }
 
 /// Returns the message that `handle` lets a delete remove; null: there is none.
@@ -130,11 +130,11 @@ void note_release(Core& core, const Context& context, const Queue& queue, Held& 
 
 }  // namespace
 
-std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
+Leased leased_by(Queue& queue, std::uint64_t attempt, Stamp now) {
     if (attempt == 0 || !queue.dedup.sends) return {};
     const auto earlier = queue.dedup.sends->find(id_of_attempt(attempt), now);
     if (!earlier) return {};
-    std::vector<Held*> leased;
+    Leased leased;
     for (std::uint32_t at = 0; at < earlier->sent.count; ++at) {
         const auto handle = queue.handles->handle(earlier->sent.first.value + at);
         auto* held = find_leased(queue, handle.value, now);

@@ -13,7 +13,7 @@ namespace {
 
 template <class... Commands>
 bool is_one_of(const Action& action) {
-    return (std::holds_alternative<Commands>(action) || ...);
+    return (holds<Commands>(action) || ...);
 }
 
 bool edits_directory(const Action& action) {
@@ -23,11 +23,9 @@ bool edits_directory(const Action& action) {
 }
 
 bool is_merged_list(const Question& question) {
-    return std::holds_alternative<ListQueues>(question) ||
-           std::holds_alternative<CountQueues>(question) ||
-           std::holds_alternative<SumTraffic>(question) ||
-           std::holds_alternative<Describe>(question) ||
-           std::holds_alternative<ListSubscriptions>(question);
+    return holds<ListQueues>(question) || holds<CountQueues>(question) ||
+           holds<SumTraffic>(question) || holds<Describe>(question) ||
+           holds<ListSubscriptions>(question);
 }
 
 void sum_up_foreign(Core& core) {
@@ -229,7 +227,7 @@ std::optional<Refusal> objection_to(const Core& core, const Command& command) {
     }
     if (shards.keeps_directory() || !edits_directory(action)) return std::nullopt;
     if (!shards.is_first()) return Refusal{Reason::moved, {}, {}, first_shard};
-    if (std::holds_alternative<SetNode>(action)) return std::nullopt;  // A survivor may have moved.
+    if (holds<SetNode>(action)) return std::nullopt;  // A survivor may have moved.
     return Refusal{Reason::moving, {}};
 }
 

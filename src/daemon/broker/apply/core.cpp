@@ -189,9 +189,11 @@ void Core::fire_due(Queue& queue, Stamp now) {
         left = sweep(store, queue, now, left);
         wake(queue);
     }
-    const auto asked = std::exchange(tracing.caller, {});
-    fire_waking(queue, now, left);
-    tracing.caller = asked;
+    if (const auto first = queue.held.first_waking(); first && first->first <= now) {
+        const auto asked = std::exchange(tracing.caller, {});
+        fire_waking(queue, now, left);
+        tracing.caller = asked;
+    }
     if (auto* dedup = queue.dedup.sends.get()) {
         while (left > 0 && dedup->expire_one(store.flush, now)) --left;
     }

@@ -324,7 +324,7 @@ Admission admission_of(const Core& core, std::size_t body_bytes, std::uint32_t b
 std::uint64_t producer_of(const Core& core, const Context& context);
 
 /// What the receive with this Receive::attempt got, up to the first that is not in flight.
-std::vector<Held*> leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
+Leased leased_by(Queue& queue, std::uint64_t attempt, Stamp now);
 
 /// The first message that a rewind to `to` brings back; `floors` as of `now`.
 /// errors  cannot_rewind, rewind_time, too_many_rewinds.

@@ -71,12 +71,6 @@ struct ToWall {
     void operator()(Timeless&) const {}
 };
 
-Outcome in_wall_time(Outcome outcome, const Timeline& time,
-                     std::chrono::milliseconds stopped_for = {}) {
-    if (outcome) std::visit(ToWall{time, stopped_for}, *outcome);
-    return outcome;
-}
-
 /// A message from before amazon_format has no salt, as clients already know it by an id without.
 std::uint32_t salt_of(const Core& core, MessageId id) {
     const auto counter = counter_in(id.value);
@@ -172,7 +166,7 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
         core.tracing.events.clear();
         take_notices();
     }
-    core.tracing.caller = command.caller;
+    if (core.tracing.caller != command.caller) core.tracing.caller = command.caller;
     core.clock = std::max(core.clock, stamp);
     core.store.applied_at = core.clock;
     core.applied = std::max(core.applied, index);
@@ -191,7 +185,8 @@ Outcome State::apply(const Command& command, Stamp stamp, LogIndex index, std::u
     core.tenants.finish(core.shards.version_at(index));
     edit.finish(index);
     if (outcome) add_salts(core, *outcome);
-    return in_wall_time(std::move(outcome), core.store.time);
+    if (outcome) std::visit(ToWall{core.store.time}, *outcome);
+    return outcome;
 }
 
 Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for) {
@@ -203,17 +198,15 @@ Outcome State::ask(Query query, Stamp now, std::chrono::milliseconds stopped_for
     auto outcome = answer(core, query, std::max(core.clock, now));
     if (outcome) add_salts(core, *outcome);
     core.store.blocks.trim();
-    return in_wall_time(std::move(outcome), core.store.time, stopped_for);
+    if (outcome) std::visit(ToWall{core.store.time, stopped_for}, *outcome);
+    return outcome;
 }
 
 State::Overview State::overview(std::size_t most, Stamp now) {
     auto& core = parts_->core;
     auto busy = broker::busiest(core, most, std::max(core.clock, now));
     core.store.blocks.trim();
-    for (auto& each : busy) {
-        auto in_wall = in_wall_time(Reply{std::move(each.queue)}, core.store.time);
-        each.queue = std::get<QueueView>(*std::move(in_wall));
-    }
+    for (auto& each : busy) ToWall{core.store.time}(each.queue);
     auto namespaces = core.tenants.namespaces();
     for (auto& view : namespaces) view.usage = usage_of(core, view.number);
     return {std::move(busy), std::move(namespaces), shard().ledgers(most), core.store.dropped};

@@ -29,8 +29,13 @@ std::optional<T> earlier_of(std::optional<T> one, std::optional<T> other) {
 template <class T>
 void replace(std::set<T>& firsts, const std::optional<T>& before, const std::optional<T>& after) {
     if (before == after) return;
-    if (before) firsts.erase(*before);
-    if (after) firsts.insert(*after);
+    auto node = before ? firsts.extract(*before) : typename std::set<T>::node_type();
+    if (after && node) {
+        node.value() = *after;
+        firsts.insert(std::move(node));
+    } else if (after) {
+        firsts.insert(*after);
+    }
 }
 
 }  // namespace
@@ -67,7 +72,7 @@ std::optional<Place> HeldByTime::first_ready() const { return first_of(ready_); 
 std::optional<LinePosition> HeldByTime::first_in_line() const { return first_of(line_); }
 
 template <class Change>
-void HeldByTime::change(std::uint64_t sequence, const Change& change) {
+void HeldByTime::change(HeldPhase phase, std::uint64_t sequence, const Change& change) {
     const auto begin = part_begin(sequence);
     if (begin < passed_) {  // skipped parts are dropped whole, at the first change
         parts_.erase(begin);
@@ -76,18 +81,23 @@ void HeldByTime::change(std::uint64_t sequence, const Change& change) {
     const auto at = parts_.try_emplace(begin).first;
     if (!at->second) at->second = std::make_unique<Part>();
     auto& part = *at->second;
-    const auto waking = part.first_waking(), ready = part.first_ready();
-    const auto front = part.first_in_line();
-    change(part);
-    replace(waking_, waking, part.first_waking());
-    replace(ready_, ready, part.first_ready());
-    replace(line_, front, part.first_in_line());
+    if (phase == HeldPhase::returned) {
+        const auto ready = part.first_ready();
+        const auto front = part.first_in_line();
+        change(part);
+        replace(ready_, ready, part.first_ready());
+        replace(line_, front, part.first_in_line());
+    } else {
+        const auto waking = part.first_waking();
+        change(part);
+        replace(waking_, waking, part.first_waking());
+    }
     if (part.empty()) parts_.erase(at);
 }
 
 void HeldByTime::add(HeldPhase phase, std::uint32_t receives, Place place,
                      const LinePosition* requeued) {
-    change(place.second, [&](Part& part) {
+    change(phase, place.second, [&](Part& part) {
         if (phase == HeldPhase::leased) part.leased.insert(place);
         if (phase == HeldPhase::delayed) part.delayed(receives).insert(place);
         if (phase != HeldPhase::returned) return;
@@ -98,7 +108,7 @@ void HeldByTime::add(HeldPhase phase, std::uint32_t receives, Place place,
 
 void HeldByTime::remove(HeldPhase phase, std::uint32_t receives, Place place,
                         const LinePosition* requeued) {
-    change(place.second, [&](Part& part) {
+    change(phase, place.second, [&](Part& part) {
         if (phase == HeldPhase::leased) part.leased.erase(place);
         if (phase == HeldPhase::delayed) part.delayed(receives).erase(place);
         if (phase != HeldPhase::returned) return;

@@ -65,7 +65,7 @@ public:
 private:
     struct Part;
     template <class Change>
-    void change(std::uint64_t sequence, const Change& change);
+    void change(HeldPhase phase, std::uint64_t sequence, const Change& change);
 
     std::map<std::uint64_t, std::unique_ptr<Part>> parts_;  // by their first message
     std::uint64_t passed_ = 0;                              // parts before it are skipped

@@ -139,9 +139,9 @@ bool move_exhausted(DeadLettering& dead_lettering, Held& held) {
     return true;
 }
 
-std::vector<Held*> lease_from_groups(Store& store, Queue& queue, const Receive& receive,
-                                     LeaseRules rules, DeadLettering& dead_lettering, Stamp now) {
-    std::vector<Held*> leased;
+Leased lease_from_groups(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
+                         DeadLettering& dead_lettering, Stamp now) {
+    Leased leased;
     std::set<std::uint64_t> followers;  // the next of their groups, after those just leased
     const auto follow = [&](std::optional<std::uint64_t> follower) {
         if (follower && may_follow(queue, *follower, receive)) followers.insert(*follower);
@@ -224,12 +224,11 @@ Held* lease_chosen(Store& store, Queue& queue, std::uint64_t sequence, Stamp now
     return is_at_cap(store, queue) ? nullptr : lease_at(store, queue, sequence, now, rules);
 }
 
-std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
-                              DeadLettering& dead_lettering, Stamp now) {
+Leased lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
+                  DeadLettering& dead_lettering, Stamp now) {
     if (queue.attributes.fifo)
         return lease_from_groups(store, queue, receive, rules, dead_lettering, now);
-    std::vector<Held*> leased;
-    leased.reserve(std::min<std::size_t>(receive.count, batch.most));
+    Leased leased;
     while (leased.size() < receive.count && !is_at_cap(store, queue)) {
         std::optional<std::uint64_t> next;
         if (queue.attributes.sqs_redrive)

@@ -1,15 +1,32 @@
 // broker/queue/lease.h: gives messages to consumers, and takes them back.
 #pragma once
 
+#include <array>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <vector>
 
+#include "api/limits.h"
 #include "broker/queue/messages.h"
 
 namespace cmq::broker {
+
+/// The messages of one receive.
+class Leased {
+public:
+    void push_back(Held* held) { all_.at(size_++) = held; }
+    std::size_t size() const { return size_; }
+    bool empty() const { return size_ == 0; }
+    Held* front() const { return all_.front(); }
+    auto begin() const { return all_.begin(); }
+    auto end() const { return all_.begin() + size_; }
+
+private:
+    std::array<Held*, batch.most> all_{};
+    std::size_t size_ = 0;
+};
 
 /// A lease follows the API that received the message. Since version 13, under the rules of SQS:
 ///
@@ -42,8 +59,8 @@ struct DeadLettering {
 
 /// Leases up to `count` messages. Several of one group only if all are new: a message that is tried
 /// again goes alone, unless `receive` has the rules of SQS.
-std::vector<Held*> lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
-                              DeadLettering& dead_lettering, Stamp now);
+Leased lease_some(Store& store, Queue& queue, const Receive& receive, LeaseRules rules,
+                  DeadLettering& dead_lettering, Stamp now);
 
 /// Whether `count` more messages may be in flight (or delayed) in a queue that has `held` of them.
 bool may_hold(const Store& store, std::uint64_t held, std::uint64_t count);
