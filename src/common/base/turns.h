@@ -30,9 +30,10 @@ public:
 
     /// Any thread. Adds work without doing it, so that more can be added first. Returns true if no
     /// other thread will see to it: then the caller must call `resume` soon.
-    [[nodiscard]] bool put_off(T value) {
+    template <class Value>
+    [[nodiscard]] bool put_off(Value&& value) {
         const std::lock_guard lock(mutex_);
-        inbox_.push_back(std::move(value));
+        inbox_.emplace_back(std::forward<Value>(value));
         return !taken_ && inbox_.size() == 1;
     }
 

@@ -28,7 +28,7 @@ struct Engine::Parts {
     Status open();
     void start_threads();
     void bring(Event event);
-    void bring_soon(Event event);
+    void bring_soon(Submit&& event);
     void take_turn(std::span<Event> events);
     void work(std::span<Event> events);
     void group_loop();
@@ -111,7 +111,7 @@ Status Engine::Parts::open() {
             figures.free_bytes = room->free_bytes;
         }
         // The writer goes on with the next commit while another thread works on this one's outcome.
-        const bool writer_is_busy = std::holds_alternative<Written>(event) && !writes.is_empty();
+        const bool writer_is_busy = holds<Written>(event) && !writes.is_empty();
         writer_is_busy ? turns.queue(std::move(event)) : bring(std::move(event));
     };
     ports.write = [this](WriteJob job) { writes.push(std::move(job)); };
@@ -150,7 +150,7 @@ void Engine::Parts::bring(Event event) {
 }
 
 /// As `bring`, but an event loop first reads on: a turn costs more than a request does.
-void Engine::Parts::bring_soon(Event event) {
+void Engine::Parts::bring_soon(Submit&& event) {
     if (has_backlog) return turns.queue(std::move(event));
     if (turns.put_off(std::move(event))) options.defer([this] { take_turn(turns.resume()); });
 }

@@ -272,7 +272,7 @@ void Group::remember(const raft::Entry& entry) {
 
 /// Requests are held unless this node leads and no earlier ones are held. If another leader is
 /// known, the next `advance` refuses them, and names that node.
-void Group::submit(Submit event) {
+void Group::submit(Submit&& event) {
     if (auto* poll = std::get_if<Poll>(&event.request); poll && !poll->asked)
         poll->asked = context_.now();
     const bool is_served = commands_.is_open() && !commands_.holds_any() && !context_.stops;
@@ -281,52 +281,50 @@ void Group::submit(Submit event) {
 
 /// A leader that serves has applied all earlier changes of keys. The node that admitted the request
 /// may not have, even if it is this one: the request may have been held since before the election.
-void Group::serve(Submit event) {
+void Group::serve(Submit&& event) {
     auto& done = event.done;
     if (const auto reason = event.permit ? event.permit->objection() : std::nullopt)
         return commands_.refuse(done, *reason);
     if (auto refusal = splits_.objection_to(event.request); refusal && done)
         return done(broker::Answer{tl::unexpected(*std::move(refusal)), {}});
-    std::visit(
-        Overloaded{[&](Proposal& one) {
-                       one.permit = event.permit;
-                       receives_.expect(one);
-                       commands_.submit(std::move(one), std::move(done));
-                   },
-                   [&](Look& one) {
-                       one.permit = event.permit;
-                       if (std::holds_alternative<broker::Watch>(one.query.question))
-                           return watches_.submit(std::move(one), std::move(done));
-                       if (std::holds_alternative<broker::GetTraffic>(one.query.question) ||
-                           std::holds_alternative<broker::SumTraffic>(one.query.question))
-                           done = adding_traffic(traffic_, context_.clock, std::move(done));
-                       const bool counts =
-                           std::holds_alternative<broker::CountQueues>(one.query.question);
-                       if (counts) done = receives_.counting(std::move(done));
-                       if (std::holds_alternative<broker::DescribeActivity>(one.query.question))
-                           done = receives_.marking_consumers(std::move(done));
-                       done = receives_.naming_consumers(one.query, std::move(done));
-                       if (std::holds_alternative<broker::CollectFacts>(one.query.question))
-                           done = receives_.adding_facts(std::move(done));
-                       commands_.submit(std::move(one), std::move(done));
-                   },
-                   [&](Poll& one) {
-                       one.permit = event.permit;
-                       receives_.submit(std::move(one), event.ticket, std::move(done));
-                   },
-                   [&](ClusterRequest& one) {
-                       if (const auto* describe = std::get_if<broker::DescribeShard>(&one))
-                           return shard_watch_.describe(*describe, std::move(done));
-                       administration_.submit(std::move(one), std::move(done));
-                   }},
-        event.request);
+    std::visit(Overloaded{[&](Proposal& one) {
+                              one.permit = event.permit;
+                              receives_.expect(one);
+                              commands_.submit(std::move(one), std::move(done));
+                          },
+                          [&](Look& one) {
+                              one.permit = event.permit;
+                              if (holds<broker::Watch>(one.query.question))
+                                  return watches_.submit(std::move(one), std::move(done));
+                              if (holds<broker::GetTraffic>(one.query.question) ||
+                                  holds<broker::SumTraffic>(one.query.question))
+                                  done = adding_traffic(traffic_, context_.clock, std::move(done));
+                              const bool counts = holds<broker::CountQueues>(one.query.question);
+                              if (counts) done = receives_.counting(std::move(done));
+                              if (holds<broker::DescribeActivity>(one.query.question))
+                                  done = receives_.marking_consumers(std::move(done));
+                              done = receives_.naming_consumers(one.query, std::move(done));
+                              if (holds<broker::CollectFacts>(one.query.question))
+                                  done = receives_.adding_facts(std::move(done));
+                              commands_.submit(std::move(one), std::move(done));
+                          },
+                          [&](Poll& one) {
+                              one.permit = event.permit;
+                              receives_.submit(std::move(one), event.ticket, std::move(done));
+                          },
+                          [&](ClusterRequest& one) {
+                              if (const auto* describe = std::get_if<broker::DescribeShard>(&one))
+                                  return shard_watch_.describe(*describe, std::move(done));
+                              administration_.submit(std::move(one), std::move(done));
+                          }},
+               event.request);
 }
 
 /// A node that stops ignores messages, as if it were gone already, unless it leads: others wait for
 /// that. One whose disk is low ignores offers of leadership (engine/members/succession.h).
 void Group::receive(FromPeer event) {
     if (context_.stops && !leading_) return;
-    const bool is_offer = std::holds_alternative<raft::TimeoutNow>(event.message.body);
+    const bool is_offer = holds<raft::TimeoutNow>(event.message.body);
     if (is_offer && context_.disk.is_low()) return;
     consensus_.take(std::move(event));
 }
@@ -370,18 +368,20 @@ void Group::apply(const raft::Entry& entry) {
     if (!view) return context_.ports.fatal(view.error());
     auto origins = commands_.take_origins(entry, view->commands.size());
     std::uint32_t slot = 0;
+    broker::CommandReader reader;
     for (std::size_t at = 0; at < view->commands.size(); ++at) {
-        auto command = broker::decode(view->commands[at]);
-        if (!command) return context_.ports.fatal(command.error());
-        if (std::holds_alternative<broker::Tick>(command->action)) commands_.tick_applied();
-        if (const auto* move = std::get_if<broker::MoveClock>(&command->action))
+        if (const auto read = reader.read(view->commands[at]); !read)
+            return context_.ports.fatal(read.error());
+        auto& command = reader.command();
+        if (holds<broker::Tick>(command.action)) commands_.tick_applied();
+        if (const auto* move = std::get_if<broker::MoveClock>(&command.action))
             context_.time.note_hold(*move);
         ++context_.figures.commands;
-        auto* taking = std::get_if<broker::Receive>(&command->action);
+        auto* taking = std::get_if<broker::Receive>(&command.action);
         if (taking && origins[at].waiter)
             taking->holder = receives_.holder_for(*origins[at].waiter);
-        settle(entry.index, *command, std::move(origins[at]),
-               state.apply(*command, view->stamp, entry.index, slot));
+        settle(entry.index, command, std::move(origins[at]),
+               state.apply(command, view->stamp, entry.index, slot));
         if (!administration_.take_format()) return;
     }
     context_.time.applied();
@@ -396,8 +396,8 @@ void Group::apply(const raft::Entry& entry) {
 }
 
 /// Passes the outcome of a command to the request that waits for it. Followers have none.
-void Group::settle(raft::Index index, const broker::Command& command, Origin origin,
-                   broker::Outcome outcome) {
+void Group::settle(raft::Index index, const broker::Command& command, Origin&& origin,
+                   broker::Outcome&& outcome) {
     if (origin.waiter) {
         if (const auto* received = outcome ? std::get_if<broker::Received>(&*outcome) : nullptr)
             backpressure_.received(*origin.waiter, received->deliveries.size(), context_.now());
@@ -407,7 +407,7 @@ void Group::settle(raft::Index index, const broker::Command& command, Origin ori
     receives_.note_consumer(command, outcome);
     const auto* send = outcome ? std::get_if<broker::Send>(&command.action) : nullptr;
     const auto deferral = send ? backpressure_.sent(command.space, *send) : Deferral::none;
-    commands_.answer_once_secured(index, std::move(outcome), std::move(origin.done), deferral);
+    commands_.answer_once_secured({index, std::move(outcome), std::move(origin.done), deferral});
 }
 
 void Group::notice_role() {

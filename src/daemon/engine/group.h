@@ -79,13 +79,13 @@ private:
 
     Consensus::Outcomes outcomes();
     void apply(const raft::Entry& entry);
-    void settle(raft::Index index, const broker::Command& command, Origin origin,
-                broker::Outcome outcome);
+    void settle(raft::Index index, const broker::Command& command, Origin&& origin,
+                broker::Outcome&& outcome);
     void notice_role();
     void lose_lead();
 
-    void submit(Submit event);
-    void serve(Submit event);
+    void submit(Submit&& event);
+    void serve(Submit&& event);
     void receive(FromPeer event);
     void answer(Asked event);
     void written(Written event);

@@ -37,8 +37,7 @@ Status Host::open_stores() {
 
 void Host::make_workers() {
     const auto tell = [this](Event event) {
-        if (std::holds_alternative<LogWaits>(event) || std::holds_alternative<NotFlushed>(event))
-            background_->want_room();
+        if (holds<LogWaits>(event) || holds<NotFlushed>(event)) background_->want_room();
         ports_.event(std::move(event));
     };
     log_writer_ = std::make_unique<LogWriter>(*log_, LogWriter::Ports{tell, ports_.background});
@@ -104,9 +103,9 @@ void Host::take_track(TrackJob job) {
     ports_.state(std::move(job));
 }
 
-void Host::handle(Event event) {
+void Host::handle(Event&& event) {
     if (group_) return group_->handle(std::move(event));
-    if (!std::holds_alternative<StateTaken>(event)) return turn_away(std::move(event));
+    if (!holds<StateTaken>(event)) return turn_away(std::move(event));
     next_.start.complete = store_.bodies_lack == raft::Index{};
     begin(std::move(next_.start));
     if (next_.cache) group_->take(*std::exchange(next_.cache, {}));
@@ -136,8 +135,8 @@ void Host::replace() {
 void Host::turn_away(Event event) {
     engine::turn_away(event, figures_.leader);
     if (auto* self = std::get_if<SetSelf>(&event)) options_.group.self = std::move(self->self);
-    if (std::holds_alternative<Leave>(event)) next_.leaves = true;
-    if (std::holds_alternative<Stop>(event)) stops_ = true;
+    if (holds<Leave>(event)) next_.leaves = true;
+    if (holds<Stop>(event)) stops_ = true;
 }
 
 std::optional<Steady> Host::wake_at() const {

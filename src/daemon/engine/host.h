@@ -63,7 +63,7 @@ public:
                                               const Clock& clock, Ports ports);
 
     // The group: one thread at a time.
-    void handle(Event event);
+    void handle(Event&& event);
     void advance();
     std::optional<Steady> wake_at() const;
     bool stopped() const;

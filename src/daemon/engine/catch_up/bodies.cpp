@@ -6,7 +6,7 @@
 
 namespace cmq::engine {
 
-void Bodies::answer(broker::Outcome outcome, Continuation done) {
+void Bodies::answer(broker::Outcome&& outcome, Continuation&& done) {
     for (const auto entry : cold_.answer(std::move(outcome), std::move(done), group_.now())) {
         ++group_.figures.cold_reads;
         group_.ports.background(ReadEntry{entry});

@@ -19,7 +19,7 @@ public:
         : group_(group), consensus_(consensus), cold_(group.cache), missing_(lack) {}
 
     /// Calls `done` with `outcome` and its bodies, once these are in memory.
-    void answer(broker::Outcome outcome, Continuation done);
+    void answer(broker::Outcome&& outcome, Continuation&& done);
     std::vector<Continuation> take_waiting() { return cold_.take_all(); }
     bool is_lost(raft::Index entry) const { return cold_.is_lost(entry); }
 

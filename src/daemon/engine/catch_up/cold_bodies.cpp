@@ -9,43 +9,41 @@ namespace {
 constexpr std::chrono::minutes lost_pause{10};
 constexpr std::chrono::seconds pause_after_partial_search{10};
 
-std::vector<broker::BodyAt> places_of(const broker::Outcome& outcome) {
-    std::vector<broker::BodyAt> places;
-    if (!outcome) return places;
-    if (const auto* received = std::get_if<broker::Received>(&*outcome)) {
-        places.reserve(received->deliveries.size());
-        for (const auto& delivery : received->deliveries) places.push_back(delivery.body);
-    }
-    if (const auto* peeked = std::get_if<broker::Peeked>(&*outcome))
-        for (const auto& item : peeked->items) places.push_back(item.body);
-    return places;
+/// Calls `fill` with each body of `answer`, and its place in the log.
+void fill_bodies(broker::Answer& answer, const auto& fill) {
+    const auto fill_all = [&](const auto& items) {
+        answer.bodies.resize(items.size());
+        for (std::size_t at = 0; at < items.size(); ++at) fill(answer.bodies[at], items[at].body);
+    };
+    if (!answer.outcome) return;
+    if (const auto* received = std::get_if<broker::Received>(&*answer.outcome))
+        fill_all(received->deliveries);
+    if (const auto* peeked = std::get_if<broker::Peeked>(&*answer.outcome)) fill_all(peeked->items);
 }
 
 }  // namespace
 
 /// A body that cannot be had is left out: its neighbours are given all the same.
-std::vector<raft::Index> ColdBodies::answer(broker::Outcome outcome, Continuation done,
+std::vector<raft::Index> ColdBodies::answer(broker::Outcome&& outcome, Continuation&& done,
                                             Steady now) {
     std::vector<raft::Index> to_read;
-    Answer ready{{std::move(outcome), {}}, {}, std::move(done)};
-    ready.places = places_of(ready.answer.outcome);
-    ready.answer.bodies.resize(ready.places.size());
+    broker::Answer ready{std::move(outcome), {}};
     std::vector<raft::Index> cold;
-    for (std::size_t at = 0; at < ready.places.size(); ++at) {
-        const auto entry = ready.places[at].index;
-        auto body = cache_.find(ready.places[at]);
-        if (body && *body) {
-            ready.answer.bodies[at] = **std::move(body);
-        } else if (body && !is_given_up(entry, now) && !std::ranges::count(cold, entry)) {
-            cold.push_back(entry);
+    fill_bodies(ready, [&](broker::Body& body, broker::BodyAt place) {
+        auto found = cache_.find(place);
+        if (found && *found) {
+            body = **std::move(found);
+        } else if (found && !is_given_up(place.index, now) &&
+                   !std::ranges::count(cold, place.index)) {
+            cold.push_back(place.index);
         }
-    }
+    });
     if (cold.empty()) {
-        ready.done(std::move(ready.answer));
+        done(std::move(ready));
         return to_read;
     }
-    ready.missing = cold.size();
-    const auto waits = std::make_shared<Answer>(std::move(ready));
+    const auto waits =
+        std::make_shared<Answer>(Answer{std::move(ready), std::move(done), cold.size()});
     for (const auto entry : cold) {
         auto& line = waiting_[entry];
         if (line.empty()) to_read.push_back(entry);
@@ -60,11 +58,10 @@ void ColdBodies::give(raft::Index entry) {
     const auto line = waiting_.extract(entry);
     if (line.empty()) return;
     for (const auto& waits : line.mapped()) {
-        for (std::size_t at = 0; at < waits->places.size(); ++at) {
-            if (waits->places[at].index != entry) continue;
-            if (auto body = cache_.find(waits->places[at]); body && *body)
-                waits->answer.bodies[at] = **std::move(body);
-        }
+        fill_bodies(waits->answer, [&](broker::Body& body, broker::BodyAt place) {
+            if (place.index != entry) return;
+            if (auto found = cache_.find(place); found && *found) body = **std::move(found);
+        });
         if (--waits->missing == 0) waits->done(std::move(waits->answer));
     }
 }

@@ -27,7 +27,7 @@ public:
 
     /// Returns the entries to read from disk. None: it was answered, or waits for entries that are
     /// being read already.
-    std::vector<raft::Index> answer(broker::Outcome outcome, Continuation done, Steady now);
+    std::vector<raft::Index> answer(broker::Outcome&& outcome, Continuation&& done, Steady now);
     /// The entry is in the cache now: answers those that waited for it.
     void came(raft::Index entry);
     /// Takes the continuations of all answers that wait, which will not be called otherwise.
@@ -46,7 +46,6 @@ public:
 private:
     struct Answer {
         broker::Answer answer;
-        std::vector<broker::BodyAt> places;
         Continuation done;
         std::size_t missing = 0;  // entries that it waits for
     };

@@ -34,6 +34,8 @@ Result<EntryView> read_remainder(std::string_view payload, broker::FormatVersion
     EntryView entry;
     entry.format = broker::FormatVersion{in.u8()};
     entry.stamp = stamp_of(in.i64());
+    constexpr std::size_t usual_commands = 64;
+    entry.commands.reserve(usual_commands);
     while (in.ok() && in.left() > 0) {
         if (!is_whole) entry.slots.push_back(static_cast<std::uint32_t>(in.varint()));
         entry.commands.push_back(in.text());
@@ -75,14 +77,18 @@ Result<std::string> remainder_of(std::string_view payload, std::span<const std::
 Result<std::vector<Carried>> read_bodies(std::string_view payload, broker::FormatVersion newest) {
     const auto entry = CMQ_TRY(read_remainder(payload, newest));
     std::vector<Carried> bodies;
+    bodies.reserve(entry.commands.size());
     std::uint32_t slot = 0;
+    broker::CommandReader reader;
     for (std::size_t at = 0; at < entry.commands.size(); ++at) {
-        const auto command = CMQ_TRY(broker::decode(entry.commands[at]));
+        CMQ_TRY(reader.read(entry.commands[at]));
         if (!entry.slots.empty()) slot = entry.slots[at];
-        const auto properties = broker::traits_of(command.action).payload.properties;
-        for (const auto body : broker::bodies_of(command.action))
-            bodies.push_back({slot++, body, properties});
+        const auto carried = broker::traits_of(reader.command().action).payload;
+        if (!carried.bodies) continue;
+        for (const auto body : *carried.bodies)
+            bodies.push_back({slot++, body, carried.properties});
     }
+    bodies.shrink_to_fit();  // The cache keeps them.
     return bodies;
 }
 

@@ -22,9 +22,8 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
     for (const auto body : bodies) bytes += length_bytes + body.size();
     Proposal proposal;
     // A job that has run must be able to end, so its report is not refused for lack of room.
-    proposal.stores = !bodies.empty() &&
-                      !std::holds_alternative<broker::DeleteMessages>(command.action) &&
-                      !std::holds_alternative<broker::ChangeVisibility>(command.action);
+    proposal.stores =
+        !bodies.empty() && !holds<broker::DeleteMessages, broker::ChangeVisibility>(command.action);
     proposal.command.reserve(bytes);
     broker::encode(command, proposal.command);
     return proposal;

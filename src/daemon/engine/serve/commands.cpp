@@ -65,7 +65,7 @@ std::optional<broker::Reason> Commands::refuses(const Proposal& proposal) const 
     return {};
 }
 
-void Commands::submit(Proposal proposal, Continuation done) {
+void Commands::submit(Proposal&& proposal, Continuation&& done) {
     if (const auto reason = refuses(proposal)) return refuse(done, *reason);
     if (proposal.stores && done && group_.state.exceeds_quota(proposal.command)) {
         const broker::Refusal full{broker::Reason::queue_full, std::string(broker::quota_field)};
@@ -89,12 +89,12 @@ void Commands::submit(Look look, Continuation done) {
     });
 }
 
-void Commands::enqueue(std::string command, Origin origin) {
+void Commands::enqueue(std::string&& command, Origin&& origin) {
     const auto fan_out = group_.state.fan_out_of(command);
     proposals_.add(std::move(command), std::move(origin), fan_out, group_.now());
 }
 
-void Commands::enqueue(const broker::Command& command, Origin origin) {
+void Commands::enqueue(const broker::Command& command, Origin&& origin) {
     std::string bytes;
     broker::encode(command, bytes);
     CMQ_CHECK(broker::version_of(bytes) <= group_.formats.in_force());

@@ -28,15 +28,16 @@ public:
     bool is_open() const;
 
     std::optional<broker::Reason> refuses(const Proposal& proposal) const;
-    void submit(Proposal proposal, Continuation done);
+    void submit(Proposal&& proposal, Continuation&& done);
     /// Reads the state, once a majority agrees that this node leads.
     void submit(Look look, Continuation done);
     void refuse(const Continuation& done, broker::Reason reason) const;
 
     /// Queues a command, without the checks of `submit`; `propose` takes it at the end of this
     /// turn. This node leads.
-    void enqueue(std::string command, Origin origin);
-    void enqueue(const broker::Command& command, Origin origin);
+    void enqueue(std::string&& command, Origin&& origin);
+    /// `command` may point into `origin`.
+    void enqueue(const broker::Command& command, Origin&& origin);
     void abandon(Ticket receive) { proposals_.abandon(receive); }
 
     // Requests that wait until a leader is known (engine/serve/held_requests.h).
@@ -64,9 +65,8 @@ public:
     }
     void tick_applied() { is_tick_proposed_ = false; }
     /// Answers once the entry is on as many disks as was promised (D9).
-    void answer_once_secured(raft::Index index, broker::Outcome outcome, Continuation done,
-                             Deferral deferral = Deferral::none) {
-        proposals_.answer_once_secured({index, std::move(outcome), std::move(done), deferral});
+    void answer_once_secured(Proposals::Applied&& applied) {
+        proposals_.answer_once_secured(std::move(applied));
     }
     void release_secured();
     /// Gives the deferred answers that have waited long enough.

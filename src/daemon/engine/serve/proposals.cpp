@@ -16,7 +16,7 @@ constexpr std::chrono::seconds patience{1};
 
 }  // namespace
 
-void Proposals::add(std::string command, Origin origin, std::uint64_t fan_out, Steady now) {
+void Proposals::add(std::string&& command, Origin&& origin, std::uint64_t fan_out, Steady now) {
     if (origin.done || origin.waiter) commits_.came(now);
     const auto weight = command.size() + length_bytes + copy_weight * fan_out;
     pending_bytes_ += weight;
@@ -53,7 +53,8 @@ Blob Proposals::next_entry(raft::Index index, raft::Term term, EntryWriter write
     Batch batch{index, term, {}};
     batch.origins.reserve(count);
     for (; count > 0; --count, pending_.pop_front()) {
-        writer.add(pending_.front().command);
+        const auto command = std::move(pending_.front().command);
+        writer.add(command);
         batch.origins.push_back(std::move(pending_.front().origin));
     }
     pending_bytes_ -= weight;
@@ -74,13 +75,13 @@ std::vector<Origin> Proposals::take_origins(const raft::Entry& entry, std::size_
 
 std::optional<Proposals::Applied> Proposals::next_secured(raft::Index secured, Steady now) {
     while (!applied_.empty() && applied_.front().index <= secured) {
-        auto next = std::move(applied_.front());
+        std::optional<Applied> next(std::move(applied_.front()));
         applied_.pop_front();
-        if (next.deferral == Deferral::none) {
+        if (next->deferral == Deferral::none) {
             commits_.answered(now);
             return next;
         }
-        deferred_.push_back({std::move(next), last_proposed_, now + deferral_max});
+        deferred_.push_back({*std::move(next), last_proposed_, now + deferral_max});
     }
     if (deferred_.empty()) return {};
     const bool has_commit = deferred_.front().applied.deferral == Deferral::one_commit &&

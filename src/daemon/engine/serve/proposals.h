@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "engine/core/entry.h"
+#include "engine/serve/fifo.h"
 #include "engine/serve/group_commit.h"
 #include "engine/serve/waiting.h"
 #include "raft/types.h"
@@ -42,7 +43,7 @@ public:
     };
 
     /// `fan_out`: how many messages the command puts into queues of subscriptions.
-    void add(std::string command, Origin origin, std::uint64_t fan_out, Steady now);
+    void add(std::string&& command, Origin&& origin, std::uint64_t fan_out, Steady now);
     void add_first(std::string command);
     /// A receive that is not applied yet loses its Waiter::done: nobody waits for the answer.
     void abandon(Ticket receive);
@@ -63,7 +64,7 @@ public:
 
     /// The origin of each of its commands; none if another leader wrote the entry.
     std::vector<Origin> take_origins(const raft::Entry& entry, std::size_t commands);
-    void answer_once_secured(Applied applied) { applied_.push_back(std::move(applied)); }
+    void answer_once_secured(Applied&& applied) { applied_.push_back(std::move(applied)); }
     std::optional<Applied> next_secured(raft::Index secured, Steady now);
     /// Returns when `next_secured` gives a deferred answer even without another commit.
     std::optional<Steady> defers_until() const;
@@ -78,8 +79,8 @@ public:
     /// unknown here; `pending` was not proposed.
     struct Left {
         std::vector<Origin> in_log;
-        std::deque<Applied> applied;
-        std::deque<Pending> pending;
+        Fifo<Applied> applied;
+        Fifo<Pending> pending;
     };
     Left take_all();
 
@@ -100,11 +101,11 @@ private:
     bool is_idle() const { return batches_.empty() && applied_.empty(); }
 
     GroupCommit commits_;
-    std::deque<Pending> pending_;
+    Fifo<Pending> pending_;
     std::uint64_t pending_bytes_ = 0;
     std::uint64_t bytes_in_flight_ = 0;
     std::deque<Batch> batches_;
-    std::deque<Applied> applied_;
+    Fifo<Applied> applied_;
     std::deque<Deferred> deferred_;
     raft::Index last_proposed_{};
     Steady held_up_since_ = Steady::max();

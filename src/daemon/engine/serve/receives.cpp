@@ -31,7 +31,7 @@ std::optional<broker::Answer> objection_to(const broker::State& state, const Pol
 
 }  // namespace
 
-void Receives::submit(Poll poll, Ticket ticket, Continuation done) {
+void Receives::submit(Poll&& poll, Ticket ticket, Continuation&& done) {
     const auto refuse = [&](broker::Reason reason) { commands_.refuse(done, reason); };
     const auto& state = group_.state;
     if (!consensus_.leads()) return refuse(broker::Reason::not_leader);
@@ -155,10 +155,7 @@ bool Receives::has_consumer(broker::QueueId queue) const {
 
 void Receives::note_consumer(const broker::Command& command, const broker::Outcome& outcome) {
     const auto& action = command.action;
-    if (!std::holds_alternative<broker::DeleteMessages>(action) &&
-        !std::holds_alternative<broker::ChangeVisibility>(action) &&
-        !std::holds_alternative<broker::Unreceive>(action))
-        return;
+    if (!holds<broker::DeleteMessages, broker::ChangeVisibility, broker::Unreceive>(action)) return;
     const auto queue = group_.state.find(command.space, broker::traits_of(action).target);
     if (!queue) return;
     note_consumer(*queue);
@@ -178,11 +175,12 @@ void Receives::note_consumer(broker::QueueId queue) {
     next_pruning_ = now + std::chrono::minutes{1};
 }
 
-void Receives::enqueue(Waiter waiter) {
+void Receives::enqueue(Waiter&& waiter) {
     waiting_.promise(waiter.queue, waiter.poll.count);
-    const auto poll = waiter.poll;  // the command points into it
+    Origin origin{{}, std::move(waiter), 0};
+    const auto& poll = origin.waiter->poll;
     commands_.enqueue(broker::Command{poll.space, receive_of(poll), poll.caller},
-                      Origin{{}, std::move(waiter), 0});
+                      std::move(origin));
 }
 
 /// After leadership was lost nobody would propose it here, and a stop would wait for it: the lease
@@ -223,14 +221,14 @@ void Receives::join_commit() {
 }
 
 /// A receive that found nothing goes back to its place in the line.
-void Receives::settle(raft::Index index, Waiter waiter, broker::Outcome outcome) {
+void Receives::settle(raft::Index index, Waiter&& waiter, broker::Outcome&& outcome) {
     waiting_.end_promise(waiter.queue, waiter.poll.count);
     if (!waiter.done) return give_back(waiter, outcome);
     note_consumer(waiter.queue);
     const bool is_empty = !outcome && outcome.error().reason == broker::Reason::no_message;
     if (is_empty && waiter.deadline > group_.now())
         return group_.stops ? stop(waiter) : waiting_.park_again(std::move(waiter));
-    commands_.answer_once_secured(index, std::move(outcome), give_what_fits(std::move(waiter)));
+    commands_.answer_once_secured({index, std::move(outcome), give_what_fits(std::move(waiter))});
 }
 
 /// The client has gone, or was told that the disk is full, so the messages go back. With an attempt
@@ -247,20 +245,23 @@ void Receives::give_back(const Waiter& waiter, const broker::Outcome& outcome) {
 /// What does not fit into one answer is given back before the client is answered: it may ask for
 /// the rest at once, and must not hear that there is nothing. If it cannot be given back, the
 /// leases end by themselves.
-Continuation Receives::give_what_fits(Waiter waiter) {
-    return [this, waiter = std::move(waiter)](broker::Answer answer) {
+Continuation Receives::give_what_fits(Waiter&& waiter) {
+    return [this, waiter = std::move(waiter)](broker::Answer&& answer) {
         const auto behind_damage = leave_out_damage(waiter, answer);
         auto others = shorten(answer);
         others.insert(others.end(), behind_damage.begin(), behind_damage.end());
         if (others.empty() || group_.disk.stops_log() || !consensus_.leads())
             return give(waiter, std::move(answer));
         const broker::Command back{waiter.poll.space, broker::Unreceive{waiter.poll.queue, others}};
-        commands_.enqueue(
-            back, {[this, waiter, answer](const broker::Answer&) { give(waiter, answer); }, {}, 0});
+        commands_.enqueue(back, {[this, waiter, answer](const broker::Answer&) mutable {
+                                     give(waiter, std::move(answer));
+                                 },
+                                 {},
+                                 0});
     };
 }
 
-void Receives::give(const Waiter& waiter, broker::Answer answer) {
+void Receives::give(const Waiter& waiter, broker::Answer&& answer) {
     if (answer.outcome && answer.bodies.empty()) return receive_again(waiter);
     waiter.done(std::move(answer));
 }

@@ -22,7 +22,7 @@ public:
     Receives(GroupContext& group, Consensus& consensus, Commands& commands, Bodies& bodies)
         : group_(group), consensus_(consensus), commands_(commands), bodies_(bodies) {}
 
-    void submit(Poll poll, Ticket ticket, Continuation done);
+    void submit(Poll&& poll, Ticket ticket, Continuation&& done);
     void cancel(Ticket ticket);
     void recheck();  // refuses the parked ones that have lost their permit
     void give_back(const GiveBack& receives);
@@ -33,7 +33,7 @@ public:
     void join_commit();
 
     /// The receive of `waiter` was applied, with this outcome.
-    void settle(raft::Index index, Waiter waiter, broker::Outcome outcome);
+    void settle(raft::Index index, Waiter&& waiter, broker::Outcome&& outcome);
     /// After an entry: messages may have come.
     void wake();
     void expire();
@@ -57,10 +57,10 @@ public:
     void stop();       // this node does
 
 private:
-    void enqueue(Waiter waiter);  // for the next commit, not in the line of those that are parked
+    void enqueue(Waiter&& waiter);  // for the next commit, not in the line of those that are parked
     void give_back(const Waiter& waiter, const broker::Outcome& outcome);
-    Continuation give_what_fits(Waiter waiter);
-    void give(const Waiter& waiter, broker::Answer answer);
+    Continuation give_what_fits(Waiter&& waiter);
+    void give(const Waiter& waiter, broker::Answer&& answer);
     std::vector<std::uint64_t> leave_out_damage(const Waiter& waiter, broker::Answer& answer);
     void set_aside(const Waiter& waiter, std::vector<broker::Delivery> damaged);
     void set_aside(const Waiter& waiter, std::uint64_t handle);

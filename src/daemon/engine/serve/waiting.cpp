@@ -6,13 +6,13 @@
 
 namespace cmq::engine {
 
-void Waiting::insert(Line::iterator before, Line& line, Waiter waiter) {
+void Waiting::insert(Line::iterator before, Line& line, Waiter&& waiter) {
     deadlines_.emplace(waiter.deadline, waiter.ticket);
     const auto ticket = waiter.ticket;
     places_[ticket] = line.insert(before, std::move(waiter));
 }
 
-void Waiting::park(Waiter waiter) {
+void Waiting::park(Waiter&& waiter) {
     auto& line = queues_[waiter.queue];
     insert(line.end(), line, std::move(waiter));
 }

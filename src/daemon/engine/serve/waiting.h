@@ -23,7 +23,7 @@ struct Waiter {
 
 class Waiting {
 public:
-    void park(Waiter waiter);        // behind the others of its queue
+    void park(Waiter&& waiter);      // behind the others of its queue
     void park_again(Waiter waiter);  // it got nothing: before all that came after it
 
     bool has(broker::QueueId queue) const { return queues_.contains(queue); }
@@ -51,7 +51,7 @@ public:
 private:
     using Line = std::list<Waiter>;
 
-    void insert(Line::iterator before, Line& line, Waiter waiter);
+    void insert(Line::iterator before, Line& line, Waiter&& waiter);
     Waiter remove(Line::iterator place);
 
     std::unordered_map<broker::QueueId, Line> queues_;

@@ -68,7 +68,7 @@ void Splits::advance() {
     look_at_ = at.now + (is_frozen_ ? frozen_interval : split_interval);
     plant(at);
     while (auto step = splitter_.next(at)) {
-        const bool is_order = std::holds_alternative<Splitter::Order>(*step);
+        const bool is_order = holds<Splitter::Order>(*step);
         std::visit([this](auto& kind) { make(std::move(kind)); }, *step);
         if (!is_order) break;
     }
@@ -182,7 +182,7 @@ void Splits::make(const Splitter::Admit& admit) {
 
 void Splits::propose(broker::Action action) {
     Origin origin;
-    origin.is_alone = std::holds_alternative<broker::BeginSplit>(action);
+    origin.is_alone = holds<broker::BeginSplit>(action);
     origin.done = [this](const broker::Answer& answer) {
         splitter_.command_ended();
         if (answer.outcome) {
