@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/header_fields.h"
+
 namespace cmq::net {
 
 /// What a handler wants to remember about a connection. It sets one with a response, and gets it
@@ -21,17 +23,21 @@ using SessionFilter = std::function<bool(const ClientSession&)>;
 
 /// In CMQ's TCP protocol a request has only a body: one packet.
 struct Request {
-    std::string method;                                        // as sent
-    std::string path;                                          // raw, up to '?'
-    std::string query;                                         // raw, after '?'
-    std::vector<std::pair<std::string, std::string>> headers;  // as sent, values trimmed
+    std::string method{};                                        // as sent
+    std::string path{};                                          // raw, up to '?'
+    std::string query{};                                         // raw, after '?'
+    std::vector<std::pair<std::string, std::string>> headers{};  // as sent, values trimmed
     std::string body;
-    std::string remote;  // address:port of the client
+    std::string remote{};  // address:port of the client
     bool secure = false;
-    std::shared_ptr<const void> memory;  // its portion of the budget, until it is answered
+    std::shared_ptr<const void> memory{};  // its portion of the budget, until it is answered
     std::shared_ptr<const ClientSession> session{};
 
-    std::string_view header(std::string_view name) const;  // any case; "" when absent
+    std::string_view header(std::string_view name) const {
+        for (const auto& [given, value] : headers)
+            if (equal_ignoring_case(given, name)) return value;
+        return {};
+    }
 };
 
 struct Response {

@@ -63,7 +63,6 @@ public:
                 return tl::unexpected(ParseFault{413, "a packet of a length that none has"});
             left_ = bytes - head_bytes;
             in.remove_prefix(head_bytes);
-            body_.reserve(std::min(left_, in.size()));
         }
         const auto part = in.substr(0, left_);
         body_.append(part);
@@ -73,9 +72,7 @@ public:
     }
     Request take() override {
         begun_ = false;
-        Request request;
-        request.body = std::exchange(body_, {});
-        return request;
+        return {.body = std::exchange(body_, {})};
     }
     std::size_t held_bytes() const override { return body_.size(); }
     bool begun() const override { return begun_; }

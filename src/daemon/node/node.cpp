@@ -511,7 +511,7 @@ Status Node::Parts::open_listeners() {
             its.limits.free_bytes = 512;   // small, as there can be so many
             its.farewell = protocol::tcp::farewell();
         }
-        const auto take = [this, has_packets](net::Request request, net::Responder answer) {
+        const auto take = [this, has_packets](net::Request&& request, net::Responder&& answer) {
             has_packets ? tcp_api->on_request(std::move(request), std::move(answer))
                         : on_request(std::move(request), std::move(answer));
         };
@@ -540,7 +540,7 @@ std::optional<std::uint16_t> Node::Parts::port_of(std::string_view name) const {
     return found->server->port();
 }
 
-void Node::Parts::on_request(net::Request request, net::Responder answer) {
+void Node::Parts::on_request(net::Request&& request, net::Responder&& answer) {
     if (auto allowed = amazon_api->preflight(request)) return answer.send(*std::move(allowed));
     if (options.on_reset && request.path == server::Resets::path) {
         if (service->resets.add(request, std::move(answer), amazon_api->options()))

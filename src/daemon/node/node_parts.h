@@ -99,7 +99,7 @@ struct Node::Parts {
     void limit_connections();
     Status open_listeners();
     void offer_tcp();
-    void on_request(net::Request request, net::Responder answer);
+    void on_request(net::Request&& request, net::Responder&& answer);
     void show_metrics(const net::Request& request, const net::Responder& answer);
     Status ready(server::Readiness wanted) const;
     bool led_elsewhere() const;

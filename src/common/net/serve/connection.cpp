@@ -17,8 +17,6 @@ constexpr std::chrono::seconds linger_time{2};
 
 std::string_view phrase(int status) {
     switch (status) {
-        case 200:
-            return "OK";
         case 202:
             return "Accepted";
         case 302:
@@ -72,13 +70,16 @@ std::string_view protocol_of(std::string_view greeting) {
 /// Assigning an empty string would keep the memory, and idle connections must be small.
 void release(std::string& text) { std::string().swap(text); }
 
-void append(std::string& bytes, const Pending& pending, const std::string& date,
+void append(std::string& bytes, const Pending& pending, std::string_view date,
             const std::string& alt_svc) {
-    const auto& response = pending.ready->response;
-    bytes.reserve(bytes.size() + response.body.size() + 200);
-    bytes.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
-    bytes.append(phrase(response.status));
-    bytes.append("\r\nDate: ").append(date);
+    const auto& response = std::get<Pending::Ready>(pending.state);
+    if (pending.status == 200) {
+        bytes.append("HTTP/1.1 200 OK\r\nDate: ");
+    } else {
+        bytes.append("HTTP/1.1 ").append(std::to_string(pending.status)).append(" ");
+        bytes.append(phrase(pending.status)).append("\r\nDate: ");
+    }
+    bytes.append(date);
     bytes.append("\r\nContent-Type: ").append(response.content_type);
     bytes.append("\r\nContent-Length: ").append(std::to_string(response.body.size()));
     bytes.append(response.fields);
@@ -264,15 +265,17 @@ void join(Holders& holders, Holders::Number& turn, std::weak_ptr<Connection> con
 }
 
 /// Memory of a complete request until it is answered, which may take long. Charged to the budget of
-/// authenticated clients, because the signature is checked right away. Returns nothing if there is
+/// authenticated clients, because the signature is checked right away. Returns false if there is
 /// not enough.
-std::optional<Portion> Connection::take_over(const Request& request) {
-    request_memory_ = Portion(known_ ? listener_->memory->requests : listener_->memory->strangers);
+bool Connection::take_over(Request& request) {
+    (void)request_memory_.resize(0);
     take_turn();
-    Portion whole(listener_->memory->requests);
     const auto bytes = request.path.size() + request.query.size() + request.body.size();
-    if (bytes > listener_->limits.free_bytes && !whole.resize(bytes)) return std::nullopt;
-    return whole;
+    if (bytes <= listener_->limits.free_bytes) return true;
+    auto whole = std::make_shared<Portion>(listener_->memory->requests);
+    if (!whole->resize(bytes)) return false;
+    request.memory = std::move(whole);
+    return true;
 }
 
 /// Returns false if the budget for unread responses has no room for `more` bytes.
@@ -321,17 +324,15 @@ void Connection::invite_body() {
 }
 
 void Connection::hand_over(Request request) {
-    auto memory = take_over(request);
-    if (!memory) return refuse(503, "too many large requests at once, try again");
+    if (!take_over(request)) return refuse(503, "too many large requests at once, try again");
     listener_->requests.fetch_add(1, std::memory_order_relaxed);
     if (idle() && !known_) listener_->keep(guest_.place);
-    auto pending = std::make_shared<Pending>();
-    pending->connection = weak_from_this();
+    auto pending = std::make_shared<Pending>(weak_from_this());
     // Only HTTP can announce the end of a connection; packets are taken until `stop`.
     pending->keep_alive = parser_->keep_alive() && !(listener_->stopping && speaks_http());
     surplus_ = parser_->keep_alive() && !pending->keep_alive;  // the client does not know yet
     pending->http_1_0 = parser_->http_1_0();
-    pending->head_only = request.method == "HEAD";
+    pending->head_only = request.method == std::string_view("HEAD");
     request.secure = secure();
     pending->has_alt_svc = std::exchange(is_new_, false) && listener_->advertises &&
                            names_port(request, listener_->port);
@@ -340,16 +341,14 @@ void Connection::hand_over(Request request) {
     pending_.add(pending);
     request.session = session_;
     request.remote = guest_.remote;
-    if (memory->bytes() > 0) request.memory = std::make_shared<Portion>(*std::move(memory));
-    listener_->handle(std::move(request), std::move(pending));
+    listener_->handle(std::move(request), Responder(std::move(pending)));
 }
 
 void Connection::refuse(int status, std::string what) {
     listener_->refused.fetch_add(1, std::memory_order_relaxed);
     if (!speaks_http()) return close();
     surplus_ = true;  // the beginning of the next request is unknown
-    const auto pending = std::make_shared<Pending>();
-    pending->connection = weak_from_this();
+    const auto pending = std::make_shared<Pending>(weak_from_this());
     pending_.add(pending);
     complete(*pending, {status, "application/json", "{\"error\":\"" + what + "\"}", true}, {});
     parser_.reset();  // frees the unfinished request
@@ -357,22 +356,16 @@ void Connection::refuse(int status, std::string what) {
     take_turn();
 }
 
-void Connection::watch(Pending& pending, std::function<void()> gone) {
-    if (pending.is_gone) return gone();
-    if (!pending.ready) pending.gone = std::move(gone);
-}
-
 void Connection::tell(std::string packet, std::function<void(bool)> written) {
     if (closed_ || last_ || unread_bytes() > listener_->limits.unread_bytes) return written(false);
-    const auto pending = std::make_shared<Pending>();
-    pending->connection = weak_from_this();
+    const auto pending = std::make_shared<Pending>(weak_from_this());
     pending_.add(pending);
     Response response;
     response.body = std::move(packet);
     complete(*pending, std::move(response), std::move(written));
 }
 
-void Connection::complete(Pending& pending, Response response, std::function<void(bool)> written) {
+void Connection::complete(Pending& pending, Response&& response, Callback<void(bool)>&& written) {
     // A full connection is not read, and a write succeeds even though its client has left.
     if (written && !pending.is_gone && !reading_ && has_hung_up(guest_)) close();
     if (pending.is_gone) {
@@ -397,8 +390,7 @@ void Connection::complete(Pending& pending, Response response, std::function<voi
                         "{\"error\":\"too many unread answers, read them or try again\"}", true};
     }
     if (response.close) take_no_more();
-    pending.gone = {};
-    pending_.answer(pending, {std::move(response), std::move(written)});
+    pending_.answer(pending, std::move(response), std::move(written));
     if (!processing_) flush_soon();
 }
 
@@ -418,22 +410,29 @@ void Connection::flush() {
     const auto share = share_.lock();
     if (!share) return;  // the loop ends
     out_.clear();
-    if (!speaks_http() && !ended_)  // a buffer that grew would copy the first packets again
-        out_.reserve(pending_.ready_bytes() + pending_.ready_count() * PacketParser::head_bytes);
-    while (!ended_) {
-        const auto next = pending_.next();
-        if (!next) break;
-        auto& [response, written] = *next->ready;
-        speaks_http() ? append(out_, *next, share->date(), listener_->alt_svc)
-                      : append_packet(out_, response.body);
-        if (written) to_tell_.push_back(std::move(written));
-        ended_ = speaks_http() && !next->keep_alive;
-    }
+    if (!ended_ && pending_.has_next()) append_responses(*share);
     if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
         append_packet(out_, listener_->farewell);
         ended_ = surplus_ = true;
     }
     if (!out_.empty()) write();
+}
+
+void Connection::append_responses(Share& share) {
+    constexpr std::size_t typical_http_head = 256;
+    const auto head = speaks_http() ? typical_http_head : PacketParser::head_bytes;
+    // A buffer that grew would copy the first responses again.
+    out_.reserve(pending_.ready_bytes() + pending_.ready_count() * head);
+    const auto date = speaks_http() ? std::string_view(share.date()) : std::string_view();
+    while (!ended_ && pending_.has_next()) {
+        const auto next = pending_.next();
+        auto& ready = *next->ready();
+        speaks_http() ? append(out_, *next, date, listener_->alt_svc)
+                      : append_packet(out_, ready.body);
+        if (ready.written && to_tell_.empty()) to_tell_.reserve(1 + pending_.ready_count());
+        if (ready.written) to_tell_.push_back(std::move(ready.written));
+        ended_ = speaks_http() && !next->keep_alive;
+    }
 }
 
 void Connection::write() {
@@ -477,8 +476,11 @@ void Connection::abandon() {
     (void)hold_answers(0);
     for (const auto& pending : dropped) {
         pending->is_gone = true;
-        if (pending->ready && pending->ready->written) pending->ready->written(false);
-        if (pending->gone) std::exchange(pending->gone, {})();
+        if (const auto* ready = pending->ready()) {
+            if (ready->written) ready->written(false);
+        } else if (const auto gone = std::move(std::get<Pending::Gone>(pending->state))) {
+            gone();
+        }
     }
 }
 

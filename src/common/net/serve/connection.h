@@ -12,7 +12,6 @@
 #include <boost/system/error_code.hpp>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,10 +30,10 @@ public:
     void start() { read(); }
 
     boost::asio::io_context& io() { return io_; }
+    std::shared_ptr<Share> share() const { return share_.lock(); }  // null: its loop ends
     bool hands_over() const { return processing_; }  // a request, at this moment; on the loop
 
-    void complete(Pending& pending, Response response, std::function<void(bool)> written);
-    void watch(Pending& pending, std::function<void()> gone);
+    void complete(Pending& pending, Response&& response, Callback<void(bool)>&& written);
     /// Sends a packet that answers no request. Not for HTTP, where responses are matched by their
     /// order.
     void tell(std::string packet, std::function<void(bool)> written);
@@ -70,11 +69,12 @@ private:
     void take_no_more();
     void become_known();
     bool hold_request();
-    std::optional<Portion> take_over(const Request& request);
+    bool take_over(Request& request);
     bool hold_answers(std::size_t more);
     void take_turn();
     void flush_soon();
     void flush();
+    void append_responses(Share& share);
     void write();
     void end();
     void abandon();
@@ -103,7 +103,7 @@ private:
     Holders::Number turn_ = 0;  // while it holds memory and is not authenticated
     Unanswered pending_;
     std::shared_ptr<const ClientSession> session_;
-    std::vector<std::function<void(bool)>> to_tell_;  // called when out_ is written
+    std::vector<Callback<void(bool)>> to_tell_;  // called when out_ is written
     Steady request_since_, write_since_;
     Steady progress_at_;              // when bytes last moved, in either direction
     std::uint32_t acknowledged_ = 0;  // bytes, by the client's TCP; wraps around

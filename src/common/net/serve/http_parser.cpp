@@ -1,7 +1,9 @@
 #include "net/serve/http_parser.h"
 
 #include <algorithm>
+#include <array>
 
+#include "base/byte_search.h"
 #include "base/text.h"
 
 namespace cmq::net {
@@ -22,31 +24,52 @@ constexpr std::size_t chunk_line_max = 1'024;  // a size, and extensions, which 
 constexpr std::size_t method_bytes_max = 32;
 constexpr std::size_t body_reserve = 64 << 10;  // more is reserved only as the body arrives
 
-bool is_token_byte(char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("!#$%&'*+-.^_`|~").find(c) != std::string_view::npos;
+constexpr std::array<bool, 256> byte_set(std::string_view members) {
+    std::array<bool, 256> set{};
+    for (const unsigned char byte : members) set[byte] = true;
+    return set;
 }
 
 /// RFC 9110, 5.6.2: the characters of methods and field names.
 bool is_token(std::string_view text) {
-    return !text.empty() && std::ranges::all_of(text, is_token_byte);
+    static constexpr auto allowed =
+        byte_set("!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz");
+    return !text.empty() &&
+           std::all_of(text.begin(), text.end(), [](unsigned char byte) { return allowed[byte]; });
 }
 
 bool has_control(std::string_view text) {
-    return std::ranges::any_of(text, [](char c) {
-        const auto byte = static_cast<unsigned char>(c);
-        return (byte < 0x20 && c != '\t') || byte == 0x7f;
-    });
+    return bytes_before(text, [](auto byte) {
+               return ((byte < ' ') & (byte != '\t')) | (byte == 0x7f);
+           }) < text.size();
 }
 
 /// Not the grammar of RFC 3986: refuses only characters that no host has, and ambiguous lists.
-bool is_host(std::string_view text) { return text.find_first_of(" \t,/\\?#@<>\"") == text.npos; }
+bool is_host(std::string_view text) {
+    static constexpr auto refused = byte_set(" \t,/\\?#@<>\"");
+    return std::none_of(text.begin(), text.end(), [](unsigned char byte) { return refused[byte]; });
+}
 
-/// Whether a line feed, from `from` on, has no carriage return before it.
-bool has_bare_line_end(std::string_view text, std::size_t from = 0) {
-    for (auto at = text.find('\n', from); at != text.npos; at = text.find('\n', at + 1))
-        if (at == 0 || text[at - 1] != '\r') return true;
-    return false;
+struct HeadEnd {
+    std::size_t at = std::string_view::npos;  // of CR LF CR LF
+    bool follows_bare_line_end = false;  // an earlier line feed has no carriage return before it
+};
+
+HeadEnd find_head_end(std::string_view text, std::size_t from) {
+    bool is_bare = false;
+    for (auto at = text.find('\n', from); at != text.npos; at = text.find('\n', at + 1)) {
+        const bool has_return = at > 0 && text[at - 1] == '\r';
+        if (has_return && text.substr(at + 1).starts_with("\r\n")) return {at - 1, is_bare};
+        is_bare = is_bare || !has_return;
+    }
+    return {text.npos, is_bare};
+}
+
+/// Removes and returns the first line of `head`, in which each line feed follows a carriage return.
+std::string_view take_head_line(std::string_view& head) {
+    const auto end = head.find('\n');
+    if (end == head.npos) return std::exchange(head, {});
+    return std::exchange(head, head.substr(end + 1)).substr(0, end - 1);
 }
 
 /// Whether a comma-separated list names `word`, any case.
@@ -77,12 +100,6 @@ tl::expected<Field, ParseFault> read_field(std::string_view line) {
 
 }  // namespace
 
-std::string_view Request::header(std::string_view name) const {
-    for (const auto& [given, value] : headers)
-        if (equal_ignoring_case(given, name)) return value;
-    return {};
-}
-
 tl::expected<HttpParser::Need, ParseFault> HttpParser::feed(std::string_view& in) {
     if (stage_ == Stage::head) {
         if (auto wrong = read_head(in)) return tl::unexpected(*std::move(wrong));
@@ -97,7 +114,7 @@ tl::expected<HttpParser::Need, ParseFault> HttpParser::feed(std::string_view& in
 }
 
 Request HttpParser::take() {
-    auto request = std::exchange(request_, {});
+    auto request = *std::move(request_);
     const auto keep_alive = keep_alive_next_;
     const auto http_1_0 = http_1_0_;
     *this = HttpParser(*limits_);
@@ -125,11 +142,11 @@ Fault HttpParser::read_head(std::string_view& in) {
     if (!is_token(method) || method.size() > method_bytes_max)
         return fault(400, "not an HTTP request");
     begun_ = true;
-    const auto end = in.find("\r\n\r\n", scanned_);
+    const auto [end, has_bare_line_end] = find_head_end(in, scanned_);
     const auto head = in.substr(0, end);
     // An incomplete head may already include a part of its terminator, which does not count.
     if (auto wrong = check_head_size(head, end == in.npos ? 3 : 0)) return wrong;
-    if (has_bare_line_end(head, scanned_)) return fault(400, "a line ends without CR");
+    if (has_bare_line_end) return fault(400, "a line ends without CR");
     if (end == in.npos) {
         scanned_ = in.size() < 3 ? 0 : in.size() - 3;
         return {};
@@ -153,14 +170,10 @@ Fault HttpParser::check_head_size(std::string_view head, std::size_t slack) cons
 }
 
 Fault HttpParser::parse_head(std::string_view head) {
-    auto end = std::min(head.find("\r\n"), head.size());
-    if (auto wrong = parse_request_line(head.substr(0, end))) return wrong;
-    head.remove_prefix(std::min(end + 2, head.size()));
-    while (!head.empty()) {
-        end = std::min(head.find("\r\n"), head.size());
-        if (auto wrong = parse_field(head.substr(0, end))) return wrong;
-        head.remove_prefix(std::min(end + 2, head.size()));
-    }
+    request_.emplace();
+    if (auto wrong = parse_request_line(take_head_line(head))) return wrong;
+    while (!head.empty())
+        if (auto wrong = parse_field(take_head_line(head))) return wrong;
     return check_fields();
 }
 
@@ -175,7 +188,7 @@ Fault HttpParser::parse_request_line(std::string_view line) {
     if (version != "HTTP/1.1" && version != "HTTP/1.0")
         return fault(505, "only HTTP/1.1 and 1.0 are spoken here");
     http_1_0_ = version == "HTTP/1.0";
-    request_.method = line.substr(0, first);
+    request_->method = line.substr(0, first);
     return parse_target(line.substr(first + 1, last - first - 1));
 }
 
@@ -191,8 +204,8 @@ Fault HttpParser::parse_target(std::string_view target) {
         target.remove_prefix(std::min(target.find_first_of("/?"), target.size()));
     }
     const auto question = std::min(target.find('?'), target.size());
-    request_.path = question == 0 ? std::string_view("/") : target.substr(0, question);
-    request_.query = target.substr(std::min(question + 1, target.size()));
+    request_->path = question == 0 ? std::string_view("/") : target.substr(0, question);
+    request_->query = target.substr(std::min(question + 1, target.size()));
     return {};
 }
 
@@ -201,7 +214,7 @@ Fault HttpParser::parse_field(std::string_view line) {
         return fault(431, "more than " + std::to_string(limits_->header_fields) + " header fields");
     const auto field = read_field(line);
     if (!field) return field.error();
-    request_.headers.emplace_back(field->name, field->value);
+    request_->headers.emplace_back(field->name, field->value);
     return {};
 }
 
@@ -209,10 +222,10 @@ Fault HttpParser::check_fields() {
     BodyFields body;
     std::size_t hosts = 0;
     bool close = false, stay = false;
-    for (const auto& field : request_.headers) {
+    for (const auto& field : request_->headers) {
         const auto& value = field.second;
         const auto is = [&field](std::string_view name) {
-            return equal_ignoring_case(field.first, name);
+            return field.first.size() == name.size() && equal_ignoring_case(field.first, name);
         };
         if (is("content-length")) ++body.lengths, body.length = value;
         if (is("transfer-encoding")) ++body.codings, body.coding = value;
@@ -252,10 +265,10 @@ Fault HttpParser::begin_body(const BodyFields& fields) {
 
 void HttpParser::read_counted(std::string_view& in) {
     const auto taken = std::min<std::size_t>(left_, in.size());
-    const bool is_first = request_.body.empty();
-    request_.body.reserve(is_first ? std::min<std::size_t>(left_, body_reserve)
-                                   : request_.body.size() + left_);
-    request_.body.append(in, 0, taken);
+    const bool is_first = request_->body.empty();
+    request_->body.reserve(is_first ? std::min<std::size_t>(left_, body_reserve)
+                                    : request_->body.size() + left_);
+    request_->body.append(in, 0, taken);
     in.remove_prefix(taken);
     left_ -= taken;
     if (left_ == 0) stage_ = Stage::whole;
@@ -267,7 +280,7 @@ Fault HttpParser::read_chunks(std::string_view& in) {
         Fault wrong;
         if (stage_ == Stage::chunk_data) {
             const auto taken = std::min<std::size_t>(left_, in.size());
-            request_.body.append(in, 0, taken);
+            request_->body.append(in, 0, taken);
             in.remove_prefix(taken);
             left_ -= taken;
             if (left_ == 0) stage_ = Stage::chunk_end;
@@ -283,7 +296,7 @@ Fault HttpParser::read_chunks(std::string_view& in) {
 Fault HttpParser::read_chunk_line(std::string_view& in) {
     const auto end = in.find("\r\n");
     const auto line = in.substr(0, end);
-    if (has_bare_line_end(line)) return fault(400, "a line ends without CR");
+    if (line.find('\n') != line.npos) return fault(400, "a line ends without CR");
     const std::size_t slack = end == in.npos ? 1 : 0;  // a part of its terminator
     if (stage_ == Stage::chunk_size && line.size() > chunk_line_max + slack)
         return fault(400, "the line of a chunk is too long");
@@ -300,7 +313,7 @@ Fault HttpParser::begin_chunk(std::string_view line) {
     trailer_bytes_ += line.size() - extension;
     const auto size = parse_hex(line.substr(0, extension));
     if (!size) return fault(400, "the size of a chunk is not a number");
-    if (*size + request_.body.size() > limits_->body_bytes)
+    if (*size + request_->body.size() > limits_->body_bytes)
         return fault(413,
                      "the body is longer than " + std::to_string(limits_->body_bytes) + " bytes");
     left_ = *size;

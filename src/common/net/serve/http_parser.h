@@ -22,7 +22,9 @@ public:
     tl::expected<Need, ParseFault> feed(std::string_view& in) override;
     Request take() override;
 
-    std::size_t held_bytes() const override { return head_bytes_ + request_.body.size(); }
+    std::size_t held_bytes() const override {
+        return request_ ? head_bytes_ + request_->body.size() : 0;
+    }
     bool begun() const override { return begun_; }
     bool is_blank() const override { return !begun_ && !empty_line_; }
     bool wants_continue() override;
@@ -49,7 +51,7 @@ private:
     Fault read_trailer(std::string_view line);
 
     const Limits* limits_;
-    Request request_;
+    std::optional<Request> request_;  // once its head is complete
     Stage stage_ = Stage::head;
     std::size_t scanned_ = 0;        // of the head, without finding its end
     std::size_t head_bytes_ = 0;     // once it is parsed

@@ -264,6 +264,31 @@ void Share::end_sessions(const SessionFilter& picks) {
     for (const auto& [place, connection] : present) connection->end_when_idle(picks);
 }
 
+void Completion::run() {
+    connection->complete(*pending, pending->is_gone ? Response{} : make(), std::move(written));
+    make = {};  // frees the request before the next response is made
+}
+
+void Share::post(Completion&& completion) {
+    {
+        const std::lock_guard lock(mutex_);
+        posted_.push_back(std::move(completion));
+        if (posted_.size() > 1) return;
+    }
+    boost::asio::post(io, [self = shared_from_this()] { self->run_completions(); });
+}
+
+void Share::run_completions() {
+    constexpr std::size_t capacity_kept = 512;
+    {
+        const std::lock_guard lock(mutex_);
+        running_.swap(posted_);
+    }
+    for (auto& completion : running_) completion.run();
+    running_.clear();
+    if (running_.capacity() > capacity_kept) running_.shrink_to_fit();
+}
+
 const std::string& Share::date() {
     const auto now = std::chrono::floor<std::chrono::seconds>(listener->clock.wall());
     if (std::exchange(date_of_, now) != now) date_ = to_http_date(now);

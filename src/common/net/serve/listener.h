@@ -23,6 +23,7 @@
 #include "net/client_types.h"
 #include "net/loops.h"
 #include "net/serve/places.h"
+#include "net/serve/server.h"
 #include "net/tls/tls.h"
 
 namespace cmq::net {
@@ -70,7 +71,6 @@ private:
 
 class Connection;
 class Share;
-struct Pending;
 
 /// What all connections of one listener share.
 struct Listener {
@@ -89,8 +89,8 @@ struct Listener {
     /// Logs that a client speaks `protocol`, which this listener does not.
     void note_other(const std::string& remote, std::string_view protocol) const;
 
-    /// Set by Server::open. In a broker, it leads to the handler in Node::Parts::open_listeners.
-    std::function<void(Request, std::shared_ptr<Pending>)> handle;
+    /// Set by Server::open. In a broker, it is the handler in Node::Parts::open_listeners.
+    Server::Handler handle;
     std::vector<std::weak_ptr<Share>> shares;  // by loop
     std::shared_ptr<Tls> tls;                  // null: nothing is encrypted
     Speaks speaks = Speaks::http;
@@ -120,6 +120,16 @@ struct Guest {
     int descriptor = -1;  // of its socket, once that is admitted
 };
 
+/// An answer on its way to the loop of its connection; see Responder::send_made.
+struct Completion {
+    std::shared_ptr<Connection> connection;
+    std::shared_ptr<Pending> pending;
+    Callback<Response()> make;
+    Callback<void(bool)> written;
+
+    void run();  // on that loop
+};
+
 /// The connections of one listener on one loop. They exist until they are closed or the loop ends.
 class Share : public std::enable_shared_from_this<Share> {
 public:
@@ -131,6 +141,8 @@ public:
     void remove(Places::Number place);
     void stop();
     void end_sessions(const SessionFilter& picks);
+    /// Any thread. Completions that arrive together, as those of a commit do, share one task.
+    void post(Completion&& completion);
     /// The present time, in the format of the Date header.
     const std::string& date();
 
@@ -139,7 +151,10 @@ public:
 
 private:
     void sweep();
+    void run_completions();
 
+    std::mutex mutex_;  // guards posted_
+    std::vector<Completion> posted_, running_;
     std::unordered_map<Places::Number, std::shared_ptr<Connection>> connections_;
     std::size_t most_ = 0;  // connections at once, since the last crowd left
     boost::asio::steady_timer timer_;

@@ -9,74 +9,51 @@
 #include "net/serve/listener.h"
 
 namespace cmq::net {
-namespace {
 
 namespace asio = boost::asio;
 
-/// Runs `work` on the loop of `connection`; false: the connection is gone.
-template <class Work>
-bool on_loop_of(const std::weak_ptr<Connection>& connection, Work work) {
-    auto present = connection.lock();
-    if (!present) return false;
-    auto& io = present->io();
-    asio::dispatch(
-        io, [present = std::move(present), work = std::move(work)]() mutable { work(*present); });
-    return true;
+Responder::Responder(std::shared_ptr<Pending> pending) : pending_(std::move(pending)) {
+    if (pending_) ++pending_->responders;
 }
 
-}  // namespace
+void Responder::release() const {
+    if (--pending_->responders == 0 && !pending_->is_sent)
+        send({500, "application/json", "{\"error\":\"no answer\"}", true});
+}
 
-struct Responder::Slot {
-    explicit Slot(std::shared_ptr<Pending> pending_) : pending(std::move(pending_)) {}
-    ~Slot() {
-        send(
-            [] {
-                return Response{500, "application/json", "{\"error\":\"no answer\"}", true};
-            },
-            {});
+void Responder::send(Response response, Callback<void(bool)>&& written) const {
+    send_made([response = std::move(response)]() mutable { return std::move(response); },
+              std::move(written));
+}
+
+void Responder::send_made(Callback<Response()>&& make, Callback<void(bool)>&& written) const {
+    if (pending_->is_sent.exchange(true)) return;
+    auto connection = pending_->connection.lock();
+    const auto share = connection ? connection->share() : nullptr;
+    if (!share) {
+        if (written) written(false);
+        return;
     }
-
-    void send(std::function<Response()> make, std::function<void(bool)> written) {
-        if (sent.exchange(true)) return;
-        auto connection = pending->connection.lock();
-        if (!connection) {
-            if (written) written(false);
-            return;
-        }
-        auto& io = connection->io();
-        auto work = [connection, pending_ = pending, make = std::move(make),
-                     written = std::move(written)]() mutable {
-            auto response = pending_->is_gone ? Response{} : make();
-            connection->complete(*pending_, std::move(response), std::move(written));
-        };
-        // At once only while the connection hands over requests: at other times this may be called
-        // from the middle of its own work.
-        if (io.get_executor().running_in_this_thread() && connection->hands_over()) return work();
-        asio::post(io, std::move(work));
-    }
-
-    const std::shared_ptr<Pending> pending;
-    std::atomic<bool> sent = false;
-};
-
-void Responder::send(Response response, std::function<void(bool)> written) const {
-    slot_->send([response = std::move(response)]() mutable { return std::move(response); },
-                std::move(written));
+    Completion completion{std::move(connection), pending_, std::move(make), std::move(written)};
+    // At once only while the connection hands over requests: at other times this may be called
+    // from the middle of its own work.
+    if (share->io.get_executor().running_in_this_thread() && completion.connection->hands_over())
+        return completion.run();
+    share->post(std::move(completion));
 }
 
-void Responder::send_made(std::function<Response()> make, std::function<void(bool)> written) const {
-    slot_->send(std::move(make), std::move(written));
-}
-
-void Responder::pause_connection() const { slot_->pending->pauses = true; }
+void Responder::pause_connection() const { pending_->pauses = true; }
 
 void Responder::cut() const {
-    if (slot_->sent.exchange(true)) return;
-    on_loop_of(slot_->pending->connection, [](Connection& connection) { connection.cut(); });
+    if (pending_->is_sent.exchange(true)) return;
+    auto connection = pending_->connection.lock();
+    if (!connection) return;
+    auto& io = connection->io();
+    asio::dispatch(io, [connection = std::move(connection)] { connection->cut(); });
 }
 
 void Responder::tell(std::string packet, std::function<void(bool)> written) const {
-    auto connection = slot_->pending->connection.lock();
+    auto connection = pending_->connection.lock();
     if (!connection) return written(false);
     // Later: this may be called from the middle of the connection's own work.
     auto& io = connection->io();
@@ -84,12 +61,14 @@ void Responder::tell(std::string packet, std::function<void(bool)> written) cons
                     written = std::move(written)] { connection->tell(packet, written); });
 }
 
-void Responder::on_gone(std::function<void()> gone) const {
-    const bool present = on_loop_of(slot_->pending->connection,
-                                    [pending = slot_->pending, gone](Connection& connection) {
-                                        connection.watch(*pending, gone);
-                                    });
-    if (!present) gone();
+void Responder::on_gone(Callback<void()>&& gone) const {
+    auto connection = pending_->connection.lock();
+    if (!connection) return gone();
+    auto& io = connection->io();
+    if (io.get_executor().running_in_this_thread()) return pending_->watch(std::move(gone));
+    asio::post(io, [pending = pending_, gone = std::move(gone)]() mutable {
+        pending->watch(std::move(gone));
+    });
 }
 
 struct Server::Parts {
@@ -154,11 +133,7 @@ Result<std::unique_ptr<Server>> Server::open(Loops& loops, Options options, Hand
     listener.tls = std::move(options.tls);
     listener.speaks = options.speaks;
     listener.farewell = std::move(options.farewell);
-    listener.handle = [handler = std::move(handler)](Request request,
-                                                     std::shared_ptr<Pending> pending) {
-        handler(std::move(request),
-                Responder(std::make_shared<Responder::Slot>(std::move(pending))));
-    };
+    listener.handle = std::move(handler);
     for (const auto& loop : loops.parts().loops)
         parts->shares.push_back(std::make_shared<Share>(loop->io, parts->listener));
     listener.shares.assign(parts->shares.begin(), parts->shares.end());

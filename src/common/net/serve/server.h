@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "base/callback.h"
 #include "base/result.h"
 #include "net/budget.h"
 #include "net/client_types.h"
@@ -20,6 +21,8 @@
 
 namespace cmq::net {
 
+struct Pending;
+
 /// The right to answer one request. Copyable, any thread. Only the first answer counts; later ones
 /// are ignored, with their callbacks. A request that is dropped unanswered gets status 500, or ends
 /// a connection that does not speak HTTP.
@@ -27,13 +30,13 @@ class Responder {
 public:
     /// `written` is called once, with whether all bytes went to the kernel: on the connection's
     /// loop, or at once on this thread if the connection is gone.
-    void send(Response response, std::function<void(bool)> written = {}) const;
+    void send(Response response, Callback<void(bool)>&& written = {}) const;
     /// As send; `make` runs on the connection's loop, so that the caller need not do the work.
-    void send_made(std::function<Response()> make, std::function<void(bool)> written = {}) const;
+    void send_made(Callback<Response()>&& make, Callback<void(bool)>&& written = {}) const;
     /// `gone` runs once if the client closes the connection, or only its own side, before the
     /// answer is sent: on the connection's loop, or at once on this thread if the connection is
     /// gone.
-    void on_gone(std::function<void()> gone) const;
+    void on_gone(Callback<void()>&& gone) const;
     /// The connection takes no further request until this one's answer is being written. Call it
     /// in the handler of an HTTP request whose answer is large and comes later: only answers that
     /// exist count as unread.
@@ -43,11 +46,21 @@ public:
     /// Sends the client a packet that answers no request. Also works after the answer.
     void tell(std::string packet, std::function<void(bool)> written) const;
 
-    struct Slot;
-    explicit Responder(std::shared_ptr<Slot> slot) : slot_(std::move(slot)) {}
+    explicit Responder(std::shared_ptr<Pending> pending);
+    Responder(const Responder& other) : Responder(other.pending_) {}
+    Responder(Responder&&) noexcept = default;
+    Responder& operator=(Responder other) noexcept {
+        pending_.swap(other.pending_);
+        return *this;
+    }
+    ~Responder() {
+        if (pending_) release();
+    }
 
 private:
-    std::shared_ptr<Slot> slot_;
+    void release() const;
+
+    std::shared_ptr<Pending> pending_;  // null after a move
 };
 
 /// One listener. Handlers run on the loops, even after stop(), until the server is drained or the
@@ -65,7 +78,7 @@ public:
         /// stands for `Connection: close`: requests without an answer were not processed.
         std::string farewell{};
     };
-    using Handler = std::function<void(Request, Responder)>;
+    using Handler = std::function<void(Request&&, Responder&&)>;
 
     /// Listens when it returns. errors  busy: the port is taken; invalid: the address; io.
     static Result<std::unique_ptr<Server>> open(Loops& loops, Options options, Handler handler);

@@ -4,31 +4,53 @@
 // request, and none waits for another.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "base/callback.h"
 #include "net/client_types.h"
 
 namespace cmq::net {
 
 class Connection;
 
-/// A request whose response is not written yet.
+/// A request whose response is not written yet. Each waiting receive has one, so it must be small.
+/// Other threads than its connection's loop use only `connection` and the atomic members.
 struct Pending {
+    using Gone = Callback<void()>;
     struct Ready {
-        Response response;
-        std::function<void(bool)> written;
+        Ready(Response&& response, Callback<void(bool)>&& when_written) noexcept
+            : content_type(response.content_type),
+              fields(std::move(response.fields)),
+              body(std::move(response.body)),
+              written(std::move(when_written)) {}
+
+        std::string content_type;
+        std::string fields, body;
+        Callback<void(bool)> written;
     };
 
-    std::weak_ptr<Connection> connection;
-    std::unique_ptr<Ready> ready;  // null: not answered yet, which may last long
-    std::function<void()> gone;
+    explicit Pending(std::weak_ptr<Connection> its_connection)
+        : connection(std::move(its_connection)) {}
+
+    Ready* ready() { return std::get_if<Ready>(&state); }  // null: it is not answered yet
+    void watch(Gone&& gone) {
+        if (is_gone) return gone();
+        if (!ready()) state = std::move(gone);
+    }
+
+    const std::weak_ptr<Connection> connection;
+    std::variant<Gone, Ready> state;
     std::size_t place = 0;    // see Unanswered
     std::uint32_t bytes = 0;  // of the request
+    int status = 0;           // of the response
+    std::atomic<std::uint32_t> responders = 0;
+    std::atomic<bool> is_sent = false;  // a Responder has used its right
     bool is_gone : 1 = false;
     bool keep_alive : 1 = true;
     bool http_1_0 : 1 = false;
@@ -47,22 +69,24 @@ public:
         asked_bytes_ += pending->bytes;
         row_.push_back(std::move(pending));
     }
-    void answer(Pending& pending, Pending::Ready ready) {
+    void answer(Pending& pending, Response&& response, Callback<void(bool)>&& written) {
         asked_bytes_ -= pending.bytes;
-        ready_bytes_ += ready.response.body.size();
-        pending.ready = std::make_unique<Pending::Ready>(std::move(ready));
+        ready_bytes_ += response.body.size();
+        pending.status = response.status;
+        pending.state.emplace<Pending::Ready>(std::move(response), std::move(written));
+        ++answered_;
         if (order_ == Order::of_requests) return;
-        auto& first_waiting = row_[taken_ + answered_++];
+        auto& first_waiting = row_[taken_ + answered_ - 1];
         auto& present = row_[pending.place - erased_];
         std::swap(first_waiting->place, pending.place);
         std::swap(first_waiting, present);
     }
-    /// Returns the request whose response is written next; null: none is ready.
+    bool has_next() const { return !empty() && row_[taken_]->ready(); }
+    /// Returns the request whose response is written next. Requires `has_next`.
     std::shared_ptr<Pending> next() {
-        if (empty() || !row_[taken_]->ready) return {};
         auto next = std::move(row_[taken_++]);
-        ready_bytes_ -= next->ready->response.body.size();
-        if (order_ == Order::of_answers) --answered_;
+        ready_bytes_ -= next->ready()->body.size();
+        --answered_;
         if (taken_ >= size()) {
             row_.erase(row_.begin(), row_.begin() + taken_);
             erased_ += std::exchange(taken_, 0);
@@ -81,7 +105,7 @@ public:
     std::size_t size() const { return row_.size() - taken_; }
     std::size_t asked_bytes() const { return asked_bytes_; }  // of requests without an answer
     std::size_t ready_bytes() const { return ready_bytes_; }  // of answers
-    std::size_t ready_count() const { return answered_; }     // only with Order::of_answers
+    std::size_t ready_count() const { return answered_; }
 
 private:
     // In the order of the responses, as far as that is known. An empty deque would take 576 bytes.
