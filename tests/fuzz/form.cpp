@@ -69,11 +69,12 @@ void verify(const protocol::HttpRequest& request) {
     }();
     auto claim = parsed->claim;
     claim.secret_id = "AKID";
-    claim.signature = auth::sign(
+    auto signature = auth::sign(
         "key", auth::Digest::sha256,
         auth::text_to_sign(claim.method, claim.host, claim.path, *claim.signed_parameters));
+    claim.signature = signature;
     require(auth::verify(claim, credentials, {}, std::chrono::seconds{0}).has_value());
-    claim.signature[0] ^= 1;
+    signature[0] ^= 1;
     require(!auth::verify(claim, credentials, {}, std::chrono::seconds{0}).has_value());
 }
 

@@ -183,8 +183,9 @@ TEST_SUITE("tidy") {
 
     TEST_CASE("heavy libraries stay behind one header of ours") {
         const auto all = sources_under({"src", "cmd"});
-        forbid(all, "#include <(boost)/",
-               [](const auto& path) { return starts_with_any(path, {"src/common/net/"}); });
+        forbid(all, "#include <(boost)/", [](const auto& path) {
+            return starts_with_any(path, {"src/common/net/", "src/common/base/small_vector.h"});
+        });
         forbid(all, "#include <httplib",
                [](const auto& path) { return starts_with_any(path, {"src/toolkit/client/"}); });
         forbid(all, "#include <CLI/", [](const auto& path) {

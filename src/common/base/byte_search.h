@@ -4,6 +4,7 @@
 // processor has these, so nothing is chosen at run time.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -41,6 +42,14 @@ std::size_t bytes_before(std::string_view text, Matches matches) {
                                       matches_at(at + 2 * width) | matches_at(at + 3 * width));
             if ((far[0] | far[1]) != 0) break;
         }
+    }
+    // Most short texts have no match. Two overlapping words cover what is left.
+    if (constexpr auto half = width / 2; text.size() >= half) {
+        Halves words;
+        std::memcpy(words.data(), text.data() + std::min(at, text.size() - half), half);
+        std::memcpy(words.data() + 1, text.data() + text.size() - half, half);
+        const auto last = std::bit_cast<Halves>(matches(std::bit_cast<Vector>(words)));
+        if ((last[0] | last[1]) == 0) return text.size();
     }
     while (at < text.size() && matches(static_cast<unsigned char>(text[at])) == 0) ++at;
     return at;

@@ -1,6 +1,5 @@
 #include "base/hash.h"
 
-#include <openssl/evp.h>
 #include <xxhash.h>
 #if defined(__aarch64__)
 #include <sys/auxv.h>
@@ -95,24 +94,57 @@ std::uint32_t crc_by_instruction(const char* data, std::size_t size, std::uint64
 }
 #endif
 
-/// `kind` is fetched once, as that takes longer than the digest of a small message.
-std::string hex_digest(std::string_view bytes, const EVP_MD* kind) {
-    std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-    unsigned size = 0;
-    CMQ_CHECK(EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, kind, nullptr) == 1);
-    return hex_encode({reinterpret_cast<const char*>(digest.data()), size});
-}
-
 }  // namespace
 
+HashValue HashValue::encoded(char* (*write)(char*, std::string_view)) const {
+    CMQ_CHECK(2 * size_ <= bytes_.size());
+    HashValue text;
+    text.size_ = static_cast<std::size_t>(write(text.bytes_.data(), *this) - text.bytes_.data());
+    return text;
+}
+
+HashValue HashValue::hex() const { return encoded(write_hex); }
+HashValue HashValue::base64() const { return encoded(write_base64); }
+
+// OpenSSL 3 deprecates these functions in favour of EVP, which runs the same code, but allocates
+// for each digest and each copy of a state. They cannot fail on an initialized state.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
+Hasher::Hasher(Kind kind) {
+    if (kind == Kind::md5) MD5_Init(&state_.emplace<MD5_CTX>());
+    if (kind == Kind::sha1) SHA1_Init(&state_.emplace<SHA_CTX>());
+    if (kind == Kind::sha256) SHA256_Init(&state_.emplace<SHA256_CTX>());
+}
+
+Hasher& Hasher::add(std::string_view bytes) {
+    if (auto* state = std::get_if<MD5_CTX>(&state_)) MD5_Update(state, bytes.data(), bytes.size());
+    if (auto* state = std::get_if<SHA_CTX>(&state_)) SHA1_Update(state, bytes.data(), bytes.size());
+    if (auto* state = std::get_if<SHA256_CTX>(&state_))
+        SHA256_Update(state, bytes.data(), bytes.size());
+    return *this;
+}
+
+HashValue Hasher::finish() {
+    constexpr std::array<std::size_t, 3> sizes{MD5_DIGEST_LENGTH, SHA_DIGEST_LENGTH,
+                                               SHA256_DIGEST_LENGTH};
+    HashValue value;
+    value.size_ = sizes[state_.index()];
+    auto* const out = reinterpret_cast<unsigned char*>(value.bytes_.data());
+    if (auto* state = std::get_if<MD5_CTX>(&state_)) MD5_Final(out, state);
+    if (auto* state = std::get_if<SHA_CTX>(&state_)) SHA1_Final(out, state);
+    if (auto* state = std::get_if<SHA256_CTX>(&state_)) SHA256_Final(out, state);
+    return value;
+}
+
+#pragma GCC diagnostic pop
+
 std::string hex_sha256(std::string_view bytes) {
-    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-    return hex_digest(bytes, kind);
+    return hex_encode(Hasher(Hasher::Kind::sha256).add(bytes).finish());
 }
 
 std::string hex_md5(std::string_view bytes) {
-    static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "MD5", "-fips");  // only a checksum
-    return hex_digest(bytes, kind);
+    return hex_encode(Hasher(Hasher::Kind::md5).add(bytes).finish());
 }
 
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc) {

@@ -1,10 +1,15 @@
 // base/hash.h: checksums and digests, and the correction of single-bit errors.
 #pragma once
 
+#include <openssl/md5.h>
+#include <openssl/sha.h>
+
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 
 namespace cmq {
 
@@ -13,6 +18,36 @@ std::uint32_t crc32c(std::string_view bytes, std::uint32_t crc = 0);
 
 /// XXH3-64 of `bytes` with `seed`. A chain is xxh3(payload, previous chain).
 std::uint64_t xxh3(std::string_view bytes, std::uint64_t seed = 0);
+
+/// The bytes of a digest, or their encoding as text. Holds them without an allocation.
+class HashValue {
+public:
+    operator std::string_view() const { return {bytes_.data(), size_}; }
+    /// Both require a value that is not encoded yet.
+    HashValue hex() const;  // lower case
+    HashValue base64() const;
+
+private:
+    friend class Hasher;
+    HashValue encoded(char* (*write)(char*, std::string_view)) const;
+
+    std::array<char, 64> bytes_{};
+    std::size_t size_ = 0;
+};
+
+/// Computes a digest piece by piece: `Hasher(Hasher::Kind::md5).add(body).finish().hex()`.
+/// Allocates nothing. A copy continues from the same state.
+class Hasher {
+public:
+    enum class Kind : std::uint8_t { md5, sha1, sha256 };
+    explicit Hasher(Kind kind);
+
+    Hasher& add(std::string_view bytes);
+    HashValue finish();  // must be the last call
+
+private:
+    std::variant<MD5_CTX, SHA_CTX, SHA256_CTX> state_;
+};
 
 /// Digests that other people's protocols ask for, in lower-case hex.
 std::string hex_sha256(std::string_view bytes);

@@ -157,19 +157,24 @@ std::string to_utf8_lossy(std::string_view bytes) {
     return text;
 }
 
+char* write_base64(char* out, std::string_view bytes) {
+    const auto write = [&out](unsigned group) {
+        *out++ = alphabet[group >> 18];
+        *out++ = alphabet[group >> 12 & 63];
+        *out++ = alphabet[group >> 6 & 63];
+        *out++ = alphabet[group & 63];
+    };
+    for (; bytes.size() >= 3; bytes.remove_prefix(3))
+        write(byte_at(bytes, 0) << 16 | byte_at(bytes, 1) << 8 | byte_at(bytes, 2));
+    if (bytes.empty()) return out;
+    write(byte_at(bytes, 0) << 16 | (bytes.size() > 1 ? byte_at(bytes, 1) << 8 : 0));
+    std::fill(out - (3 - bytes.size()), out, '=');
+    return out;
+}
+
 std::string base64_encode(std::string_view bytes) {
-    std::string text;
-    text.reserve((bytes.size() + 2) / 3 * 4);
-    for (std::size_t at = 0; at < bytes.size(); at += 3) {
-        const auto have = std::min<std::size_t>(bytes.size() - at, 3);
-        unsigned group = byte_at(bytes, at) << 16;
-        if (have > 1) group |= byte_at(bytes, at + 1) << 8;
-        if (have > 2) group |= byte_at(bytes, at + 2);
-        text += alphabet[group >> 18];
-        text += alphabet[group >> 12 & 63];
-        text += have > 1 ? alphabet[group >> 6 & 63] : '=';
-        text += have > 2 ? alphabet[group & 63] : '=';
-    }
+    std::string text((bytes.size() + 2) / 3 * 4, '=');
+    write_base64(text.data(), bytes);
     return text;
 }
 
@@ -209,14 +214,21 @@ Result<std::string> base64url_decode(std::string_view text) {
     return base64_decode(padded);
 }
 
+char* write_hex(char* out, std::string_view bytes) {
+    static constexpr auto pairs = [] {
+        constexpr std::string_view digits = "0123456789abcdef";
+        std::array<std::array<char, 2>, 256> all{};
+        for (std::size_t byte = 0; byte < all.size(); ++byte)
+            all[byte] = {digits[byte >> 4], digits[byte & 15]};
+        return all;
+    }();
+    for (const unsigned char byte : bytes) out = std::copy_n(pairs[byte].data(), 2, out);
+    return out;
+}
+
 std::string hex_encode(std::string_view bytes) {
-    constexpr std::string_view digits = "0123456789abcdef";
     std::string text(bytes.size() * 2, '0');
-    auto digit = text.begin();
-    for (const unsigned char byte : bytes) {
-        *digit++ = digits[byte >> 4];
-        *digit++ = digits[byte & 15];
-    }
+    write_hex(text.data(), bytes);
     return text;
 }
 
@@ -362,9 +374,10 @@ std::string lower(std::string_view text) {
     return small;
 }
 
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
+bool starts_ignoring_case(std::string_view text, std::string_view start) {
     const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
-    return std::ranges::equal(a, b, {}, small, small);
+    const auto same = [&](char a, char b) { return a == b || small(a) == small(b); };
+    return text.starts_with(start) || std::ranges::equal(text.substr(0, start.size()), start, same);
 }
 
 std::string shell_quoted(std::string_view text) {
@@ -378,12 +391,6 @@ std::string shell_word(std::string_view text) {
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
     const bool is_plain = !text.empty() && text.find_first_not_of(plain) == text.npos;
     return is_plain ? std::string(text) : shell_quoted(text);
-}
-
-std::string_view trimmed(std::string_view text) {
-    while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
-    while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
-    return text;
 }
 
 bool has_control_characters(std::string_view text) {

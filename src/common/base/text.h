@@ -22,6 +22,9 @@ std::string base64url_encode(std::string_view bytes);
 Result<std::string> base64url_decode(std::string_view text);
 std::string hex_encode(std::string_view bytes);         // lower case
 Result<std::string> hex_decode(std::string_view text);  // lower case only
+/// Both encode into `out`, which must have room for the text, and return the end of the text.
+char* write_base64(char* out, std::string_view bytes);
+char* write_hex(char* out, std::string_view bytes);
 
 /// All of `text` as a decimal number: digits only, no sign, no blanks. Returns nothing on overflow.
 std::optional<std::uint64_t> parse_digits(std::string_view text);
@@ -42,9 +45,17 @@ Result<Stamp> parse_rfc3339(std::string_view text);  // with Z or an offset, fra
 std::string to_http_date(Stamp stamp);               // Mon, 23 Nov 2026 10:00:00 GMT
 std::optional<Stamp> parse_http_date(std::string_view text);  // of that form only
 
-std::string lower(std::string_view text);                          // ASCII only
-bool equal_ignoring_case(std::string_view a, std::string_view b);  // ASCII only
-std::string_view trimmed(std::string_view text);  // without blanks and tabs at both ends
+std::string lower(std::string_view text);                                  // ASCII only
+bool starts_ignoring_case(std::string_view text, std::string_view start);  // ASCII only
+inline bool equal_ignoring_case(std::string_view a, std::string_view b) {
+    return a.size() == b.size() && starts_ignoring_case(a, b);
+}
+/// Returns `text` without blanks and tabs at both ends.
+inline std::string_view trimmed(std::string_view text) {
+    while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
+    while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
+    return text;
+}
 
 std::string shell_quoted(std::string_view text);  // in single quotes, as shells take them
 std::string shell_word(std::string_view text);    // the same, but only if it needs them

@@ -15,9 +15,12 @@ namespace {
 /// while it waits. Counting those of a long one would read every body once more: there is room for
 /// a batch of 16 and its signature.
 std::size_t room_for(std::string_view form) {
-    constexpr std::size_t short_form = 512, batch = 32;
+    constexpr std::size_t short_form = 2'048, batch = 32;
     if (form.size() > short_form) return batch;
-    return static_cast<std::size_t>(std::ranges::count(form, '&')) + 1;
+    std::size_t count = 1;
+    for (auto at = form.find('&'); at != form.npos && count < batch; at = form.find('&', at + 1))
+        ++count;
+    return count;
 }
 
 /// Escapes come in clusters, as in JSON or in text that is not ASCII. So this many bytes after an
@@ -105,15 +108,6 @@ bool decode_in_place(std::string& text) {
     return true;
 }
 
-bool is_blank(char c) { return c == ' ' || c == '\t'; }
-
-/// Whether the raw name `given` is `name` but for blanks around it. Most have none.
-bool is_called(std::string_view given, std::string_view name) {
-    if (given.size() == name.size()) return given == name;
-    if (given.size() < name.size()) return false;
-    return (is_blank(given.front()) || is_blank(given.back())) && trimmed(given) == name;
-}
-
 /// At most `bytes_max` bytes, without a part of an escape at the end.
 std::string_view beginning_of(std::string_view encoded, std::size_t bytes_max) {
     if (encoded.size() <= bytes_max) return encoded;
@@ -125,7 +119,7 @@ std::string_view beginning_of(std::string_view encoded, std::size_t bytes_max) {
 
 /// The N of "name.N" when `given` is an element of the array `name`.
 std::optional<std::string_view> element_of(std::string_view given, std::string_view name) {
-    if (given.size() <= name.size() + 1 || !given.starts_with(name) || given[name.size()] != '.')
+    if (given.size() <= name.size() + 1 || given[name.size()] != '.' || !given.starts_with(name))
         return {};
     return given.substr(name.size() + 1);
 }
@@ -149,7 +143,10 @@ Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_by
     auth::Parameters parameters;
     parameters.reserve(room_for(text));
     while (!text.empty()) {
-        const auto end = std::min(text.find('&'), text.size());
+        const auto plain = bytes_before(
+            text, [](auto byte) { return (byte == '&') | (byte == '%') | (byte == '+'); });
+        const bool is_plain = plain == text.size() || text[plain] == '&';
+        const auto end = is_plain ? plain : std::min(text.find('&', plain), text.size());
         const auto pair = text.substr(0, end);
         text.remove_prefix(std::min(end + 1, text.size()));
         if (pair.empty()) continue;
@@ -160,7 +157,8 @@ Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_by
         const auto encoded = pair.substr(std::min(equals + 1, pair.size()));
         auto& [name, value] =
             parameters.emplace_back(pair.substr(0, equals), beginning_of(encoded, value_bytes_max));
-        if (!decode_in_place(name)) return refuse(Row::cannot_parse, "request");
+        if (is_plain) continue;
+        if (plain < equals && !decode_in_place(name)) return refuse(Row::cannot_parse, "request");
         if (!decode_in_place(value)) return refuse(Row::cannot_parse, trimmed(name));
     }
     return parameters;
@@ -180,24 +178,42 @@ std::string to_form(const auth::Parameters& parameters) {
     return text;
 }
 
+Fields::Fields(const auth::Parameters& parameters) : parameters_(&parameters) {
+    for (const auto& parameter : parameters) {
+        const auto name = trimmed(parameter.first);
+        has_blanks_ |= name.size() != parameter.first.size();
+        const auto bit = bit_of(name);
+        shared_bits_ |= name_bits_ & bit;
+        name_bits_ |= bit;
+    }
+}
+
+std::string_view Fields::name_of(std::string_view given) const {
+    return has_blanks_ ? trimmed(given) : given;
+}
+
 Decoded<void> Fields::check_repeats() const {
-    std::vector<std::string_view> names;
-    names.reserve(parameters_->size());
-    for (const auto& parameter : *parameters_) names.push_back(trimmed(parameter.first));
-    std::ranges::sort(names);
-    const auto twice = std::ranges::adjacent_find(names);
+    if (shared_bits_ == 0) return {};
+    SmallVector<std::string_view, 32> names;
+    for (const auto& parameter : *parameters_)
+        if (const auto name = name_of(parameter.first); (shared_bits_ & bit_of(name)) != 0)
+            names.push_back(name);
+    std::sort(names.begin(), names.end());
+    const auto twice = std::adjacent_find(names.begin(), names.end());
     if (twice == names.end()) return {};
     return refuse(Row::not_repeatable, *twice);
 }
 
 bool Fields::names(std::string_view name) const {
-    return std::ranges::any_of(
-        *parameters_, [name](const auto& parameter) { return is_called(parameter.first, name); });
+    return (name_bits_ & bit_of(name)) != 0 &&
+           std::ranges::any_of(*parameters_, [&](const auto& parameter) {
+               return name_of(parameter.first) == name;
+           });
 }
 
-std::optional<std::string_view> Fields::find(std::string_view name) const {
+std::optional<std::string_view> Fields::search(std::string_view name) const {
     for (const auto& [given, value] : *parameters_)
-        if (is_called(given, name) && !value.empty()) return value;
+        if (name_of(given) == name && !value.empty()) return value;
     return {};
 }
 
@@ -209,20 +225,19 @@ Decoded<std::string_view> Fields::required(std::string_view name) const {
 Decoded<std::optional<std::int64_t>> Fields::number(std::string_view name) const {
     const auto text = find(name);
     if (!text) return std::nullopt;
+    const auto value = parse_digits(*text);
+    if (value && *value <= INT64_MAX) return static_cast<std::int64_t>(*value);
     const auto digits = text->starts_with('-') ? text->substr(1) : *text;
     const bool all_digits =
         !digits.empty() && std::ranges::all_of(digits, [](char c) { return c >= '0' && c <= '9'; });
-    if (!all_digits) return refuse(Row::wrong_type, name);
-    const auto value = parse_digits(*text);
-    if (!value || *value > INT64_MAX) return refuse(Row::out_of_range, name);
-    return static_cast<std::int64_t>(*value);
+    return refuse(all_digits ? Row::out_of_range : Row::wrong_type, name);
 }
 
 Decoded<std::vector<std::string_view>> Fields::list(std::string_view name) const {
     using Element = std::pair<std::uint64_t, std::string_view>;
     std::vector<Element> elements;  // ordered by number
     for (const auto& [given, value] : *parameters_) {
-        const auto element = element_of(trimmed(given), name);
+        const auto element = element_of(name_of(given), name);
         if (!element) continue;
         const auto number = parse_digits(*element);
         if (!number) return refuse(Row::parameter_format, trimmed(given));

@@ -29,15 +29,18 @@ Decoded<auth::Parameters> parse_form(std::string_view text,
                                      std::size_t value_bytes_max = form_bytes_max);
 std::string to_form(const auth::Parameters& parameters);
 
-/// Look-ups by trimmed name; an empty value counts as not given. Points into the parameters.
+/// Look-ups by trimmed name; an empty value counts as not given. Points into the parameters,
+/// whose names must not change while it is in use.
 class Fields {
 public:
-    explicit Fields(const auth::Parameters& parameters) : parameters_(&parameters) {}
+    explicit Fields(const auth::Parameters& parameters);
 
     /// errors  10330: a parameter is given twice.
     Decoded<void> check_repeats() const;
 
-    std::optional<std::string_view> find(std::string_view name) const;
+    std::optional<std::string_view> find(std::string_view name) const {
+        return (name_bits_ & bit_of(name)) != 0 ? search(name) : std::nullopt;
+    }
     bool names(std::string_view name) const;                          // given, even if empty
     Decoded<std::string_view> required(std::string_view name) const;  // errors  10390
     /// Decimal digits; a sign or too many digits is out of range. errors  10350, 10360.
@@ -47,7 +50,19 @@ public:
     Decoded<std::vector<std::string_view>> list(std::string_view name) const;
 
 private:
+    static constexpr std::uint64_t bit_of(std::string_view name) {
+        if (name.empty()) return 1;
+        const auto hash = static_cast<std::size_t>(name.front() + name.back()) + 5 * name.size();
+        return std::uint64_t{1} << (hash % 64);
+    }
+    std::string_view name_of(std::string_view given) const;
+    std::optional<std::string_view> search(std::string_view name) const;
+
     const auth::Parameters* parameters_;
+    // Most look-ups are for optional parameters that are absent. A Bloom filter answers those.
+    std::uint64_t name_bits_ = 0;
+    std::uint64_t shared_bits_ = 0;  // the bits that several names have set
+    bool has_blanks_ = false;        // some name needs trimming
 };
 
 /// 1, 0, true, false. errors  10360.

@@ -1,72 +1,47 @@
 // wire/json.h: writes JSON piece by piece, without building a tree.
 #pragma once
 
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
-
 #include <cstdint>
-#include <cstring>
 #include <string>
 #include <string_view>
 
-#include "base/byte_search.h"
-
-namespace rapidjson {
-
-/// Copies what needs no escape in runs. RapidJSON has a fast version of its own
-/// (RAPIDJSON_SSE2), but in release 1.1 that does not escape 0x1a to 0x1f.
-template <>
-inline bool Writer<StringBuffer>::ScanWriteUnescapedString(StringStream& text, std::size_t length) {
-    const char* const end = text.head_ + length;
-    const auto count = cmq::plain_json_bytes({text.src_, end});
-    if (count > 0) std::memcpy(os_->stack_.template PushUnsafe<char>(count), text.src_, count);
-    text.src_ += count;
-    return text.src_ < end;
-}
-
-}  // namespace rapidjson
+#include "base/small_vector.h"
 
 namespace cmq::protocol {
 
 /// Members and elements in the order of the calls.
 class JsonWriter {
 public:
-    JsonWriter& begin_object() { return writer_.StartObject(), *this; }
-    JsonWriter& begin_object(std::string_view name) {
-        return key(name), writer_.StartObject(), *this;
-    }
-    JsonWriter& end_object() { return writer_.EndObject(), *this; }
-    JsonWriter& begin_list(std::string_view name) { return key(name), writer_.StartArray(), *this; }
-    JsonWriter& end_list() { return writer_.EndArray(), *this; }
+    JsonWriter& begin_object() { return separate().put('{'); }
+    JsonWriter& begin_object(std::string_view name) { return key(name).put('{'); }
+    JsonWriter& end_object() { return put('}'); }
+    JsonWriter& begin_list(std::string_view name) { return key(name).put('['); }
+    JsonWriter& end_list() { return put(']'); }
 
     JsonWriter& text(std::string_view name, std::string_view value) {
-        key(name);
-        writer_.String(value.data(), static_cast<rapidjson::SizeType>(value.size()));
-        return *this;
+        return key(name).quote(value);
     }
-    JsonWriter& element(std::string_view value) {
-        writer_.String(value.data(), static_cast<rapidjson::SizeType>(value.size()));
-        return *this;
-    }
-    JsonWriter& number(std::string_view name, std::int64_t value) {
-        return key(name), writer_.Int64(value), *this;
-    }
-    JsonWriter& count(std::string_view name, std::uint64_t value) {
-        return key(name), writer_.Uint64(value), *this;
-    }
-    JsonWriter& truth(std::string_view name, bool value) {
-        return key(name), writer_.Bool(value), *this;
-    }
+    JsonWriter& element(std::string_view value) { return separate().quote(value); }
+    JsonWriter& number(std::string_view name, std::int64_t value);
+    JsonWriter& count(std::string_view name, std::uint64_t value);
+    JsonWriter& digits(std::string_view name, std::uint64_t value);  // as a string
+    JsonWriter& truth(std::string_view name, bool value);
 
-    std::string take() const { return {buffer_.GetString(), buffer_.GetSize()}; }
+    std::string take() const { return {buffer_.data(), size_}; }
 
 private:
-    void key(std::string_view name) {
-        writer_.Key(name.data(), static_cast<rapidjson::SizeType>(name.size()));
-    }
+    JsonWriter& separate();
+    JsonWriter& key(std::string_view name);
+    JsonWriter& quote(std::string_view text);
+    JsonWriter& decimal(auto value);
+    JsonWriter& put(std::string_view bytes);
+    JsonWriter& put(char byte);
+    char* room(std::size_t bytes);  // returns the end of the text, with so much room behind it
+    void grow(std::size_t bytes);
 
-    rapidjson::StringBuffer buffer_;
-    rapidjson::Writer<rapidjson::StringBuffer> writer_{buffer_};
+    static constexpr std::size_t inline_bytes = 2'048;
+    SmallVector<char, inline_bytes> buffer_{inline_bytes, default_init};
+    std::size_t size_ = 0;  // of the text at the start of `buffer_`
 };
 
 }  // namespace cmq::protocol

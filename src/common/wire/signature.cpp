@@ -1,13 +1,11 @@
 #include "wire/signature.h"
 
-#include <openssl/core_names.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/params.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <tuple>
 
 #include "base/hash.h"
 #include "base/result.h"
@@ -16,19 +14,16 @@
 namespace cmq::auth {
 namespace {
 
-const unsigned char* bytes_of(std::string_view text) {
-    return reinterpret_cast<const unsigned char*>(text.data());
-}
-
-void add_to(EVP_MAC_CTX* context, std::string_view piece) {
-    CMQ_CHECK(EVP_MAC_update(context, bytes_of(piece), piece.size()) == 1);
-}
-
-std::string finished_mac(EVP_MAC_CTX* context) {
-    std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-    std::size_t size = 0;
-    CMQ_CHECK(EVP_MAC_final(context, digest.data(), &size, digest.size()) == 1);
-    return {reinterpret_cast<const char*>(digest.data()), size};
+/// Returns a hasher that has read the key, padded to one block and combined with `pad`.
+Hasher keyed_hasher(std::string_view key, Digest digest, char pad) {
+    Hasher hasher(digest == Digest::sha1 ? Hasher::Kind::sha1 : Hasher::Kind::sha256);
+    std::array<char, 64> block{};  // both digests have this block size
+    if (key.size() > block.size()) return keyed_hasher(hasher.add(key).finish(), digest, pad);
+    std::ranges::copy(key, block.begin());
+    for (auto& byte : block) byte = static_cast<char>(byte ^ pad);
+    hasher.add({block.data(), block.size()});
+    OPENSSL_cleanse(block.data(), block.size());
+    return hasher;
 }
 
 std::atomic<std::uint64_t> hmac_keys_made = 0;
@@ -39,19 +34,20 @@ struct DerivedKey {
     std::shared_ptr<const HmacKey> key;
 };
 
-using Sorted = std::vector<const Parameters::value_type*>;
+using Sorted = SmallVector<const Parameters::value_type*, 32>;
 
 Sorted sorted(const Parameters& parameters, AtValues at_values) {
     Sorted chosen;
-    chosen.reserve(parameters.size());
     for (const auto& parameter : parameters) {
         if (trimmed(parameter.first) == "Signature") continue;
         if (at_values == AtValues::left_out && parameter.second.starts_with('@')) continue;
         chosen.push_back(&parameter);
     }
     // Those of one name stay in their order.
-    std::ranges::sort(chosen, {}, [](const auto* parameter) {
-        return std::pair<std::string_view, const void*>(parameter->first, parameter);
+    std::sort(chosen.data(), chosen.data() + chosen.size(), [](const auto* a, const auto* b) {
+        const unsigned char initial_a = a->first[0], initial_b = b->first[0];  // 0 if it is empty
+        if (initial_a != initial_b) return initial_a < initial_b;
+        return std::tie(a->first, a) < std::tie(b->first, b);
     });
     return chosen;
 }
@@ -115,32 +111,27 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) {
     return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-void HmacKey::Free::operator()(EVP_MAC_CTX* context) const { EVP_MAC_CTX_free(context); }
+HmacKey::HmacKey(std::string_view secret_key, Digest digest)
+    : inner_(keyed_hasher(secret_key, digest, 0x36)),
+      outer_(keyed_hasher(secret_key, digest, 0x5c)),
+      number_(++hmac_keys_made) {}
 
-HmacKey::HmacKey(std::string_view secret_key, Digest digest) : number_(++hmac_keys_made) {
-    EVP_MAC* hmac = EVP_MAC_fetch(nullptr, "HMAC", nullptr);
-    CMQ_CHECK(hmac != nullptr);
-    keyed_.reset(EVP_MAC_CTX_new(hmac));
-    EVP_MAC_free(hmac);  // the context keeps a reference
-    CMQ_CHECK(keyed_ != nullptr);
-    std::string name = digest == Digest::sha1 ? "SHA1" : "SHA256";
-    const std::array parameters{
-        OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name.data(), name.size()),
-        OSSL_PARAM_construct_end()};
-    // To OpenSSL a null pointer means "keep the previous key", even if the size is 0.
-    const std::string_view key = secret_key.empty() ? std::string_view("") : secret_key;
-    CMQ_CHECK(EVP_MAC_init(keyed_.get(), bytes_of(key), key.size(), parameters.data()) == 1);
+HmacKey::~HmacKey() {
+    for (auto* hasher : {&inner_, &outer_}) OPENSSL_cleanse(hasher, sizeof(Hasher));
 }
 
-HmacKey::Context HmacKey::begin(std::initializer_list<std::string_view> pieces) const {
-    Context context(EVP_MAC_CTX_dup(keyed_.get()));
-    CMQ_CHECK(context != nullptr);
-    for (const auto piece : pieces) add_to(context.get(), piece);
-    return context;
+HashValue HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
+    auto inner = inner_;
+    for (const auto piece : pieces) inner.add(piece);
+    return Hasher(outer_).add(inner.finish()).finish();
 }
 
-std::string HmacKey::mac(std::initializer_list<std::string_view> pieces) const {
-    return finished_mac(begin(pieces).get());
+HashValue HmacKey::mac(std::initializer_list<std::string_view> head,
+                       const QueryToSign& query) const {
+    auto inner = inner_;
+    for (const auto piece : head) inner.add(piece);
+    for (const auto piece : query.pieces()) inner.add(piece);
+    return Hasher(outer_).add(inner.finish()).finish();
 }
 
 std::string HmacKey::sign(std::initializer_list<std::string_view> pieces) const {
@@ -149,9 +140,7 @@ std::string HmacKey::sign(std::initializer_list<std::string_view> pieces) const 
 
 std::string HmacKey::sign(std::initializer_list<std::string_view> head,
                           const QueryToSign& query) const {
-    const auto context = begin(head);
-    for (const auto piece : query.pieces()) add_to(context.get(), piece);
-    return base64_encode(finished_mac(context.get()));
+    return base64_encode(mac(head, query));
 }
 
 std::shared_ptr<const HmacKey> HmacKey::derived(
@@ -171,7 +160,7 @@ std::shared_ptr<const HmacKey> HmacKey::derived(
 }
 
 QueryToSign::QueryToSign(const Parameters& parameters, AtValues at_values) {
-    constexpr std::size_t copied_bytes_max = 4'096;  // a short value is hashed faster with its name
+    constexpr std::size_t copied_bytes_max = 128;  // a short value is hashed faster with its name
     const auto chosen = sorted(parameters, at_values);
     std::size_t long_bytes = 0;
     for (const auto* parameter : chosen) {
@@ -179,24 +168,23 @@ QueryToSign::QueryToSign(const Parameters& parameters, AtValues at_values) {
         if (parameter->second.size() > copied_bytes_max) long_bytes += parameter->second.size();
     }
     size_ = std::max<std::size_t>(size_, 1);
-    copied_.reserve(size_ - long_bytes);  // It must not move, because pieces point into it.
-    std::size_t listed = 0;
+    copied_.resize(size_ - long_bytes, default_init);
+    char* out = copied_.data();
+    char* listed = out;
     for (const auto* parameter : chosen) {
         const auto& [name, value] = *parameter;
-        copied_ += copied_.empty() ? '?' : '&';
-        copied_ += name;
-        std::replace(copied_.end() - std::ssize(name), copied_.end(), '_', '.');
-        copied_ += '=';
+        *out++ = '&';
+        for (const char c : name) *out++ = c == '_' ? '.' : c;
+        *out++ = '=';
         if (value.size() <= copied_bytes_max) {
-            copied_ += value;
+            out = std::copy_n(value.data(), value.size(), out);
             continue;
         }
-        pieces_.push_back(std::string_view(copied_).substr(listed));
+        pieces_.emplace_back(std::exchange(listed, out), out);
         pieces_.emplace_back(value);
-        listed = copied_.size();
     }
-    if (chosen.empty()) copied_ = "?";
-    pieces_.push_back(std::string_view(copied_).substr(listed));
+    copied_.front() = '?';
+    pieces_.emplace_back(listed, copied_.data() + copied_.size());
 }
 
 std::string query_to_sign(const Parameters& parameters, AtValues at_values) {
@@ -244,7 +232,7 @@ bool matches(const Tc3Claim& claim, const HmacKey& key) {
         const auto hash = hex_sha256(request_text(header, request, variant, payload));
         const auto mac =
             signing->mac({algorithm, "\n", request.timestamp, "\n", scope, terminator, "\n", hash});
-        return equal_in_constant_time(hex_encode(mac), header.signature);
+        return equal_in_constant_time(mac.hex(), header.signature);
     });
 }
 

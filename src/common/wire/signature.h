@@ -13,8 +13,6 @@
 //     signature = hex(hmac(key, text))
 #pragma once
 
-#include <openssl/types.h>
-
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
@@ -24,6 +22,9 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "base/hash.h"
+#include "base/small_vector.h"
 
 namespace cmq::auth {
 
@@ -39,9 +40,13 @@ class QueryToSign;
 class HmacKey {
 public:
     HmacKey(std::string_view secret_key, Digest digest);
+    HmacKey(const HmacKey&) = default;
+    HmacKey& operator=(const HmacKey&) = default;
+    ~HmacKey();  // wipes the hashed key
 
     /// The HMAC of the concatenated `pieces`: raw bytes, or base64.
-    std::string mac(std::initializer_list<std::string_view> pieces) const;
+    HashValue mac(std::initializer_list<std::string_view> pieces) const;
+    HashValue mac(std::initializer_list<std::string_view> head, const QueryToSign& query) const;
     std::string sign(std::initializer_list<std::string_view> pieces) const;
     std::string sign(std::initializer_list<std::string_view> head, const QueryToSign& query) const;
 
@@ -50,13 +55,7 @@ public:
     std::shared_ptr<const HmacKey> derived(std::initializer_list<std::string_view> scope) const;
 
 private:
-    struct Free {
-        void operator()(EVP_MAC_CTX* context) const;
-    };
-    using Context = std::unique_ptr<EVP_MAC_CTX, Free>;
-    Context begin(std::initializer_list<std::string_view> pieces) const;
-
-    Context keyed_;         // only ever duplicated
+    Hasher inner_, outer_;  // each has hashed its padded key, and is only ever copied
     std::uint64_t number_;  // unique in the process, unlike the address
 };
 
@@ -73,12 +72,12 @@ public:
     QueryToSign(const QueryToSign&) = delete;
     QueryToSign& operator=(const QueryToSign&) = delete;
 
-    const std::vector<std::string_view>& pieces() const { return pieces_; }
+    const auto& pieces() const { return pieces_; }
     std::size_t size() const { return size_; }
 
 private:
-    std::string copied_;  // all but the long values
-    std::vector<std::string_view> pieces_;
+    SmallVector<char, 512> copied_;  // all but the long values
+    SmallVector<std::string_view, 4> pieces_;
     std::size_t size_ = 0;
 };
 

@@ -19,7 +19,7 @@ constexpr int gcm_tag_size = broker::sealed_tag_bytes;
 std::string keyed_digest(std::string_view key, std::string_view purpose, std::string_view secret) {
     std::string head;
     Encoder(head).text(purpose);
-    return HmacKey(key, Digest::sha256).mac({head, secret});
+    return std::string(HmacKey(key, Digest::sha256).mac({head, secret}));
 }
 
 const unsigned char* octets_of(std::string_view bytes) {

@@ -1,7 +1,8 @@
 #include "auth/verify.h"
 
 #include <algorithm>
-#include <vector>
+
+#include "base/small_vector.h"
 
 namespace cmq::auth {
 namespace {
@@ -10,21 +11,23 @@ constexpr std::size_t sha1_text_bytes = 28;  // base64 of 20 bytes
 constexpr std::size_t sha256_text_bytes = 44;
 
 /// As received; without a default port; with one, which Java leaves out of the header but signs.
-std::vector<std::string> hosts_of(std::string_view host) {
-    std::vector<std::string> hosts{std::string(host)};
+/// Each is a host and what to append to it.
+auto hosts_of(std::string_view host) {
+    SmallVector<std::pair<std::string_view, std::string_view>, 3> hosts;
+    hosts.emplace_back(host, "");
     const auto colon = host.rfind(':');
     if (colon == host.npos || host.ends_with(']')) {
-        hosts.push_back(std::string(host) + ":80");
-        hosts.push_back(std::string(host) + ":443");
+        hosts.emplace_back(host, ":80");
+        hosts.emplace_back(host, ":443");
     } else if (host.substr(colon) == ":80" || host.substr(colon) == ":443") {
-        hosts.emplace_back(host.substr(0, colon));
+        hosts.emplace_back(host.substr(0, colon), "");
     }
     return hosts;
 }
 
 /// PHP doubles the path of a GET, or the slash before it, and signs the single form.
-std::vector<std::string_view> paths_of(std::string_view path) {
-    std::vector<std::string_view> paths{path};
+auto paths_of(std::string_view path) {
+    SmallVector<std::string_view, 3> paths{path};
     const auto half = path.size() / 2;
     if (path.size() % 2 == 0 && half > 1 && path.substr(0, half) == path.substr(half))
         paths.push_back(path.substr(half));
@@ -68,11 +71,11 @@ bool signature_matches(const Claim& claim, const Known& known, const Secret& sec
     const auto matches = [&](AtValues at_values) {
         const QueryToSign query(*claim.signed_parameters, at_values);
         for (const auto path : paths)
-            for (const auto& host : hosts) {
-                hashed += host.size() + path.size() + query.size();
+            for (const auto& [host, port] : hosts) {
+                hashed += host.size() + port.size() + path.size() + query.size();
                 if (hashed > hashed_bytes_max) return false;
-                if (equal_in_constant_time(key->sign({claim.method, host, path}, query), given))
-                    return true;
+                const auto mac = key->mac({claim.method, host, port, path}, query);
+                if (equal_in_constant_time(mac.base64(), given)) return true;
             }
         return false;
     };

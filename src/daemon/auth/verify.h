@@ -106,9 +106,7 @@ struct Claim {
     std::string_view host;                          // raw Host header
     std::string_view path;                          // raw
     const Parameters* signed_parameters = nullptr;  // a Signature among them is left out
-    std::string secret_id;
-    std::string signature;
-    std::string token;
+    std::string_view secret_id, signature, token;
     std::int64_t timestamp = 0;     // s
     std::optional<Tc3Claim> tc3{};  // for API 3.0; `signed_parameters` is then ignored
 };

@@ -99,6 +99,7 @@ void write_body(JsonWriter& json, std::string_view body) {
 
 /// Writes the properties of a message that are not empty.
 void write_properties(JsonWriter& json, const broker::Body& body) {
+    if (body.properties.empty()) return;
     const auto properties =
         broker::decode_properties(body.properties).value_or(broker::Properties{});
     const auto& [key, tags, group, attributes, priority] = properties;
@@ -127,8 +128,8 @@ void write_origin(JsonWriter& json, const std::shared_ptr<const broker::Origin>&
 
 void write_delivery(JsonWriter& json, const broker::Delivery& delivery, const broker::Body& body) {
     write_body(json, body.text);
-    json.text("msgId", std::to_string(delivery.id.value))
-        .text("receiptHandle", std::to_string(delivery.handle.value))
+    json.digits("msgId", delivery.id.value)
+        .digits("receiptHandle", delivery.handle.value)
         .number("enqueueTime", seconds_of(delivery.enqueued))
         .number("nextVisibleTime", seconds_of(delivery.next_visible))
         .number("firstDequeueTime", seconds_of(delivery.first_received))
@@ -162,7 +163,7 @@ void write_peeked(JsonWriter& json, const broker::Peeked::Item& item, const brok
                   const EncodeOptions& options) {
     json.begin_object();
     if (!options.omits_bodies) write_body(json, body.text);
-    json.text("msgId", std::to_string(item.id.value))
+    json.digits("msgId", item.id.value)
         .count("sequence", item.sequence.value)
         .text("phase", body.is_damaged() ? "damaged" : name_of(item.phase))
         .number("enqueueTime", seconds_of(item.enqueued))
@@ -185,7 +186,7 @@ void write_result(JsonWriter& json, const broker::Peeked::Item& item, const brok
     }
     json.begin_object()
         .count("job", item.sequence.value + 1)
-        .text("msgId", std::to_string(item.id.value))
+        .digits("msgId", item.id.value)
         .text("bodyStart", to_utf8_lossy(result.body_start))
         .text("outcome", broker::job_outcome_names.at(static_cast<std::size_t>(result.outcome)))
         .count("attempts", result.attempts)
@@ -346,14 +347,14 @@ void subscription_id(JsonWriter& json, const broker::Answer& answer, const Encod
 }
 
 void message_id(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
-    json.text("msgId", std::to_string(reply<broker::Sent>(answer).first.value));
+    json.digits("msgId", reply<broker::Sent>(answer).first.value);
 }
 
 void message_ids(JsonWriter& json, const broker::Answer& answer, const EncodeOptions&) {
     const auto& sent = reply<broker::Sent>(answer);
     json.begin_list("msgList");
     for (std::uint64_t at = 0; at < sent.count; ++at)
-        json.begin_object().text("msgId", std::to_string(sent.first.value + at)).end_object();
+        json.begin_object().digits("msgId", sent.first.value + at).end_object();
     json.end_list();
 }
 

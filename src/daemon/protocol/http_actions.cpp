@@ -1,6 +1,8 @@
 #include "protocol/http_actions.h"
 
 #include <rapidjson/document.h>
+#include <rapidjson/stringbuffer.h>
+#include <rapidjson/writer.h>
 
 #include <algorithm>
 #include <array>
@@ -77,8 +79,8 @@ bool names_known_key(std::string_view form, const auth::Credentials& credentials
 }
 
 Decoded<const ActionRow*> action_of(const Fields& fields) {
-    if (!fields.names("Action")) return tl::unexpected(wire_error(Row::missing, "Action"));
     const auto name = fields.find("Action");
+    if (!name && !fields.names("Action")) return tl::unexpected(wire_error(Row::missing, "Action"));
     if (!name) return tl::unexpected(wire_error(Row::empty_action));
     const bool is_guarded = name->starts_with(namespace_guard) && fields.names("namespace");
     const auto* action = find_action(name->substr(is_guarded ? namespace_guard.size() : 0));
@@ -270,13 +272,11 @@ Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_vi
 Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters& parameters) {
     const Fields fields(parameters);
     auth::Claim claim{request.method, request.host, request.path, &parameters, {}, {}, {}, 0};
-    for (const auto* name : {"Timestamp", "Nonce", "SecretId", "Signature"})
-        if (const auto value = fields.required(name); !value) return tl::unexpected(value.error());
-    const auto timestamp = fields.number("Timestamp");
-    if (!timestamp) return tl::unexpected(timestamp.error());
-    claim.timestamp = **timestamp;
-    claim.secret_id = *fields.find("SecretId");
-    claim.signature = *fields.find("Signature");
+    CMQ_TRY(fields.required("Timestamp"));
+    CMQ_TRY(fields.required("Nonce"));
+    claim.secret_id = CMQ_TRY(fields.required("SecretId"));
+    claim.signature = CMQ_TRY(fields.required("Signature"));
+    claim.timestamp = *CMQ_TRY(fields.number("Timestamp"));
     claim.token = fields.find("Token").value_or("");
     // A proxy may rewrite host and path. A '?' would let the address stand in for parameters.
     if (const auto address = fields.find("SignedAddress")) {
@@ -361,12 +361,13 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view u
     std::string_view trace_state;
     if (!parsed.trace_state.empty())  // the call points into the parameters, which outlive `parsed`
         trace_state = parsed.parameters->emplace_back("", std::move(parsed.trace_state)).second;
-    auto call = parsed.action->decode(Fields(*parsed.parameters), space);
+    const Fields fields(*parsed.parameters);
+    auto call = parsed.action->decode(fields, space);
     auto* command = call ? std::get_if<broker::Command>(&call->what) : nullptr;
     if (command) add_trace(command->action, parsed.trace_parent, trace_state);
     if (command &&
         (call->next_count > 0 || std::holds_alternative<broker::Receive>(command->action)))
-        call->label = CMQ_TRY(consumer_label_in(Fields(*parsed.parameters), user_agent));
+        call->label = CMQ_TRY(consumer_label_in(fields, user_agent));
     return call;
 }
 

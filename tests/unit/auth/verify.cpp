@@ -62,8 +62,8 @@ bool host_accepted(const std::string& received, const std::string& signed_as) {
 bool verifies(const Example& example, const std::string& signature) {
     auto credential = example_credential();
     credential.secret_key = example.secret_key;
-    const Claim claim{example.method, example.host, example.path,  &example.parameters,
-                      example_id,     signature,    std::string(), 1'700'000'000};
+    const Claim claim{example.method, example.host, example.path, &example.parameters,
+                      example_id,     signature,    "",           1'700'000'000};
     return verify(claim, credentials_with(credential), example_time, 300s).has_value();
 }
 

@@ -1,0 +1,77 @@
+#include "wire/json.h"
+
+#include <charconv>
+
+#include "base/byte_search.h"
+
+namespace cmq::protocol {
+
+/// Stays out of line, so that the compiler inlines `room`.
+[[gnu::noinline]] void JsonWriter::grow(std::size_t bytes) {
+    buffer_.resize(2 * buffer_.size() + bytes, default_init);
+}
+
+char* JsonWriter::room(std::size_t bytes) {
+    if (buffer_.size() - size_ < bytes) grow(bytes);
+    return buffer_.data() + size_;
+}
+
+JsonWriter& JsonWriter::put(char byte) {
+    *room(1) = byte;
+    ++size_;
+    return *this;
+}
+
+JsonWriter& JsonWriter::put(std::string_view bytes) {
+    size_ += bytes.copy(room(bytes.size()), bytes.size());
+    return *this;
+}
+
+JsonWriter& JsonWriter::decimal(auto value) {
+    constexpr std::size_t bytes_max = 20;
+    char* const out = room(bytes_max);
+    size_ += static_cast<std::size_t>(std::to_chars(out, out + bytes_max, value).ptr - out);
+    return *this;
+}
+
+JsonWriter& JsonWriter::quote(std::string_view text) {
+    constexpr std::string_view control_letters = "uuuuuuuubtnufruuuuuuuuuuuuuuuuuu";
+    constexpr std::string_view hex = "0123456789ABCDEF";
+    put('"');
+    while (true) {
+        const auto plain = plain_json_bytes(text);
+        put(text.substr(0, plain));
+        if (plain == text.size()) return put('"');
+        const char byte = text[plain];
+        const char letter = byte < ' ' ? control_letters[byte] : byte;
+        put('\\').put(letter);
+        if (letter == 'u') put("00").put(hex[byte / 16]).put(hex[byte % 16]);
+        text.remove_prefix(plain + 1);
+    }
+}
+
+/// Writes a comma, except at the start of the text, of an object or of a list.
+JsonWriter& JsonWriter::separate() {
+    const char last = size_ == 0 ? '{' : buffer_[size_ - 1];
+    return last == '{' || last == '[' ? *this : put(',');
+}
+
+JsonWriter& JsonWriter::key(std::string_view name) { return element(name).put(':'); }
+
+JsonWriter& JsonWriter::number(std::string_view name, std::int64_t value) {
+    return key(name).decimal(value);
+}
+
+JsonWriter& JsonWriter::count(std::string_view name, std::uint64_t value) {
+    return key(name).decimal(value);
+}
+
+JsonWriter& JsonWriter::digits(std::string_view name, std::uint64_t value) {
+    return key(name).put('"').decimal(value).put('"');
+}
+
+JsonWriter& JsonWriter::truth(std::string_view name, bool value) {
+    return key(name).put(value ? "true" : "false");
+}
+
+}  // namespace cmq::protocol
