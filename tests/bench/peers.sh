@@ -33,19 +33,20 @@ long_seconds=${LONG_SECONDS:-60}
 default_copies=${COPIES:-in-sync}
 replicas_for() { if [ "$1" = majority ]; then echo 2; else echo 3; fi; }
 output=${RESULTS:-$here/../../build/bench-peers}
-size=1024
+default_size=1024
 python3() { command "${PYTHON:-python3}" "$@"; }  # the one that make chose
 . "$here/brokers.sh"
 trap 'stop_all; finish' EXIT
 trap 'exit 130' INT TERM
 
 # Senders, receivers, requests outstanding on each connection, messages in each request, the systems, and the name.
-# AMQP, NATS, Valkey and the bare log have no batches, so the first load stands for the second with them.
+# AMQP, NATS, Valkey and the bare log have no batches, so with them the first load also stands for "single".
 ours='TCP|HTTP|SQS'
 queuing="RabbitMQ|NATS|$ours"
 sending="$queuing|Valkey|limit"
 loads=(
     "8  0  16 16 $sending        publish, 8 x 256"
+    "8  0  16 16 $sending        publish, 8 x 256, 128 bytes"
     "8  0 256  1 $ours           publish, 8 x 256, single"
     "64 0   1  1 $sending        publish, 64 x 1"
     "8  0   1  1 $sending        publish, 8 x 1"
@@ -208,6 +209,8 @@ pick() {
     local takers
     read -r senders receivers requests messages takers name <<<"$1"
     rate=''
+    size=$default_size
+    if [[ $name =~ ([0-9]+)\ bytes$ ]]; then size=${BASH_REMATCH[1]}; fi
     COPIES=$default_copies
     [[ $name != *majority ]] || COPIES=majority
     [[ $system =~ $takers && $system =~ ${SYSTEMS:-.} && $name =~ ${ROWS:-.} ]]
@@ -267,7 +270,7 @@ mkdir -p "$output"
 output=$(readlink -f "$output")
 results=$output/results.jsonl
 rabbit=("${rabbitmq_server%/*}"/../plugins/rabbit-[0-9]*)
-measure begin "$results" bytes="$size" copies="$(replicas_for "$default_copies")" cores="$(nproc)" \
+measure begin "$results" bytes="$default_size" copies="$(replicas_for "$default_copies")" cores="$(nproc)" \
     processor="$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" file_system="$(findmnt -no FSTYPE -T "$folder" | head -n 1)" \
     cmq="$("$cmq" version | sed -n '1s/^cmq //p')" rabbitmq="${rabbit[0]##*/rabbit-}" \
     erlang="$(cat "${erl%/*}"/../releases/*/OTP_VERSION)" nats="$("$nats_server" -v | grep -o '[0-9.]*$')" \

@@ -18,6 +18,7 @@ from peers_results import Run
 
 SEND_BATCHES = "publish, 8 x 256"
 MAJORITY = SEND_BATCHES + ", majority"
+SEND_SMALL = SEND_BATCHES + ", 128 bytes"
 SEND_SINGLES = "publish, 8 x 256, single"
 BATCHES = "publish+consume, 8+8 x 256"
 NO_REWIND = BATCHES + ", rewind off"
@@ -27,6 +28,7 @@ PACED = SINGLES + ", quarter rate"
 TITLES = {
     SEND_BATCHES: "send, 8 × 256, batches",
     MAJORITY: "send, 8 × 256, batches, `--copies majority`",
+    SEND_SMALL: "send, 8 × 256, batches, 128 bytes",
     SEND_SINGLES: "send, 8 × 256, single",
     "publish, 64 x 1": "send, 64 × 1",
     "publish, 8 x 1": "send, 8 × 1",
@@ -99,14 +101,15 @@ class Series:
     def show(self, *figures: Figure) -> str:
         return " / ".join(number(value) for value in map(self.median, figures) if value is not None)
 
-    def ratios(self, other: "Series", figure: Figure = rate) -> list[float]:
+    def ratios(self, other: "Series") -> list[float]:
         """Compares runs of the same round, since the machine's speed drifts."""
-        theirs = other.values(figure)
-        return [value / theirs[at] for at, value in self.values(figure).items() if theirs.get(at)]
+        theirs = other.values(rate)
+        return [value / theirs[at] for at, value in self.values(rate).items() if theirs.get(at)]
 
     def show_ratio(self, other: "Series", style: Callable[[float], str], figure: Figure = rate) -> str:
-        ratios = self.ratios(other, figure)
-        return style(statistics.median(ratios)) if ratios else ""
+        """Divides the medians as they are printed, so that a reader gets the same result."""
+        ours, theirs = (float(one.show(figure).replace(",", "") or 0) for one in (self, other))
+        return style(ours / theirs) if ours and theirs else ""
 
     def show_rate(self) -> str:
         if self.runs and not self.median(rate):
@@ -152,21 +155,15 @@ class Report:
 
     def rate_and_ratio(self, system: str, load: str) -> str:
         series = self.of(system, load)
-        ratio = series.show_ratio(self.of("RabbitMQ", load), times) if system in OURS and series.median(rate) else ""
+        ratio = series.show_ratio(self.of("RabbitMQ", load), times) if system in OURS else ""
         return series.show_rate() + (f" ({ratio})" if ratio else "")
 
-    def share_of_limit(self, load: str) -> str:
-        limit = self.of("limit", load)
-        if limit.show_rate() == "failed":
-            return "failed"
-        share = self.of("TCP", load).show_ratio(limit, percent)
-        return share + ("†" if share and limit.show_rate().endswith("†") else "")
-
     def throughput(self) -> str:
-        return table(["load", *(NAMES[system] for system in BROKERS), "to Valkey", "of limit"],
-                     [[TITLES[load], *(self.rate_and_ratio(system, load) for system in BROKERS),
+        return table(["load", *NAMES.values(), "to Valkey", "of limit"],
+                     [[TITLES[load], *(self.rate_and_ratio(system, load) for system in NAMES),
                        self.of("TCP", load).show_ratio(self.of("Valkey", load), times),
-                       self.share_of_limit(load)] for load in self.loads(PACED, LONG)])
+                       self.of("TCP", load).show_ratio(self.of("limit", load), percent)]
+                      for load in self.loads(PACED, LONG)])
 
     def rewind(self) -> str:
         share = self.of("TCP", BATCHES).show_ratio(self.of("TCP", NO_REWIND), percent)
@@ -200,7 +197,7 @@ class Report:
             cells: dict[str, Callable[[Series], str]] = {
                 f"**{TITLES[load]}**": Series.show_rate,
                 "range": lambda one: spread(list(one.values(rate).values()), number),
-                "ratio to RabbitMQ": lambda one: "" if one == rabbitmq else spread(one.ratios(rabbitmq), times),
+                "to RabbitMQ, by round": lambda one: "" if one == rabbitmq else spread(one.ratios(rabbitmq), times),
                 "sends/s": lambda one: one.show(sends),
                 "send p50 / p99, ms": lambda one: one.show(latency("send", "p50"), latency("send", "p99")),
                 "delivery p50 / p99, ms": lambda one: one.show(latency("delivery", "p50"), latency("delivery", "p99")),
@@ -234,9 +231,9 @@ class Report:
         given = self.conditions
         synced = "all three replicas have" if given["copies"] == "3" else "two of three replicas have"
         notes = [
-            f"{self.method()}, with messages of {given['bytes']} bytes and no TLS. The clients and three nodes share "
-            f"{given['cores']} cores ({given['processor']}) and one disk ({given['file_system']}). A ratio is the "
-            "median of the ratios within each round.",
+            f"{self.method()}, without TLS. Messages have {given['bytes']} bytes unless a row gives a size. The "
+            f"clients and three nodes share {given['cores']} cores ({given['processor']}) and one disk "
+            f"({given['file_system']}). Ratios are those of the figures shown.",
             '"8 × 256" means 8 connections with 256 messages outstanding on each; round trips have as many consumers '
             "besides. A batch has 16 messages, or 10 in SQS (260 outstanding). Requests are pipelined, also over HTTP. "
             "AMQP, NATS and Valkey have no batches and no rewind, so one run of theirs stands in several rows.",
@@ -282,7 +279,8 @@ class Report:
         return peers_chart.draw(
             f"cmq {given['cmq']} beside RabbitMQ {given['rabbitmq']}{valkey} and NATS {given['nats']}",
             ["Messages per second, and the ratio to RabbitMQ. Each panel has its own scale.",
-             f"Three nodes on {given['cores']} cores, messages of {given['bytes']} bytes. {self.method()}.",
+             f"Three nodes on {given['cores']} cores, messages of {given['bytes']} bytes unless stated. "
+             f"{self.method()}.",
              *([f"Valkey {VALKEY_CAVEAT}."] if has_valkey else [])],
             [panel for panel in panels if panel.bars])
 

@@ -38,22 +38,30 @@ class ReportTest(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stderr)
         return " ".join(self.results.with_name("tables.md").read_text(encoding="utf-8").split())
 
-    def test_rates_are_medians_and_ratios_compare_within_a_round(self) -> None:
+    def test_rates_are_medians_and_ratios_divide_them(self) -> None:
         rates = {"RabbitMQ": (1000, 2000, 4000), "TCP": (8000, 6000, 20000), "limit": (16000, 24000, 20000)}
         runs = [run(at, system, SENDS, rate) for system in rates for at, rate in enumerate(rates[system], 1)]
         tables = self.report([*runs, run(1, "TCP", SENDS + ", single", 4000)])
-        self.assertIn("| send, 8 × 256, batches | 2,000 | 8,000 (5.0×) | 50 % |", tables)
-        self.assertIn("| send, 8 × 256, single | 2,000 | 4,000 (4.0×) | 25 % |", tables)
+        self.assertIn("| send, 8 × 256, batches | 2,000 | 8,000 (4.0×) | 20,000 | 40 % |", tables)
+        self.assertIn("| send, 8 × 256, single | 2,000 | 4,000 (2.0×) | 20,000 | 20 % |", tables)
+        self.assertIn("| to RabbitMQ, by round | - | 3.0× to 8.0× |", tables)
         self.assertIn("RabbitMQ 4.2.5 on Erlang 27.3.4", tables)
         self.assertIn("Valkey is left out: it comes from conda-forge, which needs micromamba", tables)
+
+    def test_small_messages_have_their_own_row_and_ratios_use_the_rounded_figures(self) -> None:
+        small = SENDS + ", 128 bytes"
+        tables = self.report([run(1, "RabbitMQ", SENDS, 5000), run(1, "RabbitMQ", small, 10_049),
+                              run(1, "TCP", small, 150_501)])
+        self.assertIn("| send, 8 × 256, batches, 128 bytes | 10,000 | 151,000 (15.1×) |", tables)
 
     def test_valkey_has_its_caveat_and_no_figure_for_a_majority(self) -> None:
         peers_results.begin(self.results, CONDITIONS | {"valkey": "9.1.0"})
         rates = {"RabbitMQ": 1000, "Valkey": 2000, "TCP": 5000, "limit": 10000}
         tables = self.report([*(run(1, system, SENDS, rate) for system, rate in rates.items()),
                               run(1, "TCP", SENDS + ", majority", 6000), run(1, "limit", SENDS + ", majority", 20000)])
-        self.assertIn("| send, 8 × 256, batches | 1,000 | 2,000 | 5,000 (5.0×) | 2.5× | 50 % |", tables)
-        self.assertIn("| send, 8 × 256, batches, `--copies majority` | 1,000 | - | 6,000 (6.0×) | - | 30 % |", tables)
+        self.assertIn("| send, 8 × 256, batches | 1,000 | 2,000 | 5,000 (5.0×) | 10,000 | 2.5× | 50 % |", tables)
+        self.assertIn("| send, 8 × 256, batches, `--copies majority` | 1,000 | - | 6,000 (6.0×) | 20,000 | - | 30 % |",
+                      tables)
         for text in (tables, self.results.with_name("throughput.svg").read_text(encoding="utf-8")):
             self.assertIn("Valkey 9.1.0", text)
             self.assertIn("has no consensus and keeps its backlog in memory", text)
