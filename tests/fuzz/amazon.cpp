@@ -19,7 +19,7 @@ void begin(const std::string& service, const std::string& target, const std::str
         all.add({"AKID", "key"});
         return all;
     }();
-    const std::vector<std::pair<std::string, std::string>> headers{
+    const cmq::HeaderFields headers{
         {"Authorization", "AWS4-HMAC-SHA256 Credential=a/1/r/" + service + "/aws4_request"},
         {"X-Amz-Target", target}};
     amazon::Conversation conversation(std::string(32, 'r'));

@@ -23,26 +23,22 @@ using SessionFilter = std::function<bool(const ClientSession&)>;
 
 /// In CMQ's TCP protocol a request has only a body: one packet.
 struct Request {
-    std::string method{};                                        // as sent
-    std::string path{};                                          // raw, up to '?'
-    std::string query{};                                         // raw, after '?'
-    std::vector<std::pair<std::string, std::string>> headers{};  // as sent, values trimmed
+    std::string method{};    // as sent
+    std::string path{};      // raw, up to '?'
+    std::string query{};     // raw, after '?'
+    HeaderFields headers{};  // as sent, values trimmed
     std::string body;
     std::string remote{};  // address:port of the client
     bool secure = false;
     std::shared_ptr<const void> memory{};  // its portion of the budget, until it is answered
     std::shared_ptr<const ClientSession> session{};
 
-    std::string_view header(std::string_view name) const {
-        for (const auto& [given, value] : headers)
-            if (equal_ignoring_case(given, name)) return value;
-        return {};
-    }
+    std::string_view header(std::string_view name) const { return headers.find(name); }
 };
 
 struct Response {
     int status = 200;
-    std::string content_type = "application/json";
+    std::string_view content_type = "application/json";  // must be a literal
     std::string body;
     bool close = false;  // end the connection, after responses to requests already received
     bool known = false;  // the client is authenticated

@@ -137,12 +137,6 @@ std::string origin_of(const Request& request) {
 
 }  // namespace
 
-std::string_view Request::header(std::string_view name) const {
-    for (const auto& [own, value] : headers)
-        if (equal_ignoring_case(own, name)) return value;
-    return {};
-}
-
 bool is_amazon(const Request& request) {
     return request.header("Authorization").starts_with(signing_algorithm) ||
            !request.header("X-Amz-Target").empty() || is_emulator_path(request.path) ||

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "auth/verify.h"
+#include "base/header_fields.h"
 #include "broker/command.h"
 #include "broker/reply.h"
 #include "wire/error_codes.h"
@@ -35,10 +36,10 @@ namespace cmq::amazon {
 /// Only `begin` reads what this points to.
 struct Request {
     std::string_view method, path, query, body;  // raw
-    const std::vector<std::pair<std::string, std::string>>& headers;
+    const HeaderFields& headers;
     bool secure = false;
 
-    std::string_view header(std::string_view name) const;  // any case; "" when absent
+    std::string_view header(std::string_view name) const { return headers.find(name); }
 };
 
 /// Whether a client of Amazon's sent it, for whichever service.

@@ -236,11 +236,8 @@ void add_trace(broker::Action& action, std::string_view trace_parent,
 /// The traceparent header; empty if it is missing or malformed.
 std::string_view trace_parent_of(const HttpRequest& request) {
     if (!request.headers) return {};
-    const auto found = std::ranges::find_if(*request.headers, [](const auto& header) {
-        return equal_ignoring_case(header.first, "traceparent");
-    });
-    if (found == request.headers->end()) return {};
-    return is_trace_parent(found->second) ? std::string_view(found->second) : std::string_view();
+    const auto found = request.headers->find("traceparent");
+    return is_trace_parent(found) ? found : std::string_view();
 }
 
 /// A tracestate may be split over several headers, and counts only with a valid traceparent.

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "auth/verify.h"
+#include "base/header_fields.h"
 #include "broker/command.h"
 #include "broker/reply.h"
 #include "wire/form.h"
@@ -23,8 +24,8 @@ namespace cmq::protocol {
 /// Must outlive what is parsed from it, which points into these views.
 struct HttpRequest {
     std::string_view method, path, query, host, body;
-    const std::vector<std::pair<std::string, std::string>>* headers = nullptr;  // none: unknown
-    bool is_signed = true;  // false: the client has authenticated its connection
+    const HeaderFields* headers = nullptr;  // none: unknown
+    bool is_signed = true;                  // false: the client has authenticated its connection
     const auth::Credentials* credentials = nullptr;  // with them, `parse` saves work; see there
 };
 

@@ -72,10 +72,7 @@ constexpr auto table = std::to_array<Row3>({
 });
 
 std::string_view header(const HttpRequest& request, std::string_view name) {
-    if (!request.headers) return {};
-    for (const auto& [given, value] : *request.headers)
-        if (equal_ignoring_case(given, name)) return value;
-    return {};
+    return request.headers ? request.headers->find(name) : std::string_view();
 }
 
 tl::unexpected<Refused> refuse(std::string_view name, std::string text) {

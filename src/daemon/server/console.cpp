@@ -23,14 +23,14 @@ constexpr std::string_view console_fields =
     "\r\nCross-Origin-Resource-Policy: same-origin"
     "\r\nCache-Control: no-cache";
 
-std::string media_type_of(std::string_view name) {
+std::string_view media_type_of(std::string_view name) {
     constexpr std::array<std::pair<std::string_view, std::string_view>, 4> types{
         {{".html", "text/html; charset=utf-8"},
          {".css", "text/css; charset=utf-8"},
          {".js", "text/javascript; charset=utf-8"},
          {".svg", "image/svg+xml"}}};
     for (const auto& [ending, type] : types)
-        if (name.ends_with(ending)) return std::string(type);
+        if (name.ends_with(ending)) return type;
     return "application/octet-stream";
 }
 

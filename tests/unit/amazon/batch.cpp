@@ -28,7 +28,7 @@ public:
         }
         auth::Credentials credentials;
         credentials.add({"AKID", "key"});
-        const std::vector<std::pair<std::string, std::string>> headers{
+        const cmq::HeaderFields headers{
             {"Authorization", "AWS4-HMAC-SHA256 Credential=a/1/r/sqs/aws4_request"},
             {"X-Amz-Target", "AmazonSQS.SendMessageBatch"}};
         turn_ = conversation_.begin(

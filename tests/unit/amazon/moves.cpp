@@ -17,7 +17,7 @@ public:
         auth::Credentials credentials;
         credentials.add({"AKID", "key"});
         parameters["SourceArn"] = "arn:aws:sqs:r:0:q";
-        const std::vector<std::pair<std::string, std::string>> headers{
+        const cmq::HeaderFields headers{
             {"Authorization", "AWS4-HMAC-SHA256 Credential=a/1/r/sqs/aws4_request"},
             {"X-Amz-Target", "AmazonSQS." + action}};
         turn_ = conversation_.begin({"POST", "/", "", parameters.dump(), headers}, credentials,

@@ -55,7 +55,7 @@ TEST_SUITE("unit/net") {
         CHECK(request.header("host") == "broker:80");
         CHECK(request.header("x-tc-action") == "Send");
         CHECK(request.header("absent") == "");
-        CHECK(request.headers.front().first == "Host");
+        CHECK((*request.headers.begin()).first == "Host");
     }
 
     SCENARIO("what a fault says names the limit") {

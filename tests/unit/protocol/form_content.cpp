@@ -8,7 +8,7 @@
 namespace cmq::protocol {
 namespace {
 
-using Headers = std::vector<std::pair<std::string, std::string>>;
+using Headers = cmq::HeaderFields;
 
 /// Returns the bodies and attributes of the send in a form, or its error.
 std::string decoded_send(const std::string& form, const Headers& headers = {}) {

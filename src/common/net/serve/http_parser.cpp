@@ -172,6 +172,7 @@ Fault HttpParser::check_head_size(std::string_view head, std::size_t slack) cons
 Fault HttpParser::parse_head(std::string_view head) {
     request_.emplace();
     if (auto wrong = parse_request_line(take_head_line(head))) return wrong;
+    request_->headers.reserve(head.size());
     while (!head.empty())
         if (auto wrong = parse_field(take_head_line(head))) return wrong;
     return check_fields();
@@ -214,7 +215,7 @@ Fault HttpParser::parse_field(std::string_view line) {
         return fault(431, "more than " + std::to_string(limits_->header_fields) + " header fields");
     const auto field = read_field(line);
     if (!field) return field.error();
-    request_->headers.emplace_back(field->name, field->value);
+    request_->headers.add(field->name, field->value);
     return {};
 }
 

@@ -30,7 +30,7 @@ struct Pending {
               body(std::move(response.body)),
               written(std::move(when_written)) {}
 
-        std::string content_type;
+        std::string_view content_type;
         std::string fields, body;
         Callback<void(bool)> written;
     };

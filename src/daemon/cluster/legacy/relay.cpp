@@ -49,8 +49,8 @@ Result<RelayedRequest> decode_request(std::string_view bytes) {
     request.query = in.text();
     const auto fields = in.varint();
     for (std::uint64_t at = 0; at < fields && fields <= header_fields_max && in.ok(); ++at) {
-        std::string name(in.text());
-        request.headers.emplace_back(std::move(name), in.text());
+        const auto name = in.text();
+        request.headers.add(name, in.text());
     }
     request.body = in.text();
     if (found == version_with_past) {
@@ -85,7 +85,7 @@ Result<Relayed> decode_relayed(std::string_view bytes) {
     relayed.leads_not = (flags & leads_not_flag) != 0;
     relayed.response.close = (flags & close_flag) != 0;
     relayed.response.status = static_cast<int>(in.varint() % 1'000);
-    relayed.response.content_type = in.text();
+    (void)in.text();  // the content type: every release answers a relayed request with JSON
     relayed.response.body = in.text();
     relayed.given = in.text();
     if (found != relay_version || !in.done()) return fail(Code::corrupt, "not a relayed answer");
