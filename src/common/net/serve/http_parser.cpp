@@ -226,7 +226,7 @@ Fault HttpParser::check_fields() {
     for (const auto& field : request_->headers) {
         const auto& value = field.second;
         const auto is = [&field](std::string_view name) {
-            return field.first.size() == name.size() && equal_ignoring_case(field.first, name);
+            return equal_ignoring_case(field.first, name);
         };
         if (is("content-length")) ++body.lengths, body.length = value;
         if (is("transfer-encoding")) ++body.codings, body.coding = value;
