@@ -1,5 +1,6 @@
 // The commands, in the order in which `cmq --help` lists them.
 #include <fcntl.h>
+#include <openssl/crypto.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -157,6 +158,16 @@ void prepare_process() {
     // While it is ignored the system discards exit statuses.
     signal(SIGCHLD, SIG_DFL);
 }
+
+/// Tells OpenSSL not to free its tables at exit, and not to fill the table of the legacy function
+/// EVP_get_cipherbyname; ciphers come from providers. Only the first call can choose that, and
+/// cpp-httplib makes one when it is loaded, so this runs before the constructors of all libraries.
+void prepare_openssl(int, char**, char** environment) {
+    environ = environment;  // OpenSSL reads variables, and the C library has not set this yet.
+    // After a failure, the first use of OpenSSL fails, too, and is reported.
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr);
+}
+[[gnu::used, gnu::section(".preinit_array")]] auto* const before_libraries = prepare_openssl;
 
 }  // namespace
 

@@ -41,7 +41,8 @@ has_mold  = $(shell echo 'int main() {}' | $(CXX) -fuse-ld=mold -x c++ - -o $@.p
 # The flags for the libraries are looked up once for each compiler and flavour. Everything depends on them.
 libraries := $(BUILD)/libraries/$(firstword $(shell echo '$(compiler) $(conda) $(FLAVOUR)' | cat - third_party/libraries.txt | cksum))
 library_flags = $(shell cat $(libraries).cflags)
-LDLIBS += $(shell cat $(libraries).libs)
+# The loader searches the libraries in this order, so those that define most of the symbols come first.
+LDLIBS += -lcrypto -lstdc++ -lsqlite3 $(shell cat $(libraries).libs)
 $(libraries).cflags: | $(sysroot)
 	@flags=$$(third_party/libraries.sh --cflags build $(CXX) $(CPPFLAGS:-M%=)) && rm -rf $(@D) && mkdir -p $(@D) && \
 	    third_party/libraries.sh --libs >$(libraries).libs && echo "$$flags" >$@
