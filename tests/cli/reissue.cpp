@@ -158,6 +158,35 @@ TEST_SUITE("cli") {
         site.stop();
     }
 
+    SCENARIO("without a CA file, a command trusts the system's bundle and directory of CAs") {
+        need_tools({"openssl"});
+        const Broker broker;
+        auto options = broker.options();
+        const auto prepared = run({tool("sh"), "-ec", R"(
+            mkdir hashed; cp "$CMQ_CA_FILE" hashed/ca.pem; openssl rehash hashed
+            openssl x509 -in hashed/ca.pem -addreject serverAuth | cat - hashed/ca.pem >rejects.pem
+        )"},
+                                  options);
+        REQUIRE_MESSAGE(prepared.status == 0, prepared.err);
+        options.environment.erase("CMQ_CA_FILE");
+        const auto list_with = [&](const std::string& bundle, const std::string& directory) {
+            options.environment["SSL_CERT_FILE"] = bundle;
+            options.environment["SSL_CERT_DIR"] = directory;
+            return run({cmq_binary(), "queue", "list"}, options);
+        };
+        CHECK(list_with("hashed/ca.pem", "hashed").status == 0);
+        CHECK(list_with("hashed/ca.pem", "missing").status == 0);
+        CHECK(list_with("missing", "hashed").status == 0);
+        CHECK(has(list_with("missing", "missing").err, "is not trusted"));
+        CHECK(has(list_with("rejects.pem", "hashed").err, "is not trusted"));
+        options.environment["CMQ_CA_FILE"] = "rejects.pem";
+        CHECK(has(list_with("hashed/ca.pem", "hashed").err, "is not trusted"));
+        options.environment.erase("CMQ_CA_FILE");
+        auto& endpoint = options.environment["CMQ_ENDPOINT"];
+        endpoint.replace(0, endpoint.rfind(':'), "https://127.1");
+        CHECK(has(list_with("hashed/ca.pem", "hashed").err, "is for another name"));
+    }
+
     SCENARIO("a certificate that cannot be reissued stays as it is") {
         const Site site;
         CHECK(site.reissue({}).status == 3);

@@ -12,6 +12,7 @@
 
 #include "base/system_ca.h"
 #include "base/text.h"
+#include "net/tls/certificates.h"
 #include "net/tls/tls.h"
 
 namespace cmq::client {
@@ -118,6 +119,9 @@ std::string ServerTrust::check_pinned(X509_STORE_CTX* handshake) const {
 }
 
 std::string ServerTrust::check_named(X509_STORE_CTX* handshake) {
+    if (!is_loaded_ && ca_file_.empty() && net::leads_to_indexed_ca(handshake) &&
+        names_host(X509_STORE_CTX_get0_cert(handshake), host_))
+        return {};
     is_loaded_ = is_loaded_ || load(X509_STORE_CTX_get0_store(handshake));
     if (!is_loaded_) return "the CA file " + ca_name() + " cannot be read as PEM";
     if (X509_verify_cert(handshake) != 1)

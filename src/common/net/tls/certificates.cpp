@@ -7,7 +7,11 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <ctime>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -121,10 +125,24 @@ std::string digest_of(const EVP_PKEY* key) {
     return {reinterpret_cast<const char*>(digest.data()), size};
 }
 
-std::string pem_of(const Certificate& certificate) {
+std::string pem_of(const X509* certificate) {
     const auto text = memory();
-    CMQ_CHECK(PEM_write_bio_X509(text.get(), certificate.get()) == 1);
+    CMQ_CHECK(PEM_write_bio_X509(text.get(), certificate) == 1);
     return text_of(text);
+}
+std::string pem_of(const Certificate& certificate) { return pem_of(certificate.get()); }
+
+/// Whether the system's bundle has `authority`, and no entry of the kind that can distrust a CA.
+bool is_in_system_bundle(const X509* authority) {
+    const auto* chosen = ::secure_getenv(X509_get_default_cert_file_env());
+    const auto* file = chosen ? chosen : X509_get_default_cert_file();
+    std::error_code ignored;
+    if (!std::filesystem::is_regular_file(file, ignored)) return false;  // A pipe is read once.
+    std::ostringstream content;
+    content << std::ifstream(file).rdbuf();
+    const auto text = content.view();
+    return content.good() && text.find(pem_of(authority)) != text.npos &&
+           text.find(PEM_STRING_X509_TRUSTED) == text.npos;
 }
 
 /// A CA, ready to sign.
@@ -490,6 +508,26 @@ Result<std::string> fingerprint(const std::string& certificate) {
     unsigned size = 0;
     CMQ_CHECK(X509_digest(parsed.front().get(), EVP_sha256(), digest.data(), &size) == 1);
     return hex_encode({reinterpret_cast<const char*>(digest.data()), size});
+}
+
+bool leads_to_indexed_ca(X509_STORE_CTX* handshake) {
+    // OpenSSL's configuration may have added CAs or distrusted them.
+    if (sk_X509_OBJECT_num(X509_STORE_get0_objects(X509_STORE_CTX_get0_store(handshake))) > 0)
+        return false;
+    const std::unique_ptr<X509_STORE, Free<X509_STORE_free>> store(X509_STORE_new());
+    const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> check(X509_STORE_CTX_new());
+    auto* index = store ? X509_STORE_add_lookup(store.get(), X509_LOOKUP_hash_dir()) : nullptr;
+    const bool is_valid =
+        index && check && X509_LOOKUP_add_dir(index, nullptr, X509_FILETYPE_DEFAULT) == 1 &&
+        X509_STORE_CTX_init(check.get(), store.get(), X509_STORE_CTX_get0_cert(handshake),
+                            X509_STORE_CTX_get0_untrusted(handshake)) == 1 &&
+        X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(check.get()),
+                               X509_STORE_CTX_get0_param(handshake)) == 1 &&
+        X509_verify_cert(check.get()) == 1;
+    ERR_clear_error();
+    if (!is_valid) return false;
+    const auto* chain = X509_STORE_CTX_get0_chain(check.get());
+    return is_in_system_bundle(sk_X509_value(chain, sk_X509_num(chain) - 1));
 }
 
 }  // namespace cmq::net

@@ -4,6 +4,8 @@
 // ECDSA P-256, version 3, PEM.
 #pragma once
 
+#include <openssl/types.h>
+
 #include <compare>
 #include <cstdint>
 #include <string>
@@ -101,5 +103,10 @@ Result<Stamp> chain_expires(const std::string& chain);
 /// SHA-256 of the first certificate in `certificate`, in DER: 64 hex digits, as printed by
 /// `openssl x509 -fingerprint` except for colons and case. errors  invalid: not a certificate.
 Result<std::string> fingerprint(const std::string& certificate);
+
+/// Verifies the chain of a handshake without parsing the system's whole bundle of CAs, which costs
+/// several handshakes: the system's hashed directory serves as an index of the bundle. False is no
+/// verdict; the caller must then verify the chain against the bundle.
+bool leads_to_indexed_ca(X509_STORE_CTX* handshake);
 
 }  // namespace cmq::net
