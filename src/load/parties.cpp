@@ -84,29 +84,31 @@ std::chrono::milliseconds LoadLine::patience() const {
 }
 
 void LoadLine::send(Make make, std::chrono::milliseconds held, Answered answered) {
-    Question question{std::move(make), std::move(answered), held, Clock::now() + held + patience()};
-    if (!turning_) return write(std::move(question));
-    next_.push_back(std::move(question));
+    const auto question = questions_.insert(
+        questions_.end(),
+        Question{std::move(make), std::move(answered), held, Clock::now() + held + patience()});
+    if (!turning_) return write(question);
+    next_.push_back(question);
 }
 
-void LoadLine::write(Question question) {
+void LoadLine::write(Questions::iterator question) {
     ++under_way_;
-    auto request = question.make((*targets_)[current_].requests);
-    request.timeout = question.held + patience();
-    clients_[current_].send(std::move(request),
-                            [this, question = std::move(question)](Response response) mutable {
-                                on_answered(std::move(question), std::move(response));
-                            });
+    auto request = question->make((*targets_)[current_].requests);
+    request.timeout = question->held + patience();
+    clients_[current_].send(std::move(request), [this, question](Response&& response) {
+        on_answered(question, response);
+    });
 }
 
-void LoadLine::on_answered(Question question, Response response) {
+void LoadLine::on_answered(Questions::iterator question, Response& response) {
     --under_way_;
     const bool may_repeat = has_others() && did_nothing(response);
     if (may_repeat || (has_others() && is_gone(response))) turning_ = true;
-    if (may_repeat && Clock::now() < question.give_up) {
-        next_.push_back(std::move(question));
+    if (may_repeat && Clock::now() < question->give_up) {
+        next_.push_back(question);
     } else {
-        question.answered(std::move(response));
+        question->answered(response);
+        questions_.erase(question);
     }
     if (turning_ && under_way_ == 0) turn();
 }
@@ -114,7 +116,7 @@ void LoadLine::on_answered(Question question, Response response) {
 void LoadLine::turn() {
     current_ = next();
     turning_ = false;
-    for (auto& question : std::exchange(next_, {})) write(std::move(question));
+    for (auto& question : std::exchange(next_, {})) write(question);
 }
 
 LoadSender::LoadSender(std::uint16_t number, LoadShape shape, LoadCourse& course, LoadLine line)
@@ -163,10 +165,8 @@ void LoadSender::send(std::uint64_t count, check::Moment due) {
     }
     ++outstanding_;
     line_.send(
-        [this, sent](const LoadRequests& requests) { return requests.send(bodies_of(sent)); },
-        [this, sent](Result<net::HttpClient::Response> response) {
-            answered(sent, std::move(response));
-        });
+        [this, sent](const LoadRequests& requests) { return requests.send(bodies_of(sent)); }, 0ms,
+        [this, sent](Result<net::HttpClient::Response>& response) { answered(sent, response); });
 }
 
 /// Returns the same bodies for a repeated request.
@@ -180,7 +180,7 @@ const std::vector<std::string>& LoadSender::bodies_of(const Sent& sent) {
     return bodies_;
 }
 
-void LoadSender::answered(const Sent& sent, Result<net::HttpClient::Response> response) {
+void LoadSender::answered(const Sent& sent, Result<net::HttpClient::Response>& response) {
     --outstanding_;
     const auto outcome = judge(response);
     // Without an answer the request took at least as long as we waited.
@@ -261,9 +261,9 @@ void LoadReceiver::poll() {
     const auto receive = [this](const LoadRequests& requests) {
         return requests.receive(shape_.batch, poll_wait);
     };
-    polls_.send(receive, poll_wait, [this, asked = course_.now()](Response response) {
+    polls_.send(receive, poll_wait, [this, asked = course_.now()](Response& response) {
         --polling_;
-        polled(asked, std::move(response));
+        polled(asked, response);
         fill();
     });
 }
@@ -273,14 +273,14 @@ void LoadReceiver::unknown_receive(check::Moment asked) {
     course_.record(check::ReceiveUnknown{{asked, course_.now()}});
 }
 
-void LoadReceiver::polled(check::Moment asked, Response response) {
+void LoadReceiver::polled(check::Moment asked, Response& response) {
     if (!response) {
         course_.unanswered(response.error());
         if (response.error().code == Code::unknown_outcome) unknown_receive(asked);
         return failed("receive", response.error().message);
     }
     course_.answered();
-    const auto answer = answer_in(*response);
+    auto answer = answer_in(*response);
     if (!answer) {
         unknown_receive(asked);
         failed("receive", answer.error().message);
@@ -294,7 +294,7 @@ void LoadReceiver::polled(check::Moment asked, Response response) {
 }
 
 /// `answer` is that of a receive, and is not "no message".
-void LoadReceiver::judge(check::Moment asked, const LoadAnswer& answer) {
+void LoadReceiver::judge(check::Moment asked, LoadAnswer& answer) {
     const auto outcome = outcome_of(answer);
     if (outcome == LoadOutcome::done) return take(asked, answer);
     const auto error = client::error_of(answer.code, answer.message);
@@ -317,7 +317,7 @@ void LoadReceiver::take_next(const Leased& leased, LoadAnswer answer) {
     judge(leased.asked, answer);
 }
 
-void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {
+void LoadReceiver::take(check::Moment asked, LoadAnswer& answer) {
     const check::Span span{asked, course_.now()};
     ++answers_;
     counts_.received += answer.messages.size();
@@ -326,13 +326,13 @@ void LoadReceiver::take(check::Moment asked, const LoadAnswer& answer) {
     leased.handles.reserve(answer.messages.size());
     leased.names.reserve(answer.messages.size());
     leased.has_backlog = answer.messages.size() == shape_.batch;
-    for (const auto& item : answer.messages) take_one(span, item, leased);
+    for (auto& item : answer.messages) take_one(span, item, leased);
     course_.received_some();
     if (!leased.handles.empty()) remove(std::move(leased));
 }
 
-void LoadReceiver::take_one(check::Span span, const LoadAnswer::Item& item, Leased& leased) {
-    leased.handles.push_back(item.handle);
+void LoadReceiver::take_one(check::Span span, LoadAnswer::Item& item, Leased& leased) {
+    const auto& handle = leased.handles.emplace_back(std::move(item.handle));
     const auto body = read_load_body(item.body);
     if (!body || body->run != course_.run()) {
         if (course_.verifies())
@@ -342,7 +342,7 @@ void LoadReceiver::take_one(check::Span span, const LoadAnswer::Item& item, Leas
     const check::Name name{body->sender, body->sequence};
     counts_.delivery.add(span.answered - body->started);
     if (course_.verifies())
-        course_.received(check::Received{name, xxh3(item.body), xxh3(item.handle), item.receives,
+        course_.received(check::Received{name, xxh3(item.body), xxh3(handle), item.receives,
                                          answers_, span, course_.lease()});
     leased.names.push_back(name);
     if (body->started > span.asked) leased.has_backlog = false;
@@ -354,22 +354,23 @@ void LoadReceiver::remove(Leased leased) {
     leased.receives =
         combines_ && leased.has_backlog && polling_ < shape_.window && course_.receiving();
     if (leased.receives) ++polling_;
-    const auto shared = std::make_shared<Leased>(std::move(leased));
+    auto shared = std::make_shared<Leased>(std::move(leased));
     auto& line = deletes_ ? *deletes_ : polls_;
     line.send(
         [this, shared](const LoadRequests& requests) {
             ++shared->attempts;
             return requests.remove(shared->handles, shared->receives ? shape_.batch : 0);
         },
-        [this, shared](Response response) {
+        0ms,
+        [this, shared](Response& response) {
             --deleting_;
             if (shared->receives) --polling_;
-            removed(*shared, std::move(response));
+            removed(*shared, response);
             fill();
         });
 }
 
-void LoadReceiver::removed(const Leased& leased, Response response) {
+void LoadReceiver::removed(const Leased& leased, Response& response) {
     if (!response) {
         course_.unanswered(response.error());
         // A delete that was never sent did nothing: the message comes back when its lease is over.

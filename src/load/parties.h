@@ -5,12 +5,13 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/callback.h"
 #include "load/course.h"
 #include "load/wire.h"
 #include "net/call/http_client.h"
@@ -33,7 +34,7 @@ struct LoadTarget {
 class LoadLine {
 public:
     using Response = Result<net::HttpClient::Response>;
-    using Answered = std::function<void(Response)>;
+    using Answered = Callback<void(Response&)>;
 
     /// `targets` outlives the line; it begins with number `first` modulo their count. `loops` has
     /// one loop. errors  invalid: the CA file.
@@ -45,10 +46,9 @@ public:
     net::Loops& loops() const { return *loops_; }
 
     /// Makes the request for one endpoint; called again for a repetition at another one.
-    using Make = std::function<net::HttpClient::Request(const LoadRequests&)>;
+    using Make = Callback<net::HttpClient::Request(const LoadRequests&)>;
     /// held  how long the broker may hold the request; the timeout is longer by the patience.
     void send(Make make, std::chrono::milliseconds held, Answered answered);
-    void send(Make make, Answered answered) { send(std::move(make), {}, std::move(answered)); }
 
 private:
     struct Question {
@@ -57,6 +57,7 @@ private:
         std::chrono::milliseconds held;                 // by the broker, on purpose
         std::chrono::steady_clock::time_point give_up;  // no repetition after that
     };
+    using Questions = std::list<Question>;
 
     LoadLine(net::Loops& loops, const std::vector<LoadTarget>& targets)
         : loops_(&loops), targets_(&targets) {}
@@ -64,8 +65,8 @@ private:
     bool has_others() const { return clients_.size() > 1; }
     std::size_t next() const { return (current_ + 1) % clients_.size(); }
     std::chrono::milliseconds patience() const;
-    void write(Question question);
-    void on_answered(Question question, Response response);
+    void write(Questions::iterator question);
+    void on_answered(Questions::iterator question, Response& response);
     void turn();
 
     net::Loops* loops_;
@@ -74,7 +75,8 @@ private:
     std::size_t current_ = 0;
     std::size_t under_way_ = 0;  // requests at the current endpoint
     bool turning_ = false;
-    std::deque<Question> next_;  // for the next endpoint
+    Questions questions_;                    // all that are unanswered
+    std::vector<Questions::iterator> next_;  // for the next endpoint
 };
 
 struct LoadShape {
@@ -108,7 +110,7 @@ private:
     check::Moment next_due() const;
     void send(std::uint64_t count, check::Moment due);
     const std::vector<std::string>& bodies_of(const Sent& sent);
-    void answered(const Sent& sent, Result<net::HttpClient::Response> response);
+    void answered(const Sent& sent, Result<net::HttpClient::Response>& response);
     LoadOutcome judge(Result<net::HttpClient::Response>& response);
     void settle(const Sent& sent, LoadOutcome outcome);
 
@@ -160,14 +162,14 @@ private:
 
     void fill();
     void poll();
-    void polled(check::Moment asked, Response response);
-    void judge(check::Moment asked, const LoadAnswer& answer);
+    void polled(check::Moment asked, Response& response);
+    void judge(check::Moment asked, LoadAnswer& answer);
     void unknown_receive(check::Moment asked);
-    void take(check::Moment asked, const LoadAnswer& answer);
-    void take_one(check::Span span, const LoadAnswer::Item& item, Leased& leased);
+    void take(check::Moment asked, LoadAnswer& answer);
+    void take_one(check::Span span, LoadAnswer::Item& item, Leased& leased);
     void take_next(const Leased& leased, LoadAnswer answer);
     void remove(Leased leased);
-    void removed(const Leased& leased, Response response);
+    void removed(const Leased& leased, Response& response);
     void settle(const Leased& leased, const LoadAnswer& answer);
     void unknown(const Leased& leased, std::string_view why);
     void failed(std::string_view what, std::string_view why);

@@ -4,7 +4,6 @@
 #include <sys/ioctl.h>
 
 #include <algorithm>
-#include <boost/asio/dispatch.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/read_until.hpp>
@@ -116,20 +115,21 @@ std::string proxy_refusal(int status) {
 }
 
 std::string bytes_of(const HttpClient::Request& request, const Endpoint& endpoint,
-                     const HttpClient::Options& options) {
+                     std::string_view host, const HttpClient::Options& options) {
     const bool relayed = is_relayed(endpoint, options);
     std::string bytes;
     bytes.reserve(request.body.size() + 256);
     bytes.append(request.method).append(" ");
-    if (relayed) bytes.append("http://").append(endpoint.host_header());
+    if (relayed) bytes.append("http://").append(host);
     bytes.append(request.target).append(" HTTP/1.1\r\nHost: ");
-    bytes.append(endpoint.host_header()).append("\r\n");
+    bytes.append(host).append("\r\n");
     if (relayed && options.proxy) bytes.append(proxy_authorization(*options.proxy));
     for (const auto& [name, value] : request.headers)
         bytes.append(name).append(": ").append(value).append("\r\n");
     if (!request.body.empty() || request.method != "GET")
         bytes.append("Content-Length: ").append(std::to_string(request.body.size())).append("\r\n");
-    return bytes.append("\r\n").append(request.body);
+    bytes.append("\r\n").append(request.body);
+    return bytes;
 }
 
 }  // namespace
@@ -151,7 +151,7 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
 
     enum class State { idle, connecting, open, resting };
 
-    void enqueue(HttpPending pending);
+    void enqueue(HttpPending&& pending);
     void schedule_flush();
     void flush();
     void write();
@@ -198,6 +198,7 @@ struct HttpClient::Parts : std::enable_shared_from_this<Parts> {
     asio::io_context& io;
     Names& names;
     const Endpoint endpoint;
+    const std::string host_header = endpoint.host_header();
     const Options options;
 
     State state = State::idle;
@@ -231,7 +232,7 @@ Result<std::shared_ptr<HttpClient::Trust>> HttpClient::trust(const std::filesyst
     return trust;
 }
 
-void HttpClient::Parts::enqueue(HttpPending pending) {
+void HttpClient::Parts::enqueue(HttpPending&& pending) {
     if (closed) return;
     if (waiting.size() >= options.waiting_max) {
         asio::post(io, [answered = std::move(pending.answered)] {
@@ -707,11 +708,13 @@ Result<HttpClient> HttpClient::open(Loops& loops, Endpoint endpoint, Options opt
 
 void HttpClient::send(Request request, Answered answered) {
     const auto deadline = std::chrono::steady_clock::now() + request.timeout;
-    HttpPending pending{parts_->options.packets
-                            ? std::move(request.body)
-                            : bytes_of(request, parts_->endpoint, parts_->options),
+    HttpPending pending{parts_->options.packets ? std::move(request.body)
+                                                : bytes_of(request, parts_->endpoint,
+                                                           parts_->host_header, parts_->options),
                         deadline, std::move(answered), std::move(request.written)};
-    asio::dispatch(parts_->io, [parts = parts_, pending = std::move(pending)]() mutable {
+    if (parts_->io.get_executor().running_in_this_thread())
+        return parts_->enqueue(std::move(pending));
+    asio::post(parts_->io, [parts = parts_, pending = std::move(pending)]() mutable {
         parts->enqueue(std::move(pending));
     });
 }
