@@ -204,8 +204,13 @@ LoadRequests::LoadRequests(client::Signer signer, client::Endpoint endpoint, std
 
 std::string LoadRequests::begin(std::string_view action) const {
     const auto seconds = std::chrono::floor<std::chrono::seconds>(clock_.wall());
-    auto text = prefix_;
-    text.append("Action=").append(action).append("&Nonce=1&SecretId=").append(signer_.secret_id);
+    std::string text;
+    text.reserve(512);  // enough for a request without a body or a batch
+    text.append(prefix_)
+        .append("Action=")
+        .append(action)
+        .append("&Nonce=1&SecretId=")
+        .append(signer_.secret_id);
     text.append(method_parameter).append(std::to_string(seconds.time_since_epoch().count()));
     return text;
 }
@@ -236,7 +241,7 @@ net::HttpClient::Request LoadRequests::with_list(std::string text, std::string_v
         const auto& numbers = numbers_of(values.size());
         for (const auto& number : numbers)
             text.append("&").append(list).append(".").append(number).append("=").append(
-                values[std::stoul(number)]);
+                values[parse_digits(number).value_or(0)]);
     }
     if (!queue_first) text.append("&queueName=").append(queue_);
     return finish(std::move(text));
