@@ -81,8 +81,7 @@ std::optional<broker::Refusal> check_plain(std::string_view secret,
 }  // namespace
 
 bool may_have_secrets(const broker::Action& action) {
-    return std::holds_alternative<broker::Subscribe>(action) ||
-           std::holds_alternative<broker::SetSubscription>(action);
+    return holds<broker::Subscribe, broker::SetSubscription>(action);
 }
 
 std::optional<broker::Refusal> seal_secrets(const RootKeys& keys, broker::Command& command,

@@ -41,8 +41,7 @@ public:
 
     void begin(net::Request request);
     /// Takes the answer to one call of the turn. Any thread; the conversation goes on on a loop.
-    void take(std::size_t place, const broker::Answer& answer,
-              std::optional<engine::GiveBack> leases);
+    void take(std::size_t place, broker::Answer&& answer, std::optional<engine::GiveBack> leases);
 
 private:
     void carry_out(amazon::Turn&& turn);
@@ -69,8 +68,9 @@ public:
     Part(std::shared_ptr<Visit> visit, std::size_t place, Steady now)
         : Errand(now), visit_(std::move(visit)), place_(place) {}
 
-    void answered(const broker::Answer& answer) override {
-        visit_->take(place_, answer, leases_in(answer));
+    void answered(broker::Answer&& answer) override {
+        auto leases = leases_in(answer);
+        visit_->take(place_, std::move(answer), std::move(leases));
     }
 
 private:
@@ -140,9 +140,9 @@ void AmazonApi::Visit::ask(amazon::Turn& turn) {
     }
 }
 
-void AmazonApi::Visit::take(std::size_t place, const broker::Answer& answer,
+void AmazonApi::Visit::take(std::size_t place, broker::Answer&& answer,
                             std::optional<engine::GiveBack> leases) {
-    answers_[place] = answer;
+    answers_[place] = std::move(answer);
     if (leases) leases_ = std::move(leases);  // a receive is alone in its turn
     if (--unanswered_ > 0) return;
     api_.loops_.post([self = shared_from_this()] {
@@ -165,8 +165,8 @@ void AmazonApi::Visit::respond(amazon::Response&& response) {
     auto made = net_response_of(std::move(response));
     made.known = !conversation_.key().empty();
     made.fields += cors_fields_;
-    answer.send(std::move(made),
-                leases_ ? service_.giving_back(*std::move(leases_), action) : nullptr);
+    answer.send(std::move(made), leases_ ? service_.giving_back(*std::move(leases_), action)
+                                         : Callback<void(bool)>());
 }
 
 bool AmazonApi::is_for(const net::Request& request) {

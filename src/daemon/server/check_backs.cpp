@@ -18,7 +18,7 @@ public:
         set_call({broker::Command{space, broker::Receive{queue_.second, most}},
                   std::chrono::seconds{broker::polling_wait.most}});
     }
-    void answered(const broker::Answer& answer) override { owner_.on_due(queue_, answer); }
+    void answered(broker::Answer&& answer) override { owner_.on_due(queue_, answer); }
 
 private:
     CheckBacks& owner_;

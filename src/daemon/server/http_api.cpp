@@ -21,7 +21,7 @@ std::string_view host_of(std::string_view header) {
 /// in how it is authenticated and answered.
 class HttpApi::FormExchange : public server::Exchange {
 public:
-    FormExchange(HttpApi& api, net::Request its_request, Steady its_time)
+    FormExchange(HttpApi& api, net::Request&& its_request, Steady its_time)
         : server::Exchange(api.service_, std::move(its_request), its_time), api_(api) {}
 
     /// Checks the signature first: a request without a valid one learns nothing else.
@@ -132,14 +132,14 @@ private:
 
 class HttpApi::Client final : public FormExchange, public cluster::Relayable {
 public:
-    Client(HttpApi& api, net::Request its_request, net::Responder answer)
+    Client(HttpApi& api, net::Request&& its_request, net::Responder&& answer)
         : FormExchange(api, std::move(its_request), api.service_.clock.steady()),
           answer_(std::move(answer)) {}
 
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+    void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         answer_.send_made(std::move(make), std::move(written));
     }
-    void on_client_gone(std::function<void()> gone) override { answer_.on_gone(std::move(gone)); }
+    void on_client_gone(Callback<void()>&& gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
 
     const net::Request& signed_request() const override { return *request; }
@@ -155,12 +155,12 @@ private:
 /// A TCP client: the same form and JSON, in packets.
 class HttpApi::TcpClient final : public FormExchange {
 public:
-    TcpClient(HttpApi& api, net::Request its_request, net::Responder answer)
+    TcpClient(HttpApi& api, net::Request&& its_request, net::Responder&& answer)
         : FormExchange(api, std::move(its_request), api.service_.clock.steady()),
           packet_(protocol::tcp::read(request->body).value_or(protocol::tcp::Packet{})),
           answer_(std::move(answer)) {}
 
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+    void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         answer_.send_made(
             [self = self(), this, make = std::move(make)] {
                 auto response = make();
@@ -169,7 +169,7 @@ public:
             },
             std::move(written));
     }
-    void on_client_gone(std::function<void()> gone) override { answer_.on_gone(std::move(gone)); }
+    void on_client_gone(Callback<void()>&& gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
     void release_request() override {
         packet_.body.reset();
@@ -185,7 +185,7 @@ private:
     const net::Responder answer_;
 };
 
-void HttpApi::on_request(net::Request request, net::Responder answer) {
+void HttpApi::on_request(net::Request&& request, net::Responder&& answer) {
     begin(std::make_shared<Client>(*this, std::move(request), std::move(answer)),
           options_.timestamp_window);
 }
@@ -198,7 +198,7 @@ void HttpApi::on_relayed(cluster::RelayedRequest relayed, const cluster::Respond
           std::chrono::seconds{0});
 }
 
-void HttpApi::on_packet(net::Request request, net::Responder answer) {
+void HttpApi::on_packet(net::Request&& request, net::Responder&& answer) {
     begin(std::make_shared<TcpClient>(*this, std::move(request), std::move(answer)),
           options_.timestamp_window);
 }

@@ -29,11 +29,11 @@ public:
     HttpApi(Options options, const cluster::Keyring& keyring, Service& service)
         : options_(std::move(options)), keyring_(keyring), service_(service) {}
 
-    void on_request(net::Request request, net::Responder answer);
+    void on_request(net::Request&& request, net::Responder&& answer);
     /// Serves a request that an old node relays (cluster/legacy/old_follower.h).
     void on_relayed(cluster::RelayedRequest relayed, const cluster::Responder& reply);
     /// Serves an action of the HTTP API in a TCP packet, from an authenticated client.
-    void on_packet(net::Request request, net::Responder answer);
+    void on_packet(net::Request&& request, net::Responder&& answer);
 
 private:
     class FormExchange;

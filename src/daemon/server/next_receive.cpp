@@ -47,12 +47,12 @@ public:
     net::Response refusal(const protocol::WireError& error) const override {
         return {200, {}, protocol::encode_error({error, {}}, std::to_string(request_id))};
     }
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+    void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         const auto deletion = std::exchange(deletion_, nullptr);  // `make` owns this exchange
         deletion->request->answers->add(*deletion, {std::move(make), std::move(written)});
     }
     /// The receive does not wait, and its messages go back if the response cannot be written.
-    void on_client_gone(std::function<void()>) override {}
+    void on_client_gone(Callback<void()>&&) override {}
     void cut() override {
         deletion_->loses_answer = true;
         send({}, {});

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <memory>
 #include <optional>
 
@@ -22,8 +21,8 @@ class AnswerPair {
 public:
     /// What Exchange::send got for the receive; empty: there is no response.
     struct Received {
-        std::function<net::Response()> make{};
-        std::function<void(bool)> written{};
+        Callback<net::Response()> make{};
+        Callback<void(bool)> written{};
     };
 
     void add(Exchange& deletion, const broker::Answer& deleted);

@@ -223,19 +223,13 @@ decltype(cluster::Call::what) routed(What& what) {
     return request;
 }
 
-/// std::holds_alternative would search the alternatives at run time.
-template <class... Kinds, class Variant>
-bool holds_one_of(const Variant& variant) {
-    return (std::get_if<Kinds>(&variant) || ...);
-}
-
 bool is_about_tenants(const cluster::Call& call) {
     using namespace broker;
     if (const auto* query = std::get_if<Query>(&call.what))
-        return holds_one_of<ListKeys, ListNamespaces>(query->question);
+        return holds<ListKeys, ListNamespaces>(query->question);
     const auto* command = std::get_if<Command>(&call.what);
-    return command && holds_one_of<CreateKey, SetKey, RotateKey, DeleteKey, CreateNamespace,
-                                   SetNamespace, DeleteNamespace>(command->action);
+    return command && holds<CreateKey, SetKey, RotateKey, DeleteKey, CreateNamespace, SetNamespace,
+                            DeleteNamespace>(command->action);
 }
 
 /// During an upgrade, what the previous release can do must not need the new format.
@@ -297,7 +291,7 @@ void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::
                                  broker::GetSubscription{change->topic, change->name}};
     const auto given = *std::exchange(change->to, std::nullopt);
     const auto compare = [exchange, call, given](const broker::Answer& answer) {
-        if (!answer.outcome) return exchange->answered(answer);
+        if (!answer.outcome) return exchange->answered(broker::Answer(answer));
         const auto& present = std::get<broker::SubscriptionView>(*answer.outcome);
         const bool keeps_protocol =
             given.protocol == broker::Protocol{} || given.protocol == present.protocol;
@@ -307,7 +301,7 @@ void submit_redacted_change(const std::shared_ptr<Exchange>& exchange, cluster::
                                           "stand for the present URL; give the whole URL"};
             return exchange->answered({tl::unexpected(refusal), {}});
         }
-        exchange->set_call(call);
+        exchange->set_call(cluster::Call(call));
         exchange->service.router.ask(exchange, exchange->session.get());
     };
     service.router.ask(
@@ -385,7 +379,7 @@ bool Exchange::may_poll() {
 }
 
 /// The text is made on the connection's loop, not on this thread.
-void Exchange::answered(const broker::Answer& answer) {
+void Exchange::answered(broker::Answer&& answer) {
     if (answer.outcome && request && request->record) return service.record(self(), answer);
     if (crosses_namespaces && answer.outcome) service.record_read(*call(), *answer.outcome);
     if (!answer.outcome && answer.outcome.error().reason == broker::Reason::not_permitted) {
@@ -398,14 +392,22 @@ void Exchange::answered(const broker::Answer& answer) {
     }
     if (request && request->answers) return request->answers->add(*this, answer);
     if (loses_answer) return cut();
-    std::function<void(bool)> written;
-    if (auto leases = leases_in(answer)) written = service.giving_back(*std::move(leases), action);
-    send(
-        [self = self(), answer = answer] {  // not const, so that it is moved from here on
-            self->finish(answer.outcome.has_value());
-            return self->response(answer);
-        },
-        std::move(written));
+    auto leases = leases_in(answer);
+    auto written =
+        leases ? service.giving_back(*std::move(leases), action) : Callback<void(bool)>();
+    // These callbacks are small enough to need no allocation.
+    if (request) {
+        const auto* kept = &request->answer.emplace(std::move(answer));
+        return send([self = self(), kept] { return self->finish_with(*kept); }, std::move(written));
+    }
+    auto kept = std::make_unique<broker::Answer>(std::move(answer));
+    send([self = self(), kept = std::move(kept)] { return self->finish_with(*kept); },
+         std::move(written));
+}
+
+net::Response Exchange::finish_with(const broker::Answer& answer) {
+    finish(answer.outcome.has_value());
+    return response(answer);
 }
 
 void Exchange::finish(bool good) {
@@ -416,7 +418,7 @@ void Exchange::finish(bool good) {
     for (const auto& serve : std::exchange(request->followers, {})) serve();
 }
 
-std::function<void(bool)> Service::giving_back(engine::GiveBack leases, std::string_view action) {
+Callback<void(bool)> Service::giving_back(engine::GiveBack&& leases, std::string_view action) {
     const bool repeats = faults.next({protocol::Fault::Kind::repetition}, action).has_value();
     return [this, leases = std::move(leases), repeats](bool written) {
         if (!written || repeats) router.give_back(leases);
@@ -466,7 +468,7 @@ void Service::begin(const Shared& exchange, protocol::Call&& call) {
 bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
     const auto& what = call.what;
     const auto done = [exchange](const broker::Answer& answer) {
-        exchange->answered(answer);
+        exchange->answered(broker::Answer(answer));
         return true;
     };
     if (const auto demand = own_demand(what))
@@ -485,9 +487,9 @@ bool Service::answer_here(const Shared& exchange, const protocol::Call& call) {
     if (auto* asked = std::get_if<broker::Diagnose>(&*own))
         asked->rights = router.rights_of(exchange->request->client);
     const bool is_track = std::holds_alternative<broker::QueryTrack>(*own);
-    options_.on_own(*own, [this, exchange, is_track](const broker::Answer& answer) {
-        exchange->answered(is_track ? visible_track(answer, exchange->request->client, router)
-                                    : answer);
+    options_.on_own(*own, [this, exchange, is_track](broker::Answer answer) {
+        if (is_track) answer = visible_track(std::move(answer), exchange->request->client, router);
+        exchange->answered(std::move(answer));
     });
     return true;
 }
@@ -513,8 +515,9 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
     if (edit_in(asked)) return submit_edit(exchange, std::move(asked));
     exchange->borrow_call(asked);
     if (is_about_tenants(asked))
-        return options_.on_tenants(
-            asked, [exchange](const broker::Answer& answer) { exchange->answered(answer); });
+        return options_.on_tenants(asked, [exchange](const broker::Answer& answer) {
+            exchange->answered(broker::Answer(answer));
+        });
     if (options_.development && exchange->action == "DescribeActivity")
         return describe_activity(exchange);
     // An older leader gets the request as it came, and only deletes.
@@ -536,14 +539,14 @@ void Service::submit(const Shared& exchange, protocol::Call&& call) {
 void Service::describe_activity(const Shared& exchange) {
     const auto described = [this, exchange](const broker::Answer& answer) {
         if (!answer.outcome || !std::get<broker::Activity>(*answer.outcome).is_held)
-            return exchange->answered(answer);
+            return exchange->answered(broker::Answer(answer));
         const auto surveyed = [exchange, answer](const broker::Answer& survey) {
-            if (!survey.outcome) return exchange->answered(survey);
+            if (!survey.outcome) return exchange->answered(broker::Answer(survey));
             auto whole = answer;
             add_refusals(std::get<broker::Activity>(*whole.outcome),
                          std::get<broker::ClusterView>(*survey.outcome),
                          namespace_of_call(*exchange->call()));
-            exchange->answered(whole);
+            exchange->answered(std::move(whole));
         };
         options_.later({},
                        [this, surveyed] { options_.on_own(broker::SurveyCluster{}, surveyed); });
@@ -581,7 +584,9 @@ bool Service::submit_about_shards(const Shared& exchange, const protocol::Call& 
                                        broker::Demand{broker::Role::cluster_operator});
     if (!refusal && is_too_new) refusal = broker::Refusal{broker::Reason::format_too_old, {}};
     if (!refusal) refusal = router.charge(charged_as(call.what, exchange->request->client));
-    const auto done = [exchange](const broker::Answer& answer) { exchange->answered(answer); };
+    const auto done = [exchange](const broker::Answer& answer) {
+        exchange->answered(broker::Answer(answer));
+    };
     if (refusal) {
         done({tl::unexpected(*refusal), {}});
     } else {
@@ -610,13 +615,13 @@ void Service::record(const Shared& exchange, const broker::Answer& answer) {
     const auto waiting = entry.action == "RemoveNode" ? nullptr : exchange;
     const auto done = [entry, client, remote, waiting, answer](const broker::Answer& written) {
         if (!written.outcome && std::holds_alternative<broker::JoinToken>(*answer.outcome))
-            return waiting->answered(written);
+            return waiting->answered(broker::Answer(written));
         if (!written.outcome) log_unconfirmed(entry, client, *remote);
-        if (waiting) waiting->answered(answer);
+        if (waiting) waiting->answered(broker::Answer(answer));
     };
     cluster::Call call{broker::Command{client->space, entry}, {}, *remote, client->id, client};
     router.ask(std::make_shared<cluster::OwnErrand>(clock.steady(), std::move(call), done));
-    if (!waiting) exchange->answered(answer);
+    if (!waiting) exchange->answered(broker::Answer(answer));
 }
 
 bool ReportedReads::add(const std::string& read) {

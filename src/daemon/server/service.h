@@ -63,6 +63,7 @@ struct Incoming : net::Request {
     std::unique_ptr<broker::RecordCall> record{};  // for the audit log, if the call succeeds
     std::shared_ptr<AnswerPair> answers{};         // of a delete that also receives
     std::optional<cluster::Call> call{};           // which the exchange borrows
+    std::optional<broker::Answer> answer{};        // until the response is made
 };
 
 /// One request, until its answer is written. An API derives from it.
@@ -76,11 +77,11 @@ public:
     virtual net::Response refusal(const protocol::WireError& error) const = 0;
 
     /// `make` runs on a loop; `written` is told whether the answer went out, and may be empty.
-    virtual void send(std::function<net::Response()> make, std::function<void(bool)> written) = 0;
-    virtual void on_client_gone(std::function<void()> gone) = 0;
+    virtual void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) = 0;
+    virtual void on_client_gone(Callback<void()>&& gone) = 0;
     virtual void cut() = 0;  // ends the connection instead of an answer
 
-    void answered(const broker::Answer& answer) override;
+    void answered(broker::Answer&& answer) override;
     void release_request() override { request.reset(); }
     void finish(bool good);  // on the loop of its connection, when its response is made
     /// Counts a receive that begins. False: too many of its TCP connection wait already.
@@ -99,6 +100,8 @@ public:
     bool crosses_namespaces = false;  // an operator acts outside the namespace of its key
 
 private:
+    net::Response finish_with(const broker::Answer& answer);
+
     bool is_counted_ = false;  // in Session::polls
 };
 
@@ -156,7 +159,7 @@ public:
     /// Has the audit log record an operator's call if `reply` shows messages. Does not wait.
     void record_read(const cluster::Call& call, const broker::Reply& reply);
     /// What to do once an answer with messages is written, or could not be: then they go back.
-    std::function<void(bool written)> giving_back(engine::GiveBack leases, std::string_view action);
+    Callback<void(bool written)> giving_back(engine::GiveBack&& leases, std::string_view action);
     std::uint64_t next_request_id() { return ++request_ids_; }
 
     const Clock& clock;

@@ -38,9 +38,9 @@ public:
         server::Exchange::release_request();
     }
 
-    void answered(const broker::Answer& answer) override {
+    void answered(broker::Answer&& answer) override {
         if (answer.outcome && !is_receive()) note_producer(*answer.outcome);
-        server::Exchange::answered(answer);
+        server::Exchange::answered(std::move(answer));
     }
 
     net::Response response(const broker::Answer& answer) const override {
@@ -55,10 +55,10 @@ public:
     net::Response refusal(const protocol::WireError& error) const override {
         return packed(tcp::encode_error(packet, error));
     }
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+    void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         answer_.send_made(std::move(make), std::move(written));
     }
-    void on_client_gone(std::function<void()> gone) override { answer_.on_gone(std::move(gone)); }
+    void on_client_gone(Callback<void()>&& gone) override { answer_.on_gone(std::move(gone)); }
     void cut() override { answer_.cut(); }
 
     /// Answers at once. `who`: the connection is authenticated as this client from now on.
@@ -95,7 +95,7 @@ private:
     const net::Responder answer_;
 };
 
-void TcpApi::on_request(net::Request request, net::Responder answer) {
+void TcpApi::on_request(net::Request&& request, net::Responder&& answer) {
     const auto packet = tcp::read(request.body);
     if (!packet) return answer.cut();
     if (request.session && packet->command == tcp::command::action)

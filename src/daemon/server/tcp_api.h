@@ -24,7 +24,7 @@ public:
           actions_(actions),
           check_backs_(check_backs) {}
 
-    void on_request(net::Request request, net::Responder answer);
+    void on_request(net::Request&& request, net::Responder&& answer);
 
 private:
     class Exchange;

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/callback.h"
 #include "base/clock.h"
 #include "cluster/legacy/relay.h"
 #include "cluster/route/routing.h"
@@ -38,7 +40,7 @@ public:
           may_be_done_(relayed.past.may_be_done) {}
 
     bool is_forwarded() const override { return true; }
-    void answered(const broker::Answer& answer) override {
+    void answered(broker::Answer&& answer) override {
         const auto is = [&](broker::Reason reason) {
             return !answer.outcome && answer.outcome.error().reason == reason;
         };
@@ -47,21 +49,28 @@ public:
         if (is(broker::Reason::unknown_outcome))
             return void(reply_.fail({Code::unknown_outcome, "the leader changed"}));
         if (const auto leases = this->leases_in(answer)) given_ = encode(*leases);
-        Exchange::answered(may_be_done_ ? told_after_failure(answer) : answer);
+        Exchange::answered(may_be_done_ ? told_after_failure(answer) : std::move(answer));
     }
-    void send(std::function<net::Response()> make, std::function<void(bool)> written) override {
+    void send(Callback<net::Response()>&& make, Callback<void(bool)>&& written) override {
         reply_.send_made(
-            [alive = this->shared_from_this(), this, make = std::move(make)] {
-                return encode(Relayed{false, make(), given_});
+            [alive = this->shared_from_this(), this, make = shared(std::move(make))] {
+                return encode(Relayed{false, (*make)(), given_});
             },
-            [written = std::move(written)](bool sent) {
-                if (written) written(sent);
+            [written = shared(std::move(written))](bool sent) {
+                if (*written) (*written)(sent);
             });
     }
-    void on_client_gone(std::function<void()> gone) override { reply_.on_gone(std::move(gone)); }
+    void on_client_gone(Callback<void()>&& gone) override {
+        reply_.on_gone([gone = shared(std::move(gone))] { (*gone)(); });
+    }
     void cut() override { reply_.fail({Code::unknown_outcome, "the answer was lost"}); }
 
 private:
+    template <class Signature>
+    static auto shared(Callback<Signature>&& callback) {
+        return std::make_shared<Callback<Signature>>(std::move(callback));
+    }
+
     const Responder reply_;
     const bool may_be_done_;
     std::string given_;  // see Relayed::given

@@ -31,7 +31,7 @@ void UnderWay::cancel() {
     if (cancel) cancel();
 }
 
-void Errand::set_call(Call call) {
+void Errand::set_call(Call&& call) {
     if (receive_in(call)) return borrow_call(call);
     auto owned = std::make_unique<const Call>(std::move(call));
     const auto* kept = owned.get();

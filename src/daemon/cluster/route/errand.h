@@ -67,7 +67,7 @@ public:
         const Call* call_ = nullptr;
     };
 
-    void set_call(Call call);  // once, before the router gets the errand
+    void set_call(Call&& call);  // once, before the router gets the errand
     /// The same without an allocation. Unless it is a receive, `call` must live as long as the
     /// errand.
     void borrow_call(Call& call);
@@ -78,7 +78,7 @@ public:
     std::optional<engine::GiveBack> leases_in(const broker::Answer& answer) const;
 
     /// Called once, on any thread; must not block.
-    virtual void answered(const broker::Answer& answer) = 0;
+    virtual void answered(broker::Answer&& answer) = 0;
     /// Called by Router::ask if nothing needs the request any more.
     virtual void release_request() {}
     /// Whether another node forwarded the call. That node does the routing: the router asks only
@@ -114,7 +114,7 @@ private:
     const auth::Known* client() const;  // null: the call is a node's own
 
     std::variant<Whole, Receive> call_;
-    const Router* router_ = nullptr;                // once that has it
+    Router* router_ = nullptr;                      // once that has it
     Routing routing_{Routing::Twice::harmful, {}};  // not used if it is forwarded
     Lanes::Place place_;                            // without a connection: it keeps no order
     [[no_unique_address]] UnderWay under_way_;      // the flags fit into its padding
@@ -130,7 +130,7 @@ public:
         : Errand(now), done_(std::move(done)) {
         set_call(std::move(call));
     }
-    void answered(const broker::Answer& answer) override { done_(answer); }
+    void answered(broker::Answer&& answer) override { done_(std::move(answer)); }
 
 private:
     const engine::Continuation done_;

@@ -27,8 +27,7 @@ bool has_reserve(const Call& call) {
     if (!call.client) return false;
     if (const auto* command = std::get_if<broker::Command>(&call.what)) {
         const auto* set = std::get_if<broker::SetKey>(&command->action);
-        return set ? !set->enabled.value_or(true)
-                   : std::get_if<broker::DeleteKey>(&command->action) != nullptr;
+        return set ? !set->enabled.value_or(true) : holds<broker::DeleteKey>(command->action);
     }
     return call.client->rights.role != broker::Role::none &&
            asks_one_of<broker::ListKeys, broker::ListNamespaces>(call);

@@ -34,7 +34,7 @@ bool is_routine(const broker::Answer& answer) {
     if (const auto* sent = std::get_if<broker::Sent>(&*answer.outcome)) return sent->copies == 0;
     if (const auto* received = std::get_if<broker::Received>(&*answer.outcome))
         return received->deliveries.size() == 1;
-    return std::get_if<broker::Deleted>(&*answer.outcome) != nullptr;
+    return holds<broker::Deleted>(*answer.outcome);
 }
 
 Routing::Twice twice(const Call& call) {
@@ -49,22 +49,16 @@ Routing::Twice twice(const Call& call) {
     return command ? broker::traits_of(command->action).repetition : harmless;
 }
 
-template <class... Kinds>
-bool is_any_of(const broker::Question& question) {
-    return (std::holds_alternative<Kinds>(question) || ...);
-}
-
 /// Returns the format from which on every leader can read `question`.
 broker::FormatVersion format_needed_by(const broker::Question& question) {
     using namespace broker;
-    if (is_any_of<Watch>(question)) return watch_format;
-    if (is_any_of<FindMessages>(question)) return jobs_format;
-    if (is_any_of<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
-    if (is_any_of<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question))
-        return ledger_format;
-    if (is_any_of<ReadTicket, ListTickets, PeekLoss>(question)) return successor_format;
-    if (is_any_of<MatchSubscriptions>(question)) return shard_format;
-    if (is_any_of<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
+    if (holds<Watch>(question)) return watch_format;
+    if (holds<FindMessages>(question)) return jobs_format;
+    if (holds<ListNamespaces, ListKeys, ListAudit>(question)) return tenant_format;
+    if (holds<ListConsumers, CollectFacts, GetTraffic, SumTraffic>(question)) return ledger_format;
+    if (holds<ReadTicket, ListTickets, PeekLoss>(question)) return successor_format;
+    if (holds<MatchSubscriptions>(question)) return shard_format;
+    if (holds<DescribeActivity, ListOutboxes, ListKeyLinks, ProbeTargets, GetResults>(question))
         return ledger_format;
     return {};
 }
@@ -176,13 +170,14 @@ public:
           version_(its_version) {}
 
     bool is_forwarded() const override { return true; }
-    void answered(const broker::Answer& answer) override {
+    void answered(broker::Answer&& answer) override {
         std::function<void(bool)> sent = [](bool) {};
         if (auto leases = leases_in(answer))
             sent = [&router = router_, leases = *std::move(leases)](bool arrives) {
                 if (!arrives) router.give_back(leases);
             };
-        reply_.send_made([answer, as = version_] { return encode(answer, as); }, std::move(sent));
+        reply_.send_made([answer = std::move(answer), as = version_] { return encode(answer, as); },
+                         std::move(sent));
     }
 
 private:
@@ -252,8 +247,8 @@ void Router::dispatch(const Shared& errand, const Call& call, raft::NodeId tried
         own->is_single_ = true;
         ask(own);
     };
-    const auto merged = [this, errand](const std::optional<broker::Answer>& answer) {
-        if (answer) return end(errand, *answer);
+    const auto merged = [this, errand](std::optional<broker::Answer> answer) {
+        if (answer) return end(errand, *std::move(answer));
         errand->is_single_ = true;
         dispatch(errand, *errand->call(), {});
     };
@@ -353,10 +348,10 @@ void Router::submit(const Shared& errand, const Call& call, raft::NodeId tried) 
     if (stops_) return end(errand, refused(broker::Reason::stopping));
     if (const auto refusal = refuses(*errand, call))
         return end(errand, {tl::unexpected(*refusal), {}});
-    // A plain capture would be const, and so be copied whenever the function is moved.
-    auto done = [this, errand = errand](const broker::Answer& answer) {
-        on_answered_here(errand, answer);
-    };
+    engine::Continuation done(errand, [](const auto& target, broker::Answer&& answer) {
+        const auto its = std::static_pointer_cast<Errand>(target);
+        its->router_->on_answered_here(its, std::move(answer));
+    });
     const auto& what = call.what;
     if (const auto* command = std::get_if<broker::Command>(&what)) {
         if (auth::may_have_secrets(command->action))
@@ -403,16 +398,15 @@ bool names_caller(const engine::Engine& engine, const Call& call) {
     if (engine.keeps_track()) return true;
     const auto& command = std::get<broker::Command>(call.what);
     const auto& action = command.action;
-    const bool is_transaction = std::get_if<broker::EndTransactions>(&action) ||
+    const bool is_transaction = holds<broker::EndTransactions>(action) ||
                                 (broker::kind_of(command.space) == broker::Kind::transaction &&
-                                 std::get_if<broker::Send>(&action));
+                                 holds<broker::Send>(action));
     if (is_transaction) return call.client && engine.format() >= broker::ledger_format;
     if (const auto* send = std::get_if<broker::Send>(&action); send && !send->ticket.empty())
         return call.client &&
                std::max(engine.format(), broker::version_of(action)) >= broker::successor_format;
     const bool is_control = broker::traits_of(action).cost == broker::Cost::control ||
-                            std::get_if<broker::DeleteSelected>(&action) ||
-                            std::get_if<broker::RecordCall>(&action);
+                            holds<broker::DeleteSelected, broker::RecordCall>(action);
     if (!is_control || !call.client) return false;
     return engine.format() >= broker::tenant_format ||
            broker::version_of(action) >= broker::tenant_format ||
@@ -457,10 +451,10 @@ void Router::end_opened(const Shared& errand, broker::Answer answer) {
     const auto space = customer_of(*errand->call());
     if (options_.root_keys && space)
         auth::open_secrets(*options_.root_keys(), *space, *answer.outcome);
-    end(errand, answer);
+    end(errand, std::move(answer));
 }
 
-void Router::on_answered_here(const Shared& errand, const broker::Answer& answer) {
+void Router::on_answered_here(const Shared& errand, broker::Answer&& answer) {
     // While a receive waited, its key may have been revoked or its namespace suspended.
     if (answer.outcome && errand->is_receive()) {
         auto refusal = suspension_of(errand->client(), keyring_);
@@ -471,7 +465,7 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
         }
     }
     if (is_routine(answer) && errand->routing_.other_shard() == ShardId{})
-        return end(errand, answer);
+        return end(errand, std::move(answer));
     const auto call = errand->call();
     const auto reason = reason_of(answer);
     if (!answer.outcome && comes_again(*call, answer.outcome.error()))
@@ -490,7 +484,7 @@ void Router::on_answered_here(const Shared& errand, const broker::Answer& answer
     if (reason == broker::Reason::disk_low || (reason == broker::Reason::queue_full &&
                                                answer.outcome.error().field == broker::quota_field))
         return end(errand, with_rewind_note(answer, engine_));
-    end(errand, answer);
+    end(errand, std::move(answer));
 }
 
 void Router::go_on(const Shared& errand, const Routing::Next& next) {
@@ -564,14 +558,14 @@ void Router::call_leader(const Shared& errand, raft::NodeId leader, std::string 
 }
 
 void Router::on_answered_there(const Shared& errand, std::string&& bytes) {
-    const auto answer = decode_answer(std::move(bytes));
+    auto answer = decode_answer(std::move(bytes));
     if (!answer) return end(errand, refused(broker::Reason::unknown_outcome));
     const auto next = routes_.after(*errand->call(), errand->routing_, *answer,
                                     ShardRoutes::Source::there, clock_.steady());
-    next ? go_on(errand, *next) : end(errand, *answer);
+    next ? go_on(errand, *next) : end(errand, *std::move(answer));
 }
 
-void Router::end(const Shared& errand, const broker::Answer& answer) {
+void Router::end(const Shared& errand, broker::Answer&& answer) {
     if (errand->has_ended_.exchange(true)) {  // its client was told already that there is nothing
         if (const auto leases = errand->leases_in(answer)) give_back(*leases);
         return;
@@ -585,7 +579,7 @@ void Router::end(const Shared& errand, const broker::Answer& answer) {
     }
     const bool may_be_done = !errand->is_forwarded() && errand->routing_.may_be_done();
     if (may_be_done) return errand->answered(told_after_failure(answer));
-    errand->answered(answer);
+    errand->answered(std::move(answer));
 }
 
 /// Returns the receives that have waited at another node for `age`, which then counts anew.

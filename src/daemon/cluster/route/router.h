@@ -131,14 +131,14 @@ private:
     std::optional<broker::Refusal> refuses(Errand& errand, const Call& call);
     broker::Quotas quotas_of(const Call& call) const;
     bool leader_may_be_old();
-    void on_answered_here(const Shared& errand, const broker::Answer& answer);
+    void on_answered_here(const Shared& errand, broker::Answer&& answer);
     void go_on(const Shared& errand, const Routing::Next& next);
     void forward(const Shared& errand, raft::NodeId leader);
     /// Sends `request`. `on_answer` gets the answer; without one, the routing says how to go on.
     void call_leader(const Shared& errand, raft::NodeId leader, std::string request, Steady now,
                      OnAnswer on_answer);
     void on_answered_there(const Shared& errand, std::string&& bytes);
-    void end(const Shared& errand, const broker::Answer& answer);
+    void end(const Shared& errand, broker::Answer&& answer);
     std::vector<Shared> take_polls(std::chrono::milliseconds age);
     void cut_short(const std::vector<Shared>& polls, broker::Reason reason);
 

@@ -7,6 +7,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -74,8 +76,33 @@ Request request_of(const broker::Command& command, std::optional<std::chrono::se
 /// Removes the output from a worker's report, if there is one, and marks it as cut.
 void cut_report(Proposal& proposal);
 
-/// Called once, while the group works; must not block.
-using Continuation = std::function<void(broker::Answer)>;
+/// Called once, while the group works; must not block. Copies share the callable.
+class Continuation {
+public:
+    using Target = std::shared_ptr<void>;
+    using Function = void (*)(const Target& target, broker::Answer&& answer);
+
+    Continuation() = default;
+    Continuation(std::nullptr_t) {}
+    /// Does not allocate.
+    Continuation(Target target, Function function)
+        : target_(std::move(target)), function_(function) {}
+    template <class Callable>
+    requires(!std::is_same_v<Callable, Continuation> &&
+             std::is_invocable_v<Callable&, broker::Answer>) Continuation(Callable callable)
+        : Continuation(std::make_shared<Callable>(std::move(callable)),
+                       [](const Target& target, broker::Answer&& answer) {
+                           (void)(*static_cast<Callable*>(target.get()))(std::move(answer));
+                       }) {}
+
+    explicit operator bool() const { return target_ != nullptr; }
+    void operator()(broker::Answer&& answer) const { function_(target_, std::move(answer)); }
+    void operator()(const broker::Answer& answer) const { (*this)(broker::Answer(answer)); }
+
+private:
+    Target target_;
+    Function function_ = nullptr;
+};
 
 /// Receives whose answer did not reach its client.
 struct GiveBack {
