@@ -292,7 +292,9 @@ struct Conversation::Parts {
 
 Conversation::Conversation(std::string_view random) : parts_(std::make_unique<Parts>()) {
     CMQ_CHECK(random.size() == random_size);
-    parts_->uuid = uuid_with(hex_encode(random.substr(0, random_size / 2)));
+    std::array<char, random_size> digits{};
+    write_hex(digits.data(), random.substr(0, random_size / 2));
+    parts_->uuid = uuid_with({digits.data(), digits.size()});
     random.copy(parts_->talk.random.data(), random_size);
 }
 Conversation::~Conversation() = default;

@@ -50,6 +50,10 @@ struct Authorization {
     std::optional<std::string_view> credential, signed_headers, signature;
 };
 
+HashValue sha256_in_hex(std::string_view text) {
+    return Hasher(Hasher::Kind::sha256).add(text).finish().hex();
+}
+
 bool is_region(std::string_view name) {
     return name.size() <= region_bytes_max && has_only(name, "-_");
 }
@@ -97,7 +101,7 @@ void append_canonical_field(std::string& text, const Request& request, std::stri
     text.append(name) += ':';
     bool is_first = true;
     for (const auto& [own, value] : request.headers) {
-        if (own.size() != name.size() || !equal_ignoring_case(own, name)) continue;
+        if (!equal_ignoring_case(own, name)) continue;
         // An empty value keeps its comma: else one could be put before a signed one.
         if (!std::exchange(is_first, false)) text += ',';
         for (std::string_view rest = value;; text += ' ') {
@@ -129,7 +133,7 @@ std::string canonical_request(const Claim& claim, TextParts names, const Request
     for (const auto name : names) append_canonical_field(text, request, name);
     text += '\n';
     text.append(claim.signed_headers) += '\n';
-    text += hex_sha256(request.body);
+    text += sha256_in_hex(request.body);
     return text;
 }
 
@@ -138,7 +142,7 @@ bool is_signed(const Claim& claim, std::string_view digest, const auth::HmacKey&
     const auto key = secret.derived({claim.date, claim.region, claim.service, scope_end});
     const auto mac =
         key->mac({signing_algorithm, "\n", claim.time, "\n", claim.scope, "\n", digest});
-    return auth::equal_in_constant_time(hex_encode(mac), claim.signature);
+    return auth::equal_in_constant_time(mac.hex(), claim.signature);
 }
 
 /// Returns the names of the signed fields in `room`, sorted and without repeats. The fields that
@@ -231,7 +235,7 @@ Checked<auth::Caller> verify(Claim claim, const Request& request, const auth::Pa
                       "day of the credential.");
     std::array<std::string_view, signed_names_max> room;
     const auto names = CMQ_TRY(signed_names_of(claim, request, room));
-    const auto digest = hex_sha256(canonical_request(claim, names, request, query));
+    const auto digest = sha256_in_hex(canonical_request(claim, names, request, query));
     const auto signs = [&](const auto& one) { return is_signed(claim, digest, one.aws4()); };
     if (!known->secret->signer(signs))
         return refuse(errors::wrong_signature,

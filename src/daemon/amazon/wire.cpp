@@ -294,7 +294,7 @@ Checked<Json> input_of(const auth::Parameters& parameters, Dialect dialect) {
 void Output::message(const SqsMessage& shown) {
     if (!shown.system_attributes.empty()) map("Attributes", shown.system_attributes);
     text("Body", shown.body);
-    text("MD5OfBody", hex_md5(shown.body));
+    text("MD5OfBody", Hasher(Hasher::Kind::md5).add(shown.body).finish().hex());
     if (!shown.attributes.empty()) {
         text("MD5OfMessageAttributes", md5_of(shown.attributes));
         Json all;

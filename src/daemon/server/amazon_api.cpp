@@ -15,8 +15,7 @@ amazon::Request amazon_request_of(const net::Request& request) {
 }
 
 net::Response net_response_of(amazon::Response&& response) {
-    net::Response made{response.status, {}, std::move(response.body)};
-    made.content_type = response.content_type;
+    net::Response made{response.status, response.content_type, std::move(response.body)};
     made.fields = std::move(response.fields);
     return made;
 }
@@ -36,12 +35,13 @@ std::string_view random_for_request() {
 /// One request, until its last turn. Only one turn is under way at a time.
 class AmazonApi::Visit : public std::enable_shared_from_this<Visit> {
 public:
-    Visit(AmazonApi& api, net::Responder answer)
+    Visit(AmazonApi& api, net::Responder&& answer)
         : api_(api), service_(api.service_), answer_(std::move(answer)) {}
 
-    void begin(net::Request request);
+    void begin(net::Request&& request);
     /// Takes the answer to one call of the turn. Any thread; the conversation goes on on a loop.
     void take(std::size_t place, broker::Answer&& answer, std::optional<engine::GiveBack> leases);
+    void resume() { carry_out(conversation_.go_on(answers_, service_.clock.wall())); }
 
 private:
     void carry_out(amazon::Turn&& turn);
@@ -65,8 +65,10 @@ private:
 /// One call of a turn.
 class AmazonApi::Part final : public cluster::Errand {
 public:
-    Part(std::shared_ptr<Visit> visit, std::size_t place, Steady now)
-        : Errand(now), visit_(std::move(visit)), place_(place) {}
+    Part(std::shared_ptr<Visit> visit, std::size_t place, Steady now, cluster::Call&& call)
+        : Errand(now), visit_(std::move(visit)), place_(place), asked_(std::move(call)) {
+        borrow_call(asked_);
+    }
 
     void answered(broker::Answer&& answer) override {
         auto leases = leases_in(answer);
@@ -76,10 +78,11 @@ public:
 private:
     const std::shared_ptr<Visit> visit_;
     const std::size_t place_;
+    cluster::Call asked_;
 };
 
 /// Faults are errors that a client asked for, to test itself (server/faults.h).
-void AmazonApi::Visit::begin(net::Request request) {
+void AmazonApi::Visit::begin(net::Request&& request) {
     using enum protocol::Fault::Kind;
     auto turn = conversation_.begin(amazon_request_of(request), *api_.keyring_.table(),
                                     api_.options_, service_.clock.wall());
@@ -117,21 +120,18 @@ void AmazonApi::Visit::ask(amazon::Turn& turn) {
     answers_.clear();
     answers_.resize(turn.calls.size());
     unanswered_ = turn.calls.size();
+    const auto call_of = [&](auto& what) {
+        return cluster::Call{.what = std::move(what),
+                             .wait = turn.wait,
+                             .remote = remote_,
+                             .key = conversation_.key(),
+                             .client = conversation_.client(),
+                             .label = label_};
+    };
     for (std::size_t place = 0; place < turn.calls.size(); ++place) {
-        const auto part =
-            std::make_shared<Part>(shared_from_this(), place, service_.clock.steady());
-        std::visit(
-            [&](auto& what) {
-                part->set_call({std::move(what),
-                                turn.wait,
-                                remote_,
-                                conversation_.key(),
-                                conversation_.client(),
-                                {},
-                                {},
-                                label_});
-            },
-            turn.calls[place]);
+        const std::shared_ptr<cluster::Errand> part =
+            std::make_shared<Part>(shared_from_this(), place, service_.clock.steady(),
+                                   std::visit(call_of, turn.calls[place]));
         if (part->is_receive())
             answer_->on_gone([&router = service_.router, weak = part->weak_from_this()] {
                 if (const auto present = weak.lock()) router.drop(present);
@@ -144,9 +144,20 @@ void AmazonApi::Visit::take(std::size_t place, broker::Answer&& answer,
                             std::optional<engine::GiveBack> leases) {
     answers_[place] = std::move(answer);
     if (leases) leases_ = std::move(leases);  // a receive is alone in its turn
-    if (--unanswered_ > 0) return;
-    api_.loops_.post([self = shared_from_this()] {
-        self->carry_out(self->conversation_.go_on(self->answers_, self->service_.clock.wall()));
+    if (--unanswered_ == 0) api_.resume_soon(shared_from_this());
+}
+
+void AmazonApi::resume_soon(std::shared_ptr<Visit> visit) {
+    {
+        const std::lock_guard lock(mutex_);
+        answered_.push_back(std::move(visit));
+        if (answered_.size() > 1) return;
+    }
+    loops_.post([this] {
+        std::unique_lock lock(mutex_);
+        auto all = std::exchange(answered_, {});
+        lock.unlock();
+        for (auto& one : all) std::exchange(one, {})->resume();
     });
 }
 
@@ -190,7 +201,7 @@ bool AmazonApi::may_be_rebound(const net::Request& request) const {
            !amazon::names_own_host(seen, options_);
 }
 
-void AmazonApi::on_request(net::Request request, net::Responder answer) {
+void AmazonApi::on_request(net::Request&& request, net::Responder&& answer) {
     std::make_shared<Visit>(*this, std::move(answer))->begin(std::move(request));
 }
 

@@ -2,7 +2,10 @@
 // amazon::Conversation for each request.
 #pragma once
 
+#include <memory>
+#include <mutex>
 #include <optional>
+#include <vector>
 
 #include "amazon/conversation.h"
 #include "cluster/route/keyring.h"
@@ -26,17 +29,22 @@ public:
     /// Whether a browser sent it for a host name that its owner may have pointed at this machine
     /// (amazon/browsers.h). Over TLS the certificate rules that out.
     bool may_be_rebound(const net::Request& request) const;
-    void on_request(net::Request request, net::Responder answer);
+    void on_request(net::Request&& request, net::Responder&& answer);
     const amazon::Options& options() const { return options_; }
 
 private:
     class Visit;
     class Part;
 
+    /// Has a loop begin the request's next turn. The requests that one commit answers share a task.
+    void resume_soon(std::shared_ptr<Visit> visit);
+
     const amazon::Options options_;
     const cluster::Keyring& keyring_;
     Service& service_;
     net::Loops& loops_;
+    std::mutex mutex_;  // guards answered_
+    std::vector<std::shared_ptr<Visit>> answered_;
 };
 
 }  // namespace cmq::server
