@@ -109,6 +109,20 @@ TEST_SUITE("unit/broker") {
         CHECK(send.bodies == std::vector<std::string_view>{"one", "two"});
     }
 
+    TEST_CASE("a reader keeps nothing of earlier commands, even of one that was cut short") {
+        CommandReader reader;
+        for (const auto& earlier : one_of_each())
+            for (const auto& command : one_of_each()) {
+                const auto before = encoded(earlier), bytes = encoded(command);
+                for (const std::size_t cut : {0U, 1U}) {
+                    const auto part = before.substr(0, before.size() - cut);
+                    REQUIRE(reader.read(part).has_value() == (cut == 0));
+                    REQUIRE(reader.read(bytes));
+                    REQUIRE(encoded(reader.command()) == bytes);
+                }
+            }
+    }
+
     TEST_CASE("a layout is for ever") {
         CHECK(encoded({Namespace{1}, Send{"q", 5, "", {"ab"}}}) ==
               std::string("\x01\x01\x07\x01q\x0a\x00\x01\x02"

@@ -7,6 +7,24 @@ using namespace cmq::engine;
 using namespace std::chrono_literals;
 
 TEST_SUITE("unit/engine") {
+    TEST_CASE("a Fifo keeps its order while it grows, shrinks and empties") {
+        Fifo<std::string> fifo;
+        std::deque<std::string> model;
+        for (int step = 0; step < 600; ++step) {
+            fifo.push_back(std::to_string(step));
+            model.push_back(std::to_string(step));
+            if (step % 50 == 0) fifo.push_front("first");
+            if (step % 50 == 0) model.push_front("first");
+            for (int pops = step / 30 % 4; pops > 0 && !model.empty(); --pops) {
+                REQUIRE(fifo.front() == model.front());
+                fifo.pop_front();
+                model.pop_front();
+            }
+            REQUIRE(fifo.empty() == model.empty());
+            REQUIRE(std::deque(fifo.begin(), fifo.end()) == model);
+        }
+    }
+
     SCENARIO("while the log waits for room clients are answered, and what the node wants stays") {
         Proposals proposals;
         int sent = 0, received = 0, own = 0;
