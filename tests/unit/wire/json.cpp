@@ -24,6 +24,19 @@ TEST_SUITE("unit/wire") {
                 }
     }
 
+    SCENARIO("the text is the same wherever it outgrows the writer's buffer") {
+        const std::string rest = R"(","l":[{},"[","\u001F\b\t\n\f\r/"],"n":-9223372036854775808,)"
+                                 R"("o":{"d":"18446744073709551615","t":true}})";
+        for (std::string padding; padding.size() < 5'000; padding += '{') {
+            cmq::protocol::JsonWriter json;
+            json.begin_object().text("p", padding).begin_list("l").begin_object().end_object();
+            json.element("[").element("\x1f\b\t\n\f\r/").end_list().number("n", INT64_MIN);
+            json.begin_object("o").digits("d", UINT64_MAX).truth("t", true).end_object();
+            REQUIRE(json.end_object().take() ==
+                    std::string("{\"p\":\"").append(padding).append(rest));
+        }
+    }
+
     SCENARIO("strings that are read in runs give the same values and errors as byte by byte") {
         for (const auto* mark : {"", "\xef\xbb\xbf"})
             for (const auto* special : {"\\n", "\\\"", "\\u00e4", "\\x", "\x1f", "\"", "\xc3\xa4"})

@@ -1,6 +1,7 @@
 #include "wire/signature.h"
 
 #include <doctest/doctest.h>
+#include <openssl/hmac.h>
 
 #include <algorithm>
 #include <array>
@@ -63,6 +64,20 @@ TEST_SUITE("unit/wire") {
         CHECK(hex(sign("", Digest::sha1, "")) == "fbdb1d1b18aa6c08324b7d64b71fb76370690e1d");
     }
 
+    SCENARIO("HMAC agrees with that of OpenSSL for keys and texts of every length") {
+        for (const auto digest : {Digest::sha1, Digest::sha256})
+            for (std::string key; key.size() < 140; key += static_cast<char>(key.size() * 7)) {
+                std::array<char, EVP_MAX_MD_SIZE> expected{};
+                unsigned size = 0;
+                HMAC(digest == Digest::sha1 ? EVP_sha1() : EVP_sha256(), key.data(),
+                     static_cast<int>(key.size()),
+                     reinterpret_cast<const unsigned char*>(key.data()), key.size(),
+                     reinterpret_cast<unsigned char*>(expected.data()), &size);
+                REQUIRE(std::string(HmacKey(key, digest).mac({key}).hex()) ==
+                        hex_encode({expected.data(), size}));
+            }
+    }
+
     SCENARIO("one key signs many texts, whole or in pieces") {
         const HmacKey key(example_key, Digest::sha256);
         const auto whole = key.sign({"abc"});
@@ -74,7 +89,7 @@ TEST_SUITE("unit/wire") {
     SCENARIO("a query is signed in pieces as it would be whole, however long its values are") {
         const HmacKey key(example_key, Digest::sha256);
         CHECK(key.sign({"GET"}, QueryToSign({})) == key.sign({"GET?"}));
-        const std::array<std::size_t, 7> sizes{0, 1, 256, 257, 4'096, 4'097, 70'000};
+        const std::array<std::size_t, 9> sizes{0, 1, 128, 129, 256, 257, 4'096, 4'097, 70'000};
         for (const auto first : sizes)
             for (const auto second : sizes) {
                 const std::string one(first, '_'), other(second, 'y');
