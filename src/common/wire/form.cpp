@@ -142,13 +142,10 @@ Decoded<std::string> form_decode(std::string_view text) {
 Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_bytes_max) {
     auth::Parameters parameters;
     parameters.reserve(room_for(text));
-    while (!text.empty()) {
-        const auto plain = bytes_before(
-            text, [](auto byte) { return (byte == '&') | (byte == '%') | (byte == '+'); });
-        const bool is_plain = plain == text.size() || text[plain] == '&';
-        const auto end = is_plain ? plain : std::min(text.find('&', plain), text.size());
-        const auto pair = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
+    auto percent = text.find('%'), plus = text.find('+');  // the next of each; most pairs have none
+    for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+        end = std::min(text.find('&', begin), text.size());
+        const auto pair = text.substr(begin, end - begin);
         if (pair.empty()) continue;
         if (parameters.size() == parameters_max) return refuse(Row::cannot_parse, "request");
         const auto equals = std::min(pair.find('='), pair.size());
@@ -157,8 +154,12 @@ Decoded<auth::Parameters> parse_form(std::string_view text, std::size_t value_by
         const auto encoded = pair.substr(std::min(equals + 1, pair.size()));
         auto& [name, value] =
             parameters.emplace_back(pair.substr(0, equals), beginning_of(encoded, value_bytes_max));
-        if (is_plain) continue;
-        if (plain < equals && !decode_in_place(name)) return refuse(Row::cannot_parse, "request");
+        const auto escape = std::min(percent, plus);
+        if (escape > end) continue;
+        if (percent < end) percent = text.find('%', end);
+        if (plus < end) plus = text.find('+', end);
+        if (escape < begin + equals && !decode_in_place(name))
+            return refuse(Row::cannot_parse, "request");
         if (!decode_in_place(value)) return refuse(Row::cannot_parse, trimmed(name));
     }
     return parameters;
@@ -211,7 +212,8 @@ bool Fields::names(std::string_view name) const {
            });
 }
 
-std::optional<std::string_view> Fields::search(std::string_view name) const {
+/// Stays out of line, so that `find` is inlined and the bits of constant names are constants.
+[[gnu::noinline]] std::optional<std::string_view> Fields::search(std::string_view name) const {
     for (const auto& [given, value] : *parameters_)
         if (name_of(given) == name && !value.empty()) return value;
     return {};

@@ -174,7 +174,8 @@ QueryToSign::QueryToSign(const Parameters& parameters, AtValues at_values) {
     for (const auto* parameter : chosen) {
         const auto& [name, value] = *parameter;
         *out++ = '&';
-        for (const char c : name) *out++ = c == '_' ? '.' : c;
+        out = std::copy_n(name.data(), name.size(), out);
+        if (name.find('_') != name.npos) std::replace(out - name.size(), out, '_', '.');
         *out++ = '=';
         if (value.size() <= copied_bytes_max) {
             out = std::copy_n(value.data(), value.size(), out);

@@ -39,7 +39,8 @@ std::string id_text(const char* kind, broker::QueueId id);
 /// The parameters in `text`, with long values cut if `parse` may do so.
 Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_view text);
 /// What the request says about its signature; nothing is verified yet.
-Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters& parameters);
+Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters& parameters,
+                              const Fields& fields);
 
 /// Ignores case. Returns null if there is no such action.
 const ActionRow* find_action(std::string_view name);

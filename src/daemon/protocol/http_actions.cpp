@@ -150,9 +150,9 @@ std::optional<broker::Reply> narrowed(const Requested& asked, const broker::Repl
     const auto* view = std::get_if<broker::QueueView>(&reply);
     if (view && !broker::subscription_in(view->name)) {
         narrow(std::get<broker::QueueView>(seen.emplace(reply)));
-    } else if (std::holds_alternative<broker::AttributesSet>(reply)) {
+    } else if (holds<broker::AttributesSet>(reply)) {
         narrow(std::get<broker::AttributesSet>(seen.emplace(reply)));
-    } else if (std::holds_alternative<broker::Described>(reply)) {
+    } else if (holds<broker::Described>(reply)) {
         std::ranges::for_each(std::get<broker::Described>(seen.emplace(reply)).queues, narrow);
     }
     if (seen && asked.parameters && has_any_range(Fields(*asked.parameters)).value_or(false))
@@ -266,14 +266,16 @@ Decoded<auth::Parameters> signed_form(const HttpRequest& request, std::string_vi
     return parse_form(text);
 }
 
-Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters& parameters) {
-    const Fields fields(parameters);
+Decoded<auth::Claim> claim_of(const HttpRequest& request, const auth::Parameters& parameters,
+                              const Fields& fields) {
     auth::Claim claim{request.method, request.host, request.path, &parameters, {}, {}, {}, 0};
-    CMQ_TRY(fields.required("Timestamp"));
+    const auto timestamp = fields.number("Timestamp");
+    if (timestamp && !*timestamp) return refuse(Row::missing, "Timestamp");
     CMQ_TRY(fields.required("Nonce"));
     claim.secret_id = CMQ_TRY(fields.required("SecretId"));
     claim.signature = CMQ_TRY(fields.required("Signature"));
-    claim.timestamp = *CMQ_TRY(fields.number("Timestamp"));
+    if (!timestamp) return tl::unexpected(timestamp.error());
+    claim.timestamp = **timestamp;
     claim.token = fields.find("Token").value_or("");
     // A proxy may rewrite host and path. A '?' would let the address stand in for parameters.
     if (const auto address = fields.find("SignedAddress")) {
@@ -316,7 +318,7 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
     if (!parameters) return tl::unexpected(Refused{parameters.error(), {}});
     Parsed parsed;
     parsed.parameters = std::make_unique<auth::Parameters>(*std::move(parameters));
-    const Fields fields(*parsed.parameters);
+    const auto& fields = parsed.fields.emplace(*parsed.parameters);
     if (request.is_signed && v3::is_version(fields.find("Version").value_or("")))
         return with_trace(v3::parse(request, std::move(*parsed.parameters)), request);
     auto id = client_request_id_of(fields);
@@ -330,7 +332,7 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
     if (!action) return refuse(std::move(action).error());
     parsed.action = *action;
     if (request.is_signed) {
-        auto claim = claim_of(request, *parsed.parameters);
+        auto claim = claim_of(request, *parsed.parameters, fields);
         if (!claim) return refuse(std::move(claim).error());
         parsed.claim = *std::move(claim);
     }
@@ -338,9 +340,9 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request) {
     return parsed;
 }
 
-std::optional<std::string_view> named_namespace(const Requested& asked) {
+std::optional<std::string_view> named_namespace(const Parsed& asked) {
     if (asked.api != Api::legacy) return std::nullopt;
-    const Fields fields(*asked.parameters);
+    const auto& fields = *asked.fields;
     // The legacy signature cannot tell a parameter from the end of the value before it.
     if (!fields.find("Action").value_or("").starts_with(namespace_guard) ||
         asked.action->decode == in::delete_namespace)
@@ -351,6 +353,7 @@ std::optional<std::string_view> named_namespace(const Requested& asked) {
 
 Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view user_agent) {
     if (parsed.read) parsed.parameters = std::make_unique<auth::Parameters>(CMQ_TRY(parsed.read()));
+    const auto given = parsed.parameters->size();
     CMQ_TRY(decode_marked_bodies(*parsed.parameters));
     if (const auto bytes = known_digests(parsed).value_or("").size();
         bytes % item_digest_bytes != 0 || bytes > item_digests_max * item_digest_bytes)
@@ -358,12 +361,13 @@ Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view u
     std::string_view trace_state;
     if (!parsed.trace_state.empty())  // the call points into the parameters, which outlive `parsed`
         trace_state = parsed.parameters->emplace_back("", std::move(parsed.trace_state)).second;
-    const Fields fields(*parsed.parameters);
+    if (!parsed.fields || parsed.parameters->size() != given)
+        parsed.fields.emplace(*parsed.parameters);
+    const auto& fields = *parsed.fields;
     auto call = parsed.action->decode(fields, space);
     auto* command = call ? std::get_if<broker::Command>(&call->what) : nullptr;
     if (command) add_trace(command->action, parsed.trace_parent, trace_state);
-    if (command &&
-        (call->next_count > 0 || std::holds_alternative<broker::Receive>(command->action)))
+    if (command && (call->next_count > 0 || holds<broker::Receive>(command->action)))
         call->label = CMQ_TRY(consumer_label_in(fields, user_agent));
     return call;
 }
@@ -387,7 +391,7 @@ std::string encode(const Requested& asked, const broker::Answer& answer,
     if (!answer.outcome) return refused(wire_error(answer.outcome.error()));
     if (asks_for_route(asked) && options.tcp_addresses.empty())
         return refused(wire_error(Row::no_tcp));
-    if (std::holds_alternative<broker::Peeked>(*answer.outcome) && asked.parameters) {
+    if (holds<broker::Peeked>(*answer.outcome) && asked.parameters) {
         const auto with_bodies = truth(Fields(*asked.parameters), "withBodies");
         if (with_bodies && !with_bodies->value_or(true))
             return encode_reply(asked, answer, {options.request_id, {}, true});

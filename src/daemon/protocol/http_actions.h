@@ -75,7 +75,8 @@ struct Requested {
 };
 
 struct Parsed : Requested {
-    auth::Claim claim;                                    // points into `parameters`
+    std::optional<Fields> fields;  // of `parameters`; API 3.0 has them only after `decode`
+    auth::Claim claim;             // points into `parameters`
     std::unique_ptr<auth::Parameters> signed_parameters;  // or here, if those are translated
     std::string_view trace_parent;                        // the W3C traceparent header; empty: none
     std::string trace_state;                              // the tracestate headers that go with it
@@ -103,7 +104,7 @@ struct Call {
 tl::expected<Parsed, Refused> parse(const HttpRequest& request);
 /// Returns the name or number of the namespace to act in; nothing: that of the key. Actions about
 /// keys, namespaces and the audit log read the same parameter themselves.
-std::optional<std::string_view> named_namespace(const Requested& asked);
+std::optional<std::string_view> named_namespace(const Parsed& asked);
 /// Requires that `parsed.claim` has been verified, and that its key may act in `space`.
 Decoded<Call> decode(Parsed& parsed, broker::Namespace space, std::string_view user_agent = {});
 

@@ -284,7 +284,7 @@ tl::expected<Parsed, Refused> parse(const HttpRequest& request,
     parsed.action = asked.action;
     parsed.parameters =
         std::make_unique<auth::Parameters>(translated(asked, *parsed.signed_parameters));
-    auto claim = claim_of(request, *parsed.signed_parameters);
+    auto claim = claim_of(request, *parsed.signed_parameters, fields);
     if (!claim) return refuse("AuthFailure.InvalidAuthorization", "the request is not signed");
     parsed.claim = *std::move(claim);
     return parsed;

@@ -1,5 +1,7 @@
 #include "server/http_api.h"
 
+#include <array>
+#include <charconv>
 #include <utility>
 
 #include "cluster/legacy/old_follower.h"
@@ -54,8 +56,9 @@ public:
     }
 
     net::Response response(const broker::Answer& answer) const override {
-        const auto id = std::to_string(request_id);
-        protocol::EncodeOptions options{id, {}};
+        std::array<char, 20> id{};
+        protocol::EncodeOptions options;
+        options.request_id = {id.data(), std::to_chars(id.begin(), id.end(), request_id).ptr};
         if (protocol::asks_for_route(asked_))
             options.tcp_addresses = api_.options_.tcp_addresses(host_of(request->header("Host")));
         if (protocol::asks_for_node(asked_)) {
