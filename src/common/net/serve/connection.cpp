@@ -14,6 +14,7 @@ namespace cmq::net {
 namespace {
 
 constexpr std::chrono::seconds linger_time{2};
+constexpr std::size_t typical_http_head_bytes = 256;
 
 std::string_view phrase(int status) {
     switch (status) {
@@ -259,7 +260,7 @@ void join(Holders& holders, Holders::Number& turn, std::weak_ptr<Connection> con
         if (!its_share) return;  // its loop ends
         boost::asio::post(its_share->io, [connection, &turn] {
             const auto present = connection.lock();
-            if (present && turn != 0) present->cut();
+            if (present && turn != 0) present->close();
         });
     });
 }
@@ -365,7 +366,7 @@ void Connection::tell(std::string packet, std::function<void(bool)> written) {
     complete(*pending, std::move(response), std::move(written));
 }
 
-void Connection::complete(Pending& pending, Response&& response, Callback<void(bool)>&& written) {
+void Connection::complete(Pending& pending, Response&& response, Pending::Written&& written) {
     // A full connection is not read, and a write succeeds even though its client has left.
     if (written && !pending.is_gone && !reading_ && has_hung_up(guest_)) close();
     if (pending.is_gone) {
@@ -410,20 +411,13 @@ void Connection::flush() {
     const auto share = share_.lock();
     if (!share) return;  // the loop ends
     out_.clear();
-    if (!ended_ && pending_.has_next()) append_responses(*share);
-    if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
-        append_packet(out_, listener_->farewell);
-        ended_ = surplus_ = true;
+    std::string_view date;
+    if (!ended_ &&
+        pending_.has_next()) {  // a buffer that grew would copy the first responses again
+        const auto head = speaks_http() ? typical_http_head_bytes : PacketParser::head_bytes;
+        out_.reserve(pending_.ready_bytes() + pending_.ready_count() * head);
+        if (speaks_http()) date = share->date();
     }
-    if (!out_.empty()) write();
-}
-
-void Connection::append_responses(Share& share) {
-    constexpr std::size_t typical_http_head = 256;
-    const auto head = speaks_http() ? typical_http_head : PacketParser::head_bytes;
-    // A buffer that grew would copy the first responses again.
-    out_.reserve(pending_.ready_bytes() + pending_.ready_count() * head);
-    const auto date = speaks_http() ? std::string_view(share.date()) : std::string_view();
     while (!ended_ && pending_.has_next()) {
         const auto next = pending_.next();
         auto& ready = *next->ready();
@@ -433,6 +427,11 @@ void Connection::append_responses(Share& share) {
         if (ready.written) to_tell_.push_back(std::move(ready.written));
         ended_ = speaks_http() && !next->keep_alive;
     }
+    if (last_ && !ended_ && pending_.empty() && known_ && !listener_->farewell.empty()) {
+        append_packet(out_, listener_->farewell);
+        ended_ = surplus_ = true;
+    }
+    if (!out_.empty()) write();
 }
 
 void Connection::write() {

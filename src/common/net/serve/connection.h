@@ -27,13 +27,13 @@ public:
     Connection(const std::shared_ptr<Share>& share, Guest guest);
     virtual ~Connection();
 
-    void start() { read(); }
+    void read();  // begins to read, unless the connection is full
 
     boost::asio::io_context& io() { return io_; }
     std::shared_ptr<Share> share() const { return share_.lock(); }  // null: its loop ends
     bool hands_over() const { return processing_; }  // a request, at this moment; on the loop
 
-    void complete(Pending& pending, Response&& response, Callback<void(bool)>&& written);
+    void complete(Pending& pending, Response&& response, Pending::Written&& written);
     /// Sends a packet that answers no request. Not for HTTP, where responses are matched by their
     /// order.
     void tell(std::string packet, std::function<void(bool)> written);
@@ -41,7 +41,7 @@ public:
     void make_room();  // closes it for a new one, unless it is in use or authenticated
     /// The listener stops. With `only`, the connection ends only if that picks its session.
     void end_when_idle(const SessionFilter& only = {});
-    void cut() { close(); }
+    void close();
 
 protected:
     using Failure = boost::system::error_code;
@@ -61,7 +61,6 @@ protected:
     void note_other(std::string_view protocol) { listener_->note_other(guest_.remote, protocol); }
 
 private:
-    void read();
     void use(std::string_view bytes);
     void process(std::string_view& in);
     void hand_over(Request request);
@@ -74,11 +73,9 @@ private:
     void take_turn();
     void flush_soon();
     void flush();
-    void append_responses(Share& share);
     void write();
     void end();
     void abandon();
-    void close();
     bool idle() const { return pending_.empty() && !writing_; }
     /// Takes no more requests until responses are read. The next response may have any size.
     bool full() const {
@@ -103,7 +100,7 @@ private:
     Holders::Number turn_ = 0;  // while it holds memory and is not authenticated
     Unanswered pending_;
     std::shared_ptr<const ClientSession> session_;
-    std::vector<Callback<void(bool)>> to_tell_;  // called when out_ is written
+    std::vector<Pending::Written> to_tell_;  // called when out_ is written
     Steady request_since_, write_since_;
     Steady progress_at_;              // when bytes last moved, in either direction
     std::uint32_t acknowledged_ = 0;  // bytes, by the client's TCP; wraps around

@@ -237,7 +237,7 @@ void Share::admit(Accepted socket, Guest guest) {
                                 : make_plain_connection(self, std::move(socket), std::move(guest));
     connections_.emplace(place, connection);
     most_ = std::max(most_, connections_.size());
-    connection->start();
+    connection->read();
     if (!sweeping_) sweep();
 }
 

@@ -49,7 +49,7 @@ void Responder::cut() const {
     auto connection = pending_->connection.lock();
     if (!connection) return;
     auto& io = connection->io();
-    asio::dispatch(io, [connection = std::move(connection)] { connection->cut(); });
+    asio::dispatch(io, [connection = std::move(connection)] { connection->close(); });
 }
 
 void Responder::tell(std::string packet, std::function<void(bool)> written) const {

@@ -23,8 +23,9 @@ class Connection;
 /// Other threads than its connection's loop use only `connection` and the atomic members.
 struct Pending {
     using Gone = Callback<void()>;
+    using Written = Callback<void(bool)>;
     struct Ready {
-        Ready(Response&& response, Callback<void(bool)>&& when_written) noexcept
+        Ready(Response&& response, Written&& when_written) noexcept
             : content_type(response.content_type),
               fields(std::move(response.fields)),
               body(std::move(response.body)),
@@ -32,7 +33,7 @@ struct Pending {
 
         std::string_view content_type;
         std::string fields, body;
-        Callback<void(bool)> written;
+        Written written;
     };
 
     explicit Pending(std::weak_ptr<Connection> its_connection)
@@ -69,7 +70,7 @@ public:
         asked_bytes_ += pending->bytes;
         row_.push_back(std::move(pending));
     }
-    void answer(Pending& pending, Response&& response, Callback<void(bool)>&& written) {
+    void answer(Pending& pending, Response&& response, Pending::Written&& written) {
         asked_bytes_ -= pending.bytes;
         ready_bytes_ += response.body.size();
         pending.status = response.status;
