@@ -255,7 +255,7 @@ TEST_SUITE("unit/cluster") {
         Courier courier(around);
         const auto begins_round = [&] {
             courier.advance({});
-            return std::exchange(around.describing, {}) != nullptr;
+            return static_cast<bool>(std::exchange(around.describing, {}));
         };
         CHECK(begins_round());
         CHECK_FALSE(begins_round());
