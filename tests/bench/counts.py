@@ -17,7 +17,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "releases"), str(HERE.parent / "api")]
 
-from brokers import PATIENCE, Broker, Program  # noqa: E402
+from brokers import PATIENCE, Broker, Program, wait_until  # noqa: E402
 from counts_clients import CLIENTS, connect  # noqa: E402
 
 BUDGETS = HERE / "budgets.txt"
@@ -40,6 +40,19 @@ class ProfiledProgram(Program):
                        capture_output=True, timeout=PATIENCE)
 
 
+class ProductionBroker(Broker):
+    """Unlike a development broker, it verifies the signatures of SQS requests."""
+
+    def set_up(self):
+        self.program.run("init", self.data)
+        file = self.data / "cmq.yaml"
+        file.write_text(re.sub(r"(?m)^( *)#?((https|http|tcp|peer)_port):.*", r"\1\2: 0", file.read_text()))
+        return "--config", file
+
+    def has_spare_log_files(self):
+        return sum(file.name.isdigit() for file in self.data.glob("**/pool/*")) >= 2
+
+
 def make_round_trips(client, bursts):
     for _ in range(bursts):
         client.ask([client.send(BODY) for _ in range(BURST)])
@@ -51,9 +64,10 @@ def make_round_trips(client, bursts):
 
 def write_profile(binary, protocol, target):
     with tempfile.TemporaryDirectory() as home, ProfiledProgram(binary, home) as program:
-        broker = Broker(program, "data", "--port", "0")
+        broker = ProductionBroker(program, "data")
         client = connect(protocol, broker)
         program.run("queue", "create", "q", "--visibility-timeout", "10m")
+        wait_until("the broker has written its spare log files", broker.has_spare_log_files)
         make_round_trips(client, WARM_UP_BURSTS)
         program.control(broker, "--zero")
         make_round_trips(client, COUNTED_BURSTS)

@@ -104,8 +104,12 @@ class Broker:
         self.log = program.home / f"{name}.log"
         self.port_file.unlink(missing_ok=True)
         with open(self.log, "ab") as log:
-            self.process = program.start("serve", "--dev", "--data", self.data, "--port-file", self.port_file,
-                                         *options, stdout=log, stderr=log)
+            self.process = program.start("serve", *self.set_up(), "--port-file", self.port_file, *options,
+                                         stdout=log, stderr=log)
+
+    def set_up(self):
+        """Returns the options that say which broker to run."""
+        return "--dev", "--data", self.data
 
     def ready(self):
         """Waits until it serves, and returns what it wrote to its port file."""
