@@ -266,7 +266,7 @@ void Share::end_sessions(const SessionFilter& picks) {
 
 void Completion::run() {
     connection->complete(*pending, pending->is_gone ? Response{} : make(), std::move(written));
-    make = {};  // frees the request before the next response is made
+    *this = {};  // frees the request and a written response before the next response is made
 }
 
 void Share::post(Completion&& completion) {
