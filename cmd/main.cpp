@@ -159,13 +159,13 @@ void prepare_process() {
     signal(SIGCHLD, SIG_DFL);
 }
 
-/// Tells OpenSSL not to free its tables at exit, and not to fill the table of the legacy function
-/// EVP_get_cipherbyname; ciphers come from providers. Only the first call can choose that, and
+/// Tells OpenSSL not to free its tables at exit. Only the first call can choose that, and
 /// cpp-httplib makes one when it is loaded, so this runs before the constructors of all libraries.
+/// The legacy table of ciphers must stay: OpenSSL needs it to skip an encrypted key in a CA file.
 void prepare_openssl(int, char**, char** environment) {
     environ = environment;  // OpenSSL reads variables, and the C library has not set this yet.
     // After a failure, the first use of OpenSSL fails, too, and is reported.
-    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr);
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 }
 [[gnu::used, gnu::section(".preinit_array")]] auto* const before_libraries = prepare_openssl;
 

@@ -165,6 +165,9 @@ TEST_SUITE("cli") {
         const auto prepared = run({tool("sh"), "-ec", R"(
             mkdir hashed; cp "$CMQ_CA_FILE" hashed/ca.pem; openssl rehash hashed
             openssl x509 -in hashed/ca.pem -addreject serverAuth | cat - hashed/ca.pem >rejects.pem
+            openssl ecparam -name prime256v1 -genkey |
+                openssl ec -aes256 -passout pass:word >keyed.pem
+            cat hashed/ca.pem >>keyed.pem
         )"},
                                   options);
         REQUIRE_MESSAGE(prepared.status == 0, prepared.err);
@@ -177,6 +180,7 @@ TEST_SUITE("cli") {
         CHECK(list_with("hashed/ca.pem", "hashed").status == 0);
         CHECK(list_with("hashed/ca.pem", "missing").status == 0);
         CHECK(list_with("missing", "hashed").status == 0);
+        CHECK(list_with("keyed.pem", "missing").status == 0);
         CHECK(has(list_with("missing", "missing").err, "is not trusted"));
         CHECK(has(list_with("rejects.pem", "hashed").err, "is not trusted"));
         options.environment["CMQ_CA_FILE"] = "rejects.pem";
