@@ -58,7 +58,7 @@ void check_printed(const std::string& block, std::istringstream& printed) {
 /// tests/releases/programs.py leaves out a case whose words it lacks.
 std::string block_with(const std::string& words) {
     const auto all = blocks_in("sh");
-    REQUIRE_MESSAGE(all.size() <= 8, "a new block needs a test");
+    REQUIRE_MESSAGE(all.size() <= 9, "a new block needs a test");
     const auto found = std::ranges::find_if(all, [&](const auto& one) { return has(one, words); });
     REQUIRE_MESSAGE(found != all.end(), words);
     return *found;
@@ -99,13 +99,32 @@ TEST_SUITE("cli") {
         CHECK(std::ranges::count(read_file(home.path() / "orders.ndjson"), '\n') == 5);
     }
 
-    SCENARIO("the README's lines for jobs report the outputs in the order of the input") {
+    SCENARIO("the README's lines for a topic and a rewind do what they say") {
+        const TemporaryDirectory home;
+        const auto outcome =
+            after_quick_start(home, block_with("cmq rewind") + "cmq receive orders --drain\n");
+        CHECK_MESSAGE(has(outcome.out, "\norder 7\nrewound orders"), outcome.out);
+        CHECK_MESSAGE(outcome.out.ends_with("\nhello\norder 7\n"), outcome.out);
+    }
+
+    SCENARIO("the README's lines for jobs count the words of the manual") {
+        const TemporaryDirectory home;
+        home.write("man/a b.md", "one two\n");
+        home.write("man/c.md", "three\n");
+        const auto outcome = after_quick_start(home, block_with("cmq send words"));
+        CHECK_MESSAGE(outcome.out.ends_with("\n2 man/a b.md\n1 man/c.md\n"), outcome.out);
+    }
+
+    SCENARIO("jobs with a program of their own report the outputs in the order of the input") {
         const TemporaryDirectory home;
         home.write("convert", "#!/bin/sh\ntr a-z A-Z < \"$1\"\n");
         for (const std::string name : {"a", "b c", "d", "e", "f"})
             home.write("in/" + name, name + '\n');
-        const auto lines = std::regex_replace(
-            block_with("--results"), std::regex("# on each worker"), "& trap \"kill $!\" EXIT");
+        const std::string lines =
+            "cmq queue create convert --results on\n"
+            "cmq receive convert --follow --parallel 4 --arg -- ./convert &\n"
+            "trap \"kill $!\" EXIT\n"
+            "ls in/* | cmq send convert --lines --results > report.txt\n";
         after_quick_start(home, "chmod +x convert\n(\n" + lines + ")\n");
         CHECK(read_file(home.path() / "report.txt") == "A\nB C\nD\nE\nF\n");
     }
@@ -124,6 +143,8 @@ TEST_SUITE("cli") {
         need_tools({"python3"});
         const TemporaryDirectory home;
         std::filesystem::copy("man/examples/flow", home.path());
+        std::filesystem::create_directories(home.path() / "man/examples");
+        std::filesystem::create_directory_symlink(home.path(), home.path() / "man/examples/flow");
         // Returns once the hook and the worker have ended, as they hold the pipes.
         const auto run_line = [&] {
             std::filesystem::remove_all(home.path() / "out");
@@ -171,7 +192,7 @@ TEST_SUITE("cli") {
 
     SCENARIO("the README's cluster survives a node, and leaves the everyday broker alone") {
         const TemporaryDirectory home;
-        const auto outcome = after_quick_start(home, block_with("$CMQ_WITH/1") + list_nodes);
+        const auto outcome = after_quick_start(home, block_with("survivor") + list_nodes);
         CHECK_MESSAGE(outcome.out.ends_with("\nsurvivor\nnodes x\n"), outcome.out);
     }
 
