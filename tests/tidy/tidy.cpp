@@ -298,7 +298,8 @@ TEST_SUITE("tidy") {
         const Pattern avoided(
             R"(\b([Dd]oors?|[Kk]eeper|how-manieth|says goodbye|[Ww]ho leads|the lead)\b)");
         auto all = sources_under({"src", "cmd", "tests"});
-        for (const auto* page : {"README.md", "src/README.md", "tests/README.md"})
+        for (const auto* page :
+             {"README.md", "src/README.md", "src/DECISIONS.md", "tests/README.md"})
             all.push_back({page, read_lines(page)});
         for (const auto& page : fs::recursive_directory_iterator("man"))
             if (page.is_regular_file()) all.push_back({page.path(), read_lines(page.path())});
