@@ -25,7 +25,7 @@ from containers import STARTUP_SECONDS, run
 
 PACKAGE = Path(__file__).resolve().parents[2] / "src/packaging"
 CHART = PACKAGE / "helm/cmq"
-MANUAL = PACKAGE.parents[1] / "man/containers.md"
+MANUAL = PACKAGE.parents[1] / "man/kubernetes.md"
 ALERTS = PACKAGE.parents[1] / "man/examples/alerts.yml"
 BINARY = Path(os.environ["CMQ_BINARY"]).resolve()
 PATH = f"{BINARY.parent}:{PACKAGE / 'image/usr/bin'}:{os.environ['PATH']}"
@@ -199,7 +199,10 @@ class Clusters(unittest.TestCase):
         (mount,) = (each["mountPath"] for each in init["volumeMounts"] if each["name"] == volume["name"])
         config_map = f"configmap {volume['configMap']['name']}"
         held = []
-        for line in re.search(f"(?s)### {title}\n.*?```sh\n(.*?)```", MANUAL.read_text())[1].splitlines():
+        section = MANUAL.read_text().split(f"\n## {title}\n")[1].split("\n## ")[0]
+        steps = re.findall("(?s)```sh\n(.*?) *```", section)
+        self.assertTrue(steps, title)
+        for line in map(str.strip, "".join(steps).splitlines()):
             named = [nodes[int(ordinal)] for ordinal in re.findall(r"cmq-(\d)", line)]
             if line.startswith(f"kubectl create {config_map} "):
                 for node in named:
