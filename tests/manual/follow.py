@@ -72,8 +72,16 @@ def problems(options):
         text = text.split(f"\n## {options.section}\n")[1].split("\n## ")[0]
     commands = list(steps(text))
     assert any(expected for _, expected in commands), "there is no session"
+    yield from differences(commands, options.cmq)
+    if options.production:
+        requests = [(command, expected.replace("http://", "https://")) for command, expected in commands
+                    if not re.search(r"cmq (serve --dev|stop)", command)]
+        yield from differences([(PRODUCTION, ""), *requests], options.cmq)
+
+
+def differences(commands, cmq):
     script = "".join(f"{command}\nprintf '\\0'\n" for command, _ in commands)
-    *outputs, rest = run((PRODUCTION if options.production else "") + script, options.cmq.resolve()).split("\0")
+    *outputs, rest = run(script, cmq.resolve()).split("\0")
     for (command, expected), printed in zip(commands, outputs):
         if not matches(expected, printed):
             yield f"$ {command}\n{printed}but the page says:\n{expected}"
@@ -86,5 +94,5 @@ if __name__ == "__main__":
     parser.add_argument("cmq", type=Path)
     parser.add_argument("page", type=Path)
     parser.add_argument("section", nargs="?")
-    parser.add_argument("--production", action="store_true", help="first start a production broker on port 7800")
+    parser.add_argument("--production", action="store_true", help="then repeat with a production broker on port 7800")
     sys.exit("\n".join(problems(parser.parse_args())) or 0)
