@@ -196,6 +196,15 @@ TEST_SUITE("cli") {
         CHECK_MESSAGE(outcome.out.ends_with("\nsurvivor\nnodes x\n"), outcome.out);
     }
 
+    SCENARIO("a temporary cluster survives its first node, and leaves the everyday broker alone") {
+        const TemporaryDirectory home;
+        const std::string lines =
+            "cmq with --nodes 3 --queue orders -- sh -ec 'cmq send orders survivor; "
+            "cmq stop --data \"$CMQ_WITH/1\"; cmq receive orders --wait 20s'\n";
+        const auto outcome = after_quick_start(home, lines + list_nodes);
+        CHECK_MESSAGE(outcome.out.ends_with("\nsurvivor\nnodes x\n"), outcome.out);
+    }
+
     SCENARIO("two more nodes can join the broker of the quick start") {
         const TemporaryDirectory home;
         const std::string joins =
