@@ -122,7 +122,7 @@ for file in "$manual"/*.md; do
     finish <"$work/page.roff" >"$work/man$section/$(echo "$name" | tr '[:upper:]' '[:lower:]').$section"
 done
 echo '.so man7/cmq-testing.7' >"$work/man7/cmq-pipelines.7"
-echo '.so man7/cmq-recovery.7' >"$work/man7/cmq-durability.7"
+echo '.so man7/cmq-recovery-reference.7' >"$work/man7/cmq-durability.7"
 echo '.so man5/cmq.yaml.5' >"$work/man5/cmq-configuration.5"
 cp "$manual"/man1/*.1 "$work/man1"
 for section in man1 man5 man7; do install -Dm644 -t "$target/$section" "$work/$section"/*; done
