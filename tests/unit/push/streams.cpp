@@ -18,8 +18,10 @@ struct Far : broker::test::Broker {
 
     Answer answer(const push::Letter& letter) {
         const auto& request = letter.request;
-        auto parsed = protocol::parse(
-            {request.method, request.target, "", "far", request.body, &request.headers});
+        HeaderFields headers;
+        for (const auto& [name, value] : request.headers) headers.add(name, value);
+        auto parsed =
+            protocol::parse({request.method, request.target, "", "far", request.body, &headers});
         REQUIRE(parsed);
         const auto call = protocol::decode(*parsed, space);
         REQUIRE(call);
