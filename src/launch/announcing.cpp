@@ -77,13 +77,13 @@ Result<std::string> write_context(store::Files& files, const Served& served, boo
     if (!written) return tl::unexpected(written.error());
     if (!is_used) return std::string();
     if (current != name) {
-        err << "cmq: commands go on using the context \"" << printable(current)
+        err << "cmq: commands still use the context \"" << printable(current)
             << "\"; for this broker: cmq context use " << name << '\n';
         return " --context " + name;
     }
     if (is_first || !moved_from.empty())
         err << "cmq: commands now use this broker (context \"" << name << '"'
-            << (moved_from.empty() ? "" : ", until now " + moved_from) << ")\n";
+            << (moved_from.empty() ? "" : ", previously " + moved_from) << ")\n";
     return std::string();
 }
 
@@ -93,8 +93,9 @@ Status check_port_file(const fs::path& file) {
     std::error_code none;
     if (!fs::is_regular_file(file, none) || fs::is_empty(file, none)) return {};
     if (std::ifstream(file).peek() == '{') return {};
-    return fail(Code::invalid, "--port-file " + file.string() +
-                                   " is there, and not written by cmq serve; choose another name");
+    return fail(Code::invalid,
+                "--port-file " + file.string() +
+                    " already exists and was not written by cmq serve; choose another name");
 }
 
 Status write_port_file(store::Files& files, const fs::path& file, const Served& served,
@@ -120,8 +121,8 @@ Status write_port_file(store::Files& files, const fs::path& file, const Served& 
 std::string remember(store::Files& files, const Served& served, bool is_used, std::ostream& err) {
     const auto options = write_context(files, served, is_used, err);
     if (options) return *options;
-    err << "cmq: warning: the other commands do not know this broker: "
-        << printable(options.error().message) << "\nTell them in each shell:\n";
+    err << "cmq: warning: could not save a context, so other commands will not find this broker: "
+        << printable(options.error().message) << "\nTo use this broker, run in each shell:\n";
     print_environment(err, served.access);
     return {};
 }
@@ -194,7 +195,7 @@ void print_summary(const Served& served, const std::optional<std::string>& optio
     row("secret key", "in " + access.secret_key_file.string());
     row("data", served.data.string());
     if (!served.others.empty())
-        row("cluster", "serves while a majority of its nodes runs: cmq cluster status");
+        row("cluster", "available while a majority of its nodes is running: cmq cluster status");
     if (options)
         row("try", served.queues.empty()
                        ? "cmq queue create orders" + *options

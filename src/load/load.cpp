@@ -45,7 +45,8 @@ Status check_options(const LoadOptions& options) {
     if (options.senders == 0 && options.receivers == 0)
         return fail(Code::invalid, "without senders and receivers there is nothing to do");
     if (options.senders == 0 && options.verify == Verify::yes)
-        return fail(Code::invalid, "verify needs senders: it judges what it sent itself");
+        return fail(Code::invalid,
+                    "verify needs senders: it checks only the messages that this run sends");
     if (options.senders == 0 && options.rate) return fail(Code::invalid, "a rate needs senders");
     if (options.count && *options.count == 0) return fail(Code::invalid, "count must not be 0");
     return {};
@@ -92,18 +93,19 @@ private:
     static Status check_found(const LoadOptions& options, const client::QueueDetails& found) {
         if (static_cast<std::uint64_t>(found.attributes.max_message_bytes) < options.body_bytes)
             return fail(Code::invalid, "size is " + std::to_string(options.body_bytes) +
-                                           ", the queue takes up to " +
+                                           ", but the queue accepts at most " +
                                            std::to_string(found.attributes.max_message_bytes) +
                                            " bytes");
         if (options.verify == Verify::no) return {};
         if (found.attributes.visibility_timeout > lease_max_verified)
             return fail(Code::invalid,
-                        "verify waits for leases to lapse: the queue's visibility timeout is " +
+                        "verify waits for leases to expire: the queue's visibility timeout is " +
                             std::to_string(found.attributes.visibility_timeout) +
-                            " s, must be up to " + std::to_string(lease_max_verified) + " s");
+                            " s, but must be at most " + std::to_string(lease_max_verified) + " s");
         if (found.ready + found.in_flight + found.delayed > 0)
-            return fail(Code::invalid, "verify needs an empty queue; \"" + options.queue +
-                                           "\" holds messages. Another name makes a new one");
+            return fail(Code::invalid,
+                        "verify needs an empty queue; \"" + options.queue +
+                            "\" holds messages. To create an empty queue, choose another name");
         return {};
     }
 

@@ -364,7 +364,7 @@ TEST_SUITE("cli") {
         };
         const auto nobody = join("127.0.0.1:1", listener.token());
         CHECK(nobody.status == 9);
-        CHECK(nobody.err.find("at its HTTPS port") != std::string::npos);
+        CHECK(nobody.err.find("use the node's HTTPS port") != std::string::npos);
         CHECK(join(listener.address(), "cmq-join-wrong").status == 2);
         CHECK(join(listener.address(), "").status == 2);
         CHECK(join("http://" + listener.address(), listener.token()).status == 2);

@@ -95,8 +95,10 @@ TEST_SUITE("cli") {
         const auto ended = broker.finish();
         CHECK(ended.status == 0);
         need_root();  // any other user has a home
-        CHECK_MESSAGE(has(ended.err, "warning: the other commands do not know this broker"),
-                      ended.err);
+        CHECK_MESSAGE(
+            has(ended.err,
+                "warning: could not save a context, so other commands will not find this broker"),
+            ended.err);
         CHECK(has(ended.err, "export CMQ_ENDPOINT='https://127.0.0.1:"));
     }
 

@@ -110,7 +110,7 @@ TEST_SUITE("cli") {
         follower.signal(SIGINT);
         (void)follower.finish();
         CAPTURE(read_file(said));
-        CHECK(count_of("the broker is gone; trying again", read_file(said)) == 1);
+        CHECK(count_of("the broker is unavailable; trying again", read_file(said)) == 1);
         CHECK(count_of("the broker is back", read_file(said)) == 1);
     }
 

@@ -273,6 +273,6 @@ TEST_SUITE("cli") {
         const auto drained = broker.cmq({"receive", "q", "--drain"});
         CHECK_MESSAGE(drained.status == 0, drained.err);
         CHECK(drained.out == "17\n");
-        CHECK(drained.err.find("is gone") == std::string::npos);
+        CHECK(drained.err.find("is unavailable") == std::string::npos);
     }
 }

@@ -216,7 +216,7 @@ TEST_SUITE("cli") {
         CHECK(good({"results", "kept", "t", "-o", "template={input}"}).out == all);
         const auto report = good({"results", "kept", "t", "--unordered", "-o", "template={job}"});
         CHECK(report.out == all);
-        CHECK(has(report.err, "600 jobs taken by a consumer that ran no program"));
+        CHECK(has(report.err, "600 jobs. Either the consumer ran no program"));
     }
 
     TEST_CASE("--unordered and --halt do not wait for an earlier job") {

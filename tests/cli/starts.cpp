@@ -192,7 +192,7 @@ TEST_SUITE("cli") {
         const auto endpoint = home.current("endpoint");
 
         const auto second = home.serve("two");
-        home.await_log("two", "commands go on using the context \"dev\"");
+        home.await_log("two", "commands still use the context \"dev\"");
         home.await_log("two", "cmq queue create orders --context dev-2");
         CHECK(home.current("endpoint") == endpoint);
         CHECK(home.cmq({"queue", "create", "orders", "--context", "dev-2"}).status == 0);
@@ -200,7 +200,7 @@ TEST_SUITE("cli") {
 
         const auto third = home.serve("three");
         home.await_log("three",
-                       "context \"dev\", until now " + endpoint.substr(0, endpoint.size() - 1));
+                       "context \"dev\", previously " + endpoint.substr(0, endpoint.size() - 1));
         CHECK(home.current("endpoint") != endpoint);
         end(*second);
         end(*third);

@@ -299,7 +299,8 @@ TEST_SUITE("cli") {
         const TcpBroker tcp;
         REQUIRE(tcp.cmq({"queue", "create", "f", "--fifo"}).status == 0);
         const auto sent = tcp.cmq({"send", "f", "x", "--group", "g", "--transaction"});
-        CHECK_MESSAGE(sent.err.find("A FIFO queue takes no") != std::string::npos, sent.err);
+        CHECK_MESSAGE(sent.err.find("A FIFO queue does not support") != std::string::npos,
+                      sent.err);
     }
 
     TEST_CASE("over TCP a transaction ends, and a topic has its subscribers") {

@@ -123,7 +123,7 @@ TEST_SUITE("cli") {
             [ "$job" != "first 2" ] || "$0" send retried second > /dev/null)sh");
         CHECK_MESSAGE(worked.status == 0, worked.err);
         CHECK(worked.out == "first 1\nfirst 2\nsecond 1\n");
-        check_said(worked, R"(sh exited with 1 (job "first"; attempt 1, again in 1s))");
+        check_said(worked, R"(sh exited with 1 (job "first"; attempt 1, retry in 1s))");
         check_said(worked, R"(left 1 delayed message in "retried")");
         CHECK(broker().cmq({"receive", "retried", "--until-empty", "--wait=0s"}).status == 4);
         CHECK(counts_of("retried") == "0 0 1\n");
@@ -164,7 +164,7 @@ TEST_SUITE("cli") {
         CHECK(worked.status == 10);
         CHECK(worked.out == "65\n1\n1\n0\n");
         check_said(worked, R"(job "65"; attempt 1 of 2, moved to "judged-dead")");
-        check_said(worked, R"(job "1"; attempt 1 of 2, again at once)");
+        check_said(worked, R"(job "1"; attempt 1 of 2, retry at once)");
         check_said(worked, R"(job "1"; attempt 2 of 2, moved to "judged-dead")");
         CHECK(reasons_in("judged-dead") == "65: exit status 65\n1: exit status 1\n");
     }
@@ -441,7 +441,7 @@ TEST_SUITE("cli") {
             run_for_result("hasty", {}, "$0 delete hasty $CMQ_MESSAGE_HANDLE >&2; cat");
         check_said(worked, R"(the output of job "job" was not stored)");
         CHECK(worked.out == "job");
-        check_said(sent, "deleted by the job's own program");
+        check_said(sent, "the program deleted its own message");
         check_said(sent, "the first is job 1 (job)");
     }
 
@@ -698,12 +698,12 @@ TEST_SUITE("cli") {
                 bootstrap("at=" + broker().http() + "; next;" + script + "post error {}; next"));
         };
         create_jobs("backing-off", "a\n", "9");
-        check_said(fail_after(hide), "again in 10m");
+        check_said(fail_after(hide), "retry in 10m");
         good({"send", "backing-off", "b"});
         check_said(fail_after(""), "ready again");
         // The lease of a retry is first renewed after a third of a second.
         check_said(fail_after("sleep 0.5;"), "ready again");
-        check_said(fail_after(hide + "sleep 0.5;"), "again in 10m");
+        check_said(fail_after(hide + "sleep 0.5;"), "retry in 10m");
         CHECK(counts_of("backing-off") == "0 0 2\n");
     }
 
@@ -722,11 +722,11 @@ TEST_SUITE("cli") {
         good({"queue", "set", "timed", "--visibility-timeout", "90m"});
         const auto script = bootstrap("next; post error {}; next");
         check_said(run_jobs("timed", {"--runtime=lambda", "--lambda-timing"}, script),
-                   "again in 1h");
+                   "retry in 1h");
         good({"send", "timed", "b"});
         check_said(
             run_jobs("timed", {"--runtime=lambda", "--lambda-timing", "--sns-event"}, script),
-            "again in 1m)");
+            "retry in 1m)");
         CHECK(counts_of("timed") == "0 0 2\n");
     }
 

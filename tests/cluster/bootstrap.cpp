@@ -347,7 +347,7 @@ TEST_SUITE("cluster") {
                  {usual + "seeds: [a:1, a:1]}", "a:1 is listed twice"},
                  {usual + "seeds: [[a:1]]}", "cluster.seeds needs a list of values"},
                  {usual + "seeds: [a:1, a:2, a:3, a:4, a:5, a:6, a:7, a:8, a:9, a:10]}",
-                  "at most 9 seeds"},
+                  "at most 9 seed nodes"},
                  {usual + "replicas: 4}", "cluster.replicas: \"4\" is not 3 or 5"},
                  {"cluster: {replicas: 3}", "cluster.replicas needs cluster.peer_port"},
                  {usual + "name: a b}", "cluster.name: \"a b\" is not"},

@@ -114,7 +114,7 @@ Result<std::chrono::seconds> parse_seconds(std::string_view text) {
     const auto duration = CMQ_TRY(parse_duration(text));
     const auto whole = std::chrono::floor<std::chrono::seconds>(duration);
     if (whole != duration)
-        return fail(Code::invalid, quoted(text) + " has a part of a second; whole ones are needed");
+        return fail(Code::invalid, quoted(text) + " is not a whole number of seconds");
     return whole;
 }
 
@@ -161,7 +161,7 @@ std::string format_rate(std::int64_t per_hour) {
 Result<std::string> parse_account_id(std::string_view text) {
     const std::string id(bare_value(text));
     if (id.size() == 12 && parse_digits(id)) return id;
-    return fail(Code::invalid, "an account id has 12 digits, unlike " + shell_quoted(id));
+    return fail(Code::invalid, "an account id must be 12 digits, not " + shell_quoted(id));
 }
 
 std::string format_duration(std::chrono::milliseconds duration) {

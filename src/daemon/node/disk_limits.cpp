@@ -56,7 +56,7 @@ Status check_disk(store::Files& files, const fs::path& data) {
     if (free_bytes >= needed) return {};
     return fail(Code::disk_full,
                 data.string() + ": " + rounded_size(free_bytes) + " are free there, and " +
-                    (is_new ? "a new broker" : "a start") + " needs at least " +
+                    (is_new ? "a new broker" : "starting the broker") + " needs at least " +
                     rounded_size(needed) + "; make room there" +
                     (is_new ? ", or choose another data directory" : ", then start again"));
 }

@@ -329,8 +329,8 @@ Result<bool> find_cluster(const Options& options, const std::function<bool()>& p
     CMQ_TRY(check_may_start(*files, data));
     if (CMQ_TRY(files->exists(data / "state")))
         return fail(Code::exists, data.string() +
-                                      ": an earlier node has left its state here, without its "
-                                      "log; empty the directory, and the node joins again");
+                                      ": contains the state of an earlier node, but no log; empty "
+                                      "the directory so that the node can join again");
     const auto self = CMQ_TRY(greeting_of_empty_node(*files, options));
     EmptyNode node(options, *files, self);
     CMQ_TRY(node.open());

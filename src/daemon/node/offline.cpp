@@ -25,9 +25,9 @@ namespace fs = std::filesystem;
 constexpr std::size_t copy_bytes = 1u << 20;
 /// Follows the advice to replace a node.
 constexpr auto other_remedies =
-    ": cmq cluster replace --help. If the others are lost for good, or this is a backup, add "
-    "--alone";
-constexpr auto no_replica = ": this node is no replica of a shard; take another node";
+    ": cmq cluster replace --help. If the other nodes are permanently lost, or this is a backup, "
+    "add --alone";
+constexpr auto no_replica = ": this node holds no replica of a shard; use another node";
 
 /// Exists from the first change by which a node leaves its cluster until after the last.
 fs::path leaving_file(const fs::path& data) { return data / "leaving"; }
@@ -53,10 +53,10 @@ Status create_durably(store::Files& files, const fs::path& file) {
 
 Status check_has_run(const std::optional<cluster::Identity>& identity, const fs::path& data) {
     if (!identity)
-        return fail(Code::not_found, (data / "node.db").string() + ": no node lives there");
+        return fail(Code::not_found, (data / "node.db").string() + ": contains no node identity");
     if (!identity->is_new) return {};
     return fail(Code::unavailable,
-                data.string() + ": it has never run, and so has no data; take another node");
+                data.string() + ": this node has never run, so it has no data; use another node");
 }
 
 Status check_directory(store::Files& files, const fs::path& data) {
@@ -320,11 +320,12 @@ Result<cluster::Identity> lost_identity(store::Files& files, const fs::path& dat
     if (!self && goes_on_alone) self = member_with_own_key(files, data);
     const auto named = cluster_of_directory(files, data).value_or(std::nullopt);
     if (self) return cluster::identity_of(*self, named.value_or(hex_encode(random_bytes(16))));
-    return fail(Code::unavailable,
-                (data / "node.db").string() +
-                    ": nobody knows which node of its cluster this is. Put the file back, or " +
-                    (goes_on_alone ? "take another node"
-                                   : std::string("replace this node") + other_remedies));
+    return fail(
+        Code::unavailable,
+        (data / "node.db").string() +
+            ": cannot determine this node's identity in its cluster. Put the file back, or " +
+            (goes_on_alone ? "use another node"
+                           : std::string("replace this node") + other_remedies));
 }
 
 Status copy_aside(store::Files& files, const fs::path& data, const fs::path& file) {
@@ -435,11 +436,11 @@ Result<bool> check_can_stay(store::Files& files, const fs::path& data,
     for (const auto& problem :
          {report.certificates_problem, report.membership_problem, report.secrets_problem})
         if (problem)
-            return fail(Code::unavailable,
-                        *problem +
-                            ". The other shards would not accept new ones: put the files "
-                            "back (all nodes have the same CA and secrets), or take another "
-                            "node");
+            return fail(
+                Code::unavailable,
+                *problem +
+                    ". The other shards would not accept new certificates or secrets: put the "
+                    "files back (all nodes have the same CA and secrets), or use another node");
     return true;
 }
 
@@ -650,8 +651,7 @@ Status apply_repair(store::Files& files, const fs::path& data, const RepairPlan&
     const auto report = CMQ_TRY(examine(files, data));
     if (report.sound()) return {};
     return fail(Code::corrupt, data.string() +
-                                   ": it was repaired, and is damaged still. See: cmq "
-                                   "verify " +
+                                   ": still damaged after the repair. See: cmq verify " +
                                    shell_word(data.string()));
 }
 
@@ -697,8 +697,8 @@ Status take_over_shard(store::Files& files, const fs::path& data, const std::str
                        const cluster::JoinAnswer& answer) {
     if (!answer.directory)
         return fail(Code::exists,
-                    "the node that was asked is of a release that cannot restore a shard; upgrade "
-                    "the running nodes, and try again");
+                    "the contacted node runs a release that cannot restore a shard; upgrade the "
+                    "running nodes, and try again");
     const auto& directory = *answer.directory;
     auto stopped = CMQ_TRY(look_at_stopped(files, data));
     stopped.audited_as = restore_action;
@@ -757,12 +757,12 @@ Status check_may_start(store::Files& files, const fs::path& data) {
 Status check_may_found(store::Files& files, const fs::path& data) {
     if (CMQ_TRY(cluster::has_identity(files, data))) return {};
     if (!CMQ_TRY(was_member(files, data))) return {};
-    return fail(Code::unavailable,
-                data.string() +
-                    ": this node has been in a cluster, but its node.db and its log are gone; it "
-                    "would begin another cluster, without any queues. Put them back, or replace "
-                    "this node: cmq cluster replace --help. For a new broker, choose an empty "
-                    "directory");
+    return fail(
+        Code::unavailable,
+        data.string() +
+            ": this node has been in a cluster, but its node.db and its log are gone; starting it "
+            "would create a new, empty cluster. Put the files back, or replace this node: cmq "
+            "cluster replace --help. For a new broker, choose an empty directory");
 }
 
 Status check_has_certificates(store::Files& files, const fs::path& data,

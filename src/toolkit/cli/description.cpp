@@ -77,7 +77,7 @@ public:
                 nearest(key.name, {"queues", "topics", "schedules", "namespaces", "rules"});
             return all_.wrong(key.place,
                               in_quotes(key.name) +
-                                  " is not queues or topics or schedules or namespaces or rules" +
+                                  " is not one of queues, topics, schedules, namespaces, rules" +
                                   (meant ? ", did you mean " + in_quotes(*meant) : ""));
         };
         CMQ_TRY(each(root, take));
@@ -226,9 +226,10 @@ private:
         for (const auto& one : is_list ? value.items : std::vector{value}) {
             if (one.kind == Yaml::Kind::nothing)
                 return all_.wrong(is_list ? one.place : key.place,
-                                  key.name + " needs a text, and has null or nothing");
+                                  key.name + " must be a string, but is null or has no value");
             if (one.kind != Yaml::Kind::scalar)
-                return all_.wrong(one.place, key.name + " needs a text; put quotes around JSON");
+                return all_.wrong(one.place,
+                                  key.name + " must be a string; put quotes around JSON");
             texts.push_back(is_verbatim ? one.text : one.line());
         }
         return texts;

@@ -32,7 +32,7 @@ Error with_advice_on_name(client::Client& client, const Error& error, const std:
     if (const auto guess = guess_about(client, error.subject, name); !guess.empty())
         return {error.code, text + guess};
     if (advice == Advice::list)
-        return {error.code, text + "Those that exist: cmq " + kind + " list"};
+        return {error.code, text + "To list the existing names: cmq " + kind + " list"};
     return {error.code, text + "Create it: cmq " + kind + " create " + name, Error::Cause::missing};
 }
 
@@ -54,9 +54,9 @@ tl::unexpected<Error> explained(client::Client& client, std::string_view attempt
     if (is_queue_missing(error) || api::is(error, broker::Reason::topic_missing))
         error = with_advice_on_name(client, error, queue, advice);
     if (api::is(error, broker::Reason::no_transactions))
-        error.message += ". A FIFO queue takes no transactions";
+        error.message += ". A FIFO queue does not support transactions";
     if (error.cause == Error::Cause::no_routing_key)
-        error.message = "its subscriptions choose by the routing key: give --routing-key";
+        error.message = "the topic filters by routing key: give --routing-key";
     return fail_in("could not " + std::string(attempt) + " \"" + queue + '"', std::move(error));
 }
 

@@ -33,7 +33,7 @@ Result<std::size_t> read_some(int descriptor, std::string& to, Deadline deadline
                      : milliseconds{-1};
         const auto limit = std::clamp<std::int64_t>(left.count(), deadline ? 0 : -1, INT_MAX);
         const int ready = ::poll(watched.data(), watched.size(), static_cast<int>(limit));
-        if (ready == 0) return fail(Code::timed_out, "--timeout passed before the input ended");
+        if (ready == 0) return fail(Code::timed_out, "--timeout expired before the input ended");
         if (ready < 0) continue;
         if (watched[1].revents != 0) return fail(Code::io, "interrupted");
         const auto count = ::read(descriptor, bytes.data(), bytes.size());

@@ -156,7 +156,7 @@ std::vector<std::string> Placeholders::warnings(const std::vector<std::string>& 
         if (found.empty() || (is_on && !placeholders_to_fill(*this, word).empty())) continue;
         all.push_back(printable(found[0].text) + " is not replaced" +
                       (word == found[0].text ? "" : " inside " + quoted_argument(word)) +
-                      "; to build on the body, use: --replace" +
+                      "; to fill in placeholders, use: --replace" +
                       (is_plain_argument(word) ? "" : std::string(" -- ") + safe_shell_form));
     }
     return all;

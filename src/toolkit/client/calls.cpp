@@ -72,7 +72,7 @@ Result<Call> sending(std::string_view queue, std::span<const std::string> bodies
 Result<Call> publishing(std::string_view topic, std::span<const std::string> bodies,
                         const SendOptions& options) {
     if (options.delay.count() != 0 || options.at)
-        return fail(Code::invalid, "what is published cannot be delayed");
+        return fail(Code::invalid, "a message published to a topic cannot be delayed");
     return putting("PublishMessage", of_topic(topic), bodies, options);
 }
 

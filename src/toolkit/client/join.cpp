@@ -80,7 +80,7 @@ Status Asking::open() {
 
 /// Tries one node after the other until one answers.
 Result<std::string> Asking::ask_each() {
-    Result<std::string> last = fail(Code::invalid, "no address of a node is given");
+    Result<std::string> last = fail(Code::invalid, "no node address was given");
     for (auto& connection : connections_) {
         auto answer = connection.post_json(call_.path, call_.body, {call_.answer_time});
         if (answer && answer->status == 200) return std::move(answer->body);
@@ -102,12 +102,12 @@ bool Asking::is_worth_asking_again(Code code) const {
 Error Asking::last_word(Error last) const {
     const bool is_answer = !is_transient(last.code) && last.code != Code::timed_out;
     if (last.code == Code::unreachable && !may_be_done_)
-        last.message += "; a node takes others in at its HTTPS port, where clients reach it";
+        last.message += "; to join, use the node's HTTPS port, the same one that clients use";
     if (!may_be_done_ || is_answer) return last;
     return {Code::unknown_outcome,
             last.message +
-                "; the cluster may have taken the node in: look with cmq cluster "
-                "status, take it out with cmq cluster remove, and join with a new token"};
+                "; the cluster may have added the node: check with cmq cluster status, remove the "
+                "node with cmq cluster remove, and join with a new token"};
 }
 
 Result<std::string> Asking::until_answered() {

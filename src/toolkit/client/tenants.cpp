@@ -30,11 +30,11 @@ Result<broker::NamespaceView> namespace_with(Session& session, const broker::Quo
     if (!view || view->quotas.needs_ledger_format() ||
         !broker::without_new_defaults(wanted).needs_ledger_format())
         return view;
-    return fail(Code::exists,
-                "the broker runs " + session.older_release() +
-                    ", which cannot suspend a namespace, and has no --quota-scope, "
-                    "--max-subscriptions, --max-schedules or --max-delayed; upgrade it. "
-                    "Any other change was made");
+    return fail(
+        Code::exists,
+        "the broker runs " + session.older_release() +
+            ", which cannot suspend a namespace, and has no --quota-scope, --max-subscriptions, "
+            "--max-schedules or --max-delayed; upgrade it. All other changes were applied");
 }
 
 void add_rights(auth::Parameters& parameters, const broker::Rights& rights) {
@@ -65,7 +65,7 @@ auth::Parameters parameters_of_key(const NewKey& key) {
 }
 
 std::string names_unsupported(Session& session) {
-    return "names of keys need a newer broker; this one runs " + session.older_release();
+    return "key names need a newer broker; this one runs " + session.older_release();
 }
 
 template <class Item>

@@ -167,8 +167,8 @@ Result<Condition> Condition::parse(std::string_view text) {
     }
     return not_a_condition(text,
                            "write /type == \"paid\", /total != 0, /total > 9, /coupon exists, "
-                           "/name ~ ^A, ~ ^order, dead_letter_reason ~ timeout or "
-                           "attributes.zone == \"eu\", with a blank before the operator");
+                           "/name ~ ^A, ~ ^order, dead_letter_reason ~ timeout or attributes.zone "
+                           "== \"eu\", with a space before the operator");
 }
 
 Result<Condition> Condition::parse_block(std::string_view text) {
@@ -200,8 +200,8 @@ Status Condition::parse_subject(std::string_view subject) {
 Status Condition::parse_pattern() {
     if (!is_about_body() && is_single_quoted(value_))
         return not_a_condition(text_,
-                               "a pattern has double quotes or none; to search for single "
-                               "quotes, put double ones around it");
+                               "write a pattern in double quotes or without quotes; to search for "
+                               "single quotes, put double quotes around the pattern");
     if (!is_about_body() && is_quoted(value_)) value_ = CMQ_TRY(unquoted(text_, value_));
     if (value_.empty()) return without_operand(text_);
     pattern_ = std::make_shared<const re2::RE2>(value_, RE2::Quiet);
@@ -221,10 +221,10 @@ Status Condition::parse_value() {
     if (starts_with_curly_quote(value_))
         return not_a_condition(text_, "write straight quotes (\") in place of the curly quotes");
     if (value.is_discarded())
-        return not_a_condition(text_,
-                               "a JSON value is needed; a text has quotes: \"" + value_ + '"');
+        return not_a_condition(
+            text_, "a JSON value is needed; put quotes around a string: \"" + value_ + '"');
     if ((is_ordering() || !attribute_.empty()) && !value.is_number() && !value.is_string())
-        return not_a_condition(text_, "a number is needed, or a text in quotes");
+        return not_a_condition(text_, "a number is needed, or a quoted string");
     if (value.is_number()) number_ = number_of(value, value_, {});
     json_ = std::make_shared<const Json>(std::move(value));
     return {};

@@ -175,8 +175,8 @@ Status check_program(const std::string& name) {
     if (name.find('/') != name.npos) {
         if (can_run(name)) return {};
         if (is_file(name))
-            return fail(Code::invalid,
-                        in_quotes(name) + " may not be run: chmod +x " + shell_quoted(name));
+            return fail(Code::invalid, in_quotes(name) + " is not executable; run: chmod +x " +
+                                           shell_quoted(name));
     } else if (!name.empty()) {
         const char* path = std::getenv("PATH");
         std::string_view folders = path ? path : "/bin:/usr/bin";

@@ -28,14 +28,14 @@ Record delivery_record(const client::Message& message, After after) {
     return record;
 }
 
-constexpr auto too_slow = "--timeout passed while the reader of standard output was slow";
+constexpr auto too_slow = "--timeout expired while waiting for the reader of standard output";
 
 std::string unwritable(int reason) {
     const std::string what = reason == 0 || reason == EPIPE
                                  ? "standard output is closed"
                                  : std::string("cannot write to standard output: ") +
                                        std::generic_category().message(reason);
-    return what + "; what was not printed is released";
+    return what + "; unprinted messages are released";
 }
 
 }  // namespace
@@ -52,8 +52,9 @@ Result<bool> Delivery::print(const client::Message& message) {
     if (options_.coding == Coding::none) return printer_.print(fields, message.body);
     const auto body = base64_decode(message.body);
     if (!body)
-        return fail(Code::invalid, "message " + message.id +
-                                       " is not base64; it was sent without --base64. It stays");
+        return fail(Code::invalid,
+                    "message " + message.id +
+                        " is not base64; it was sent without --base64. It stays in the queue");
     return printer_.print(fields, *body);
 }
 
@@ -253,7 +254,7 @@ Status Delivery::finish() {
                     counted(unread.size(), "message") + (is_one ? " was" : " were") +
                         " printed but not read; " + (is_one ? "it" : "they") +
                         (releases_ ? " went back to the queue"
-                                   : " will come again after the visibility timeout"));
+                                   : " will be delivered again after the visibility timeout"));
     if (undeleted == 0) return {};
     return fail(Code::partial, counted(undeleted, "message") + (undeleted == 1 ? " was" : " were") +
                                    " printed but may not have been deleted");

@@ -135,8 +135,8 @@ Status Execution::take(const std::vector<client::Message>& received, const LastD
     auto messages = account_.running.begin(received, leases_);
     if (messages.size() < received.size())
         environment_.progress.say(
-            "a job came again because its lease expired; it is still running, and is not started "
-            "twice");
+            "a job was redelivered because its lease expired; it is still running, and is not "
+            "started twice");
     if (messages.empty() || leave_to_others(messages)) return {};
     const auto is_awaited = [](const auto& message) { return message.output_bytes_max > 0; };
     if (messages.size() > 1 && std::ranges::any_of(messages, is_awaited))
@@ -511,7 +511,7 @@ std::string Execution::release_now(const client::Message& message, client::Failu
     leases_.let_go(message.handle);
     if (!released && released.error().code == Code::not_found) return "its lease had already ended";
     if (!released) return "not released before its lease ends: " + released.error().message;
-    if (ends) return "failed for good";
+    if (ends) return "failed permanently";
     const auto there = in_quotes(attributes.dead_letters);
     if (is_last && !obstacle) {
         const auto found = find(message);
@@ -522,7 +522,7 @@ std::string Execution::release_now(const client::Message& message, client::Failu
         if (found->sequence >= broker::outbox_sequences)
             return "on its way to " + there + (obstacle ? "; " + *obstacle : "");
     }
-    return (pause == seconds{0} ? "again at once" : "again in " + config::format_duration(pause)) +
+    return (pause == seconds{0} ? "retry at once" : "retry in " + config::format_duration(pause)) +
            (obstacle ? "; " + *obstacle : "");
 }
 
@@ -592,7 +592,7 @@ std::string Execution::future() const {
         is_emptied ? "expired or went to other consumers" : "will be delivered again";
     auto again = "messages that were not deleted " + fate;
     const auto& target = options_.attributes.dead_letters;
-    const auto ended = target.empty() ? " failed for good" : " moved to " + in_quotes(target);
+    const auto ended = target.empty() ? " failed permanently" : " moved to " + in_quotes(target);
     const std::uint64_t dead = account_.dead;
     if (dead >= account_.failed + account_.undeleted) return "all of them" + ended;
     // With --max-age or --follow nobody knows which failed messages became dead letters.

@@ -82,7 +82,8 @@ void LiveSubscription::renew(client::Client& client) {
 Status LiveSubscription::end(client::Client& client) const {
     const auto ended = client.topics().unsubscribe(topic_, name_);
     if (ended) return {};
-    return fail_in("the subscription ends by itself in five minutes", ended.error());
+    return fail_in("could not delete the temporary subscription, which expires in five minutes",
+                   ended.error());
 }
 
 }  // namespace cmq::cmd

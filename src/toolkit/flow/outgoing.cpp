@@ -28,7 +28,7 @@ Result<std::chrono::seconds> delay_of(const nlohmann::json& value) {
     if (number >= 0 && number <= 1e15 && number == std::floor(number))
         return std::chrono::seconds{static_cast<std::int64_t>(number)};
     if (!value.is_string())
-        return fail(Code::invalid, "delay must be seconds or a text like \"5s\"");
+        return fail(Code::invalid, "delay must be a number of seconds or a string like \"5s\"");
     return config::parse_seconds(value.get_ref<const std::string&>());
 }
 
@@ -53,7 +53,7 @@ bool is_from_receive(const std::string& key) {
 }
 
 Result<std::string> text_of(const std::string& key, const nlohmann::json& value) {
-    if (!value.is_string()) return fail(Code::invalid, key + " must be a text");
+    if (!value.is_string()) return fail(Code::invalid, key + " must be a string");
     return value.get<std::string>();
 }
 
@@ -73,14 +73,15 @@ Status take_priority(OutgoingMessage& message, const nlohmann::json& value) {
 }
 
 Status take_tags(OutgoingMessage& message, const nlohmann::json& value) {
-    if (!value.is_array()) return fail(Code::invalid, "tags must be a list of texts");
+    if (!value.is_array()) return fail(Code::invalid, "tags must be a list of strings");
     message.options.tags.clear();
     for (const auto& tag : value) message.options.tags.push_back(CMQ_TRY(text_of("a tag", tag)));
     return {};
 }
 
 Status take_attributes(OutgoingMessage& message, const nlohmann::json& value) {
-    if (!value.is_object()) return fail(Code::invalid, "attributes must be an object of texts");
+    if (!value.is_object())
+        return fail(Code::invalid, "attributes must be an object with string values");
     message.options.attributes.clear();
     for (const auto& [name, text] : value.items()) {
         auto its = CMQ_TRY(text_of("attribute " + name, text));
@@ -367,7 +368,7 @@ Status Outbox::settle(const Batch& batch, Result<std::vector<std::string>> ids) 
     const bool is_only = first.number == 0 && first.options.dedup_id.empty();
     if (is_only && ids.error().code == Code::unknown_outcome)
         ids.error().message +=
-            "; to send it again without a second copy: --dedup-id " + dedup_id_in(batch.call);
+            "; to retry without creating a duplicate: --dedup-id " + dedup_id_in(batch.call);
     const bool is_about_some = is_about_one(ids.error());
     const bool some_may_fit = api::is(ids.error(), broker::Reason::queue_full);
     if ((is_about_some || some_may_fit) && batch.messages.size() > 1)
@@ -419,7 +420,8 @@ void Outbox::end_run() {
     if (from <= last) {
         err_ << "cmq: message " << from;
         if (from != last) err_ << " to " << last;
-        err_ << (error.code == Code::unknown_outcome ? " may be stored or not" : " not sent")
+        err_ << (error.code == Code::unknown_outcome ? " may or may not have been stored"
+                                                     : " not sent")
              << (was_told ? " either" : ": " + printable(error.message)) << std::endl;
     }
     run_.reset();

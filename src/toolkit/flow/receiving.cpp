@@ -68,8 +68,8 @@ std::string where_the_rest_is(const client::QueueDetails& queue) {
     if (queue.attributes.fifo && queue.ready > 0)
         return "a FIFO group waits while one of its messages has failed or is in flight";
     return std::to_string(queue.in_flight) +
-           " in flight: with other consumers, or lost on their way when a node failed, and then "
-           "they come again";
+           " in flight: held by other consumers, or lost in transit when a node failed (those will "
+           "be delivered again)";
 }
 
 }  // namespace
@@ -222,7 +222,7 @@ Status Receiving::check_lost(const Sink& sink) {
     if (queue && queue->in_flight == 0 && (lost > 0 || queue->attributes.pause == 0)) return {};
     if (lost == 0) {
         if (queue)
-            progress_.say_news(counted(sink.taken(), "message") + " came instead of " +
+            progress_.say_news(counted(sink.taken(), "message") + " arrived instead of " +
                                std::to_string(options_.target) + "; " + where_the_rest_is(*queue));
         return {};
     }
@@ -349,9 +349,9 @@ Status Receiving::check_empty(const Sink& sink) {
     if (queue->delayed > 0)
         progress_.say_news("left " + counted(queue->delayed, "delayed message") + " in " +
                            in_quotes(options_.queue) +
-                           (queue->ready > 0
-                                ? ", and " + std::to_string(queue->ready) + " behind in FIFO groups"
-                                : ""));
+                           (queue->ready > 0 ? ", and " + std::to_string(queue->ready) +
+                                                   " blocked by delayed messages in FIFO groups"
+                                             : ""));
     return {};
 }
 
@@ -514,7 +514,7 @@ bool Receiving::has_patience() const {
 
 void Receiving::await_broker(const Error& error) {
     if (broker_ != Broker::gone) {
-        progress_.say_news("the broker is gone; trying again: " + error.message);
+        progress_.say_news("the broker is unavailable; trying again: " + error.message);
         pause_ = pause_first;
     }
     broker_ = Broker::gone;

@@ -151,9 +151,9 @@ void ResultOptions::describe(Arguments& arguments, const std::string& partner) {
 
 Status ResultOptions::check(const Form& form, const std::string& ticket) const {
     if (is_detached && (halt || is_unordered))
-        return fail(
-            Code::invalid,
-            "--detach waits for no results; give --halt and --unordered to the command that does");
+        return fail(Code::invalid,
+                    "--detach does not wait for results; give --halt and --unordered to the "
+                    "command that collects the results");
     CMQ_TRY(check_template_keys(form.pattern, result_keys(), "is not a key of a result"));
     if (!broker::is_ticket(ticket)) return {};
     return check_template_keys(form.pattern, keys_of(result_record({}, Format::pattern)),
@@ -334,8 +334,8 @@ void ResultCollector::end_output() {
     if (without_program_ > 0)
         progress_.say(
             "warning: no output and no exit status for " + counted(without_program_, "job") +
-            " taken by a consumer that ran no program, such as a plain cmq receive, or deleted by "
-            "the job's own program, whose worker then prints the output; the first is " +
+            ". Either the consumer ran no program (as with a plain cmq receive), or the program "
+            "deleted its own message and the worker printed the output; the first is " +
             first_without_program_);
 }
 
@@ -413,8 +413,8 @@ Status ResultCollector::when_room(const std::function<Status()>& request) {
 }
 
 void ResultCollector::say_how_to_resume() {
-    progress_.say((is_named_ ? "the jobs go on; print all results with: "
-                             : "the jobs go on; collect the remaining results with: ") +
+    progress_.say((is_named_ ? "the jobs keep running; print all results with: "
+                             : "the jobs keep running; collect the remaining results with: ") +
                   resume_command_);
 }
 

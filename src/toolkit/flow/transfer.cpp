@@ -132,7 +132,8 @@ public:
         (void)give_back(source, name, unseen, Returned::unseen, &leases_);
         if (!sent) return sent;
         if (undeleted == 0) return {};
-        return fail(Code::partial, counted(undeleted, "message") + " moved but not deleted here");
+        return fail(Code::partial,
+                    counted(undeleted, "message") + " moved but not deleted from the source queue");
     }
 
 private:
@@ -240,7 +241,7 @@ Status Moving::run(client::Moved& all) const {
         if (!moved.full.empty())
             return fail(
                 all.count > 0 ? Code::partial : Code::exists,
-                "queue \"" + moved.full + "\" is full; make room, and go on with: " + again);
+                "queue \"" + moved.full + "\" is full; make room, then continue with: " + again);
         CMQ_TRY(check_arrival(moved, all.count));
         from = moved.next;
         environment.progress.show(all.count, share_of(all.count, target));
@@ -287,9 +288,10 @@ Result<Place> Place::parse(const std::string& text) {
     const auto first = parse_digits(text.substr(0, dot));
     const auto earlier = dot == text.size() ? random_number() : parse_digits(text.substr(dot + 1));
     if (!first || !earlier)
-        return fail(Code::invalid, "--from: \"" + text +
-                                       "\" is neither a sequence number nor what an earlier "
-                                       "copy said");
+        return fail(
+            Code::invalid,
+            "--from: \"" + text +
+                "\" is neither a sequence number nor a position printed by an earlier copy");
     return Place{*first, *earlier};
 }
 

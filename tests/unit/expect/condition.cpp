@@ -127,13 +127,13 @@ TEST_SUITE("unit/expect") {
     }
 
     TEST_CASE("a wrong comparison is explained") {
-        const NamedTexts all{{"/a>1", "a blank before the operator"},
+        const NamedTexts all{{"/a>1", "a space before the operator"},
                              {"/a exists 1", "/coupon exists"},
                              {"exists", "/coupon exists"},
-                             {"/a > b", "a text has quotes"},
+                             {"/a > b", "put quotes around a string"},
                              {"/a > null", "a number is needed"},
                              {"<order/>", "the whole body with a number"},
-                             {"attributes.a == true", "a text in quotes"},
+                             {"attributes.a == true", "a quoted string"},
                              {"attributes. exists", "an attribute's name"},
                              {"attributes.a>1 exists", "an attribute's name"}};
         for (const auto& pair : all) {

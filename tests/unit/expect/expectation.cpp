@@ -64,7 +64,7 @@ TEST_SUITE("unit/expect") {
         CHECK(fault(R"(~ "paid")", "paid") == "the body is paid");
         for (const auto* condition : {R"(/code ~ "\d+")", R"(/type ~ "\bpaid\b")"})
             CHECK(wrong(condition).find("double each backslash") != std::string::npos);
-        CHECK(wrong("/type ~ 'paid'").find("double quotes or none") != std::string::npos);
+        CHECK(wrong("/type ~ 'paid'").find("double quotes or without quotes") != std::string::npos);
         CHECK(fault(R"(/type ~ "'paid'")", R"({"type":"'paid'"})").empty());
     }
 
@@ -111,7 +111,8 @@ TEST_SUITE("unit/expect") {
 
     TEST_CASE("what is no condition is explained") {
         CHECK(wrong("/type").find("write /type ==") != std::string::npos);
-        CHECK(wrong("/type == paid").find("a text has quotes: \"paid\"") != std::string::npos);
+        CHECK(wrong("/type == paid").find("put quotes around a string: \"paid\"") !=
+              std::string::npos);
         CHECK(wrong("/a~b == 1").find("~0") != std::string::npos);
         CHECK(wrong("~ (").find("missing )") != std::string::npos);
     }

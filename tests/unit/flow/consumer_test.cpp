@@ -500,7 +500,7 @@ TEST_SUITE("unit/flow") {
         CHECK(!it.run());
         CHECK(it.broker.deleted == Bodies{"a0", "b1"});
         CHECK(it.errors.str() ==
-              "cmq: the broker is gone; trying again: connection closed\n"
+              "cmq: the broker is unavailable; trying again: connection closed\n"
               "cmq: the broker is back\n");
     }
 

@@ -205,7 +205,7 @@ TEST_SUITE("unit/load") {
         CHECK(message() == "without senders and receivers there is nothing to do");
         options.receivers = 1;
         options.verify = Verify::yes;
-        CHECK(message() == "verify needs senders: it judges what it sent itself");
+        CHECK(message() == "verify needs senders: it checks only the messages that this run sends");
     }
 
     SCENARIO("a broker that is not there ends a run at once") {

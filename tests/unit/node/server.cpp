@@ -159,7 +159,8 @@ TEST_SUITE("unit/node") {
               std::string::npos);
         CHECK(folder.complaint("https_port: 1\nkeys: keys.yaml\n").find("tls.certificate") !=
               std::string::npos);
-        CHECK(folder.complaint("http_port: 1\n").find("keys is needed") != std::string::npos);
+        CHECK(folder.complaint("http_port: 1\n").find("the keys setting is missing") !=
+              std::string::npos);
         CHECK(folder.parse("http_port: 1\nkeys: none.yaml\n").error().code == Code::not_found);
     }
 

@@ -25,7 +25,7 @@ Status choose_name(node::Options& options, const std::string& given) {
     const auto name = parse_node_name(given.empty() ? net::host_name() : given);
     if (!name)
         return fail(Code::invalid,
-                    (given.empty() ? "the host name is no name for a node, so set cluster.name: "
+                    (given.empty() ? "the host name is not a valid node name, so set cluster.name: "
                                    : "--node-name: ") +
                         name.error().message);
     options.name = *name;
@@ -58,7 +58,7 @@ Status add_seed(std::vector<std::string>& seeds, const std::string& text) {
     if (std::ranges::count(seeds, text) > 0) return fail(Code::invalid, text + " is listed twice");
     if (seeds.size() == cluster::seeds_max)
         return fail(Code::invalid, "at most " + std::to_string(cluster::seeds_max) +
-                                       " seeds are allowed; other nodes need not be listed");
+                                       " seed nodes are allowed; other nodes need not be listed");
     seeds.push_back(text);
     return {};
 }
@@ -90,8 +90,9 @@ bool issues_certificate(const node::Options& options) {
 
 Status check_seed_settings(const node::Options& options) {
     if (!options.seeds.empty() && options.secrets_file.empty())
-        return fail(Code::invalid,
-                    "cluster.seeds needs cluster.secrets; cmq init --secrets FILE makes them");
+        return fail(
+            Code::invalid,
+            "cluster.seeds needs cluster.secrets; to create that file: cmq init --secrets FILE");
     if (!options.seeds.empty() && options.peer_port.value_or(0) == 0)
         return fail(Code::invalid, "cluster.seeds needs a cluster.peer_port other than off and 0");
     if (!options.tls_names.empty() && !issues_certificate(options))

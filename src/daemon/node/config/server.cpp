@@ -236,7 +236,7 @@ const std::vector<Row>& general_rows() {
          port([](Options & o) -> auto& { return o.tcps_port; })},
         {{"tls.certificate", "path", "",
           "server certificate chain (PEM) for https_port and tcps_port; with cluster.secrets, the "
-          "node issues one to itself unless this is set"},
+          "default is a certificate that the node issues to itself"},
          path([](Options & o) -> auto& { return o.certificate; })},
         {{"tls.key", "path", "", "private key (PEM) of tls.certificate"},
          path([](Options & o) -> auto& { return o.key; })},
@@ -245,8 +245,8 @@ const std::vector<Row>& general_rows() {
           "issues node certificates"},
          path([](Options & o) -> auto& { return o.ca_file; })},
         {{"tls.names", "list of names", "",
-          "more host names and addresses for the certificate that a node issues to itself, such as "
-          "that of a load balancer"},
+          "additional host names and addresses, such as a load balancer's, for the certificate "
+          "that a node issues to itself"},
          add_tls_name},
         {{"keys", "path", "",
           "file with the keys that clients sign requests with (keys.yaml, mode 0600)"},
@@ -256,7 +256,7 @@ const std::vector<Row>& general_rows() {
          }},
         {{"timestamp_window", "duration", "5m",
           "maximum difference between a request's timestamp and the broker's clock; 0 disables the "
-          "check; unless it is set, SQS and SNS requests may differ by 15m"},
+          "check; if unset, SQS and SNS requests may differ by 15m"},
          [](Draft& draft, const std::string& text) -> Status {
              draft.options.timestamp_window = CMQ_TRY(parse_seconds(text));
              draft.options.amazon_timestamp_window = draft.options.timestamp_window;
@@ -277,7 +277,8 @@ const std::vector<Row>& general_rows() {
 const std::vector<Row>& test_rows() {
     static const std::vector<Row> table{
         {{"timer_speedup", "1 to 10", "1",
-          "for test clusters only: divides the waits for bootstrap, reports and automatic splits"},
+          "for test clusters only: speed up the timers for bootstrap, reports and automatic splits "
+          "by this factor"},
          [](Draft& draft, const std::string& text) -> Status {
              draft.options.timer_speedup = CMQ_TRY(parse_timer_speedup(text));
              return {};
@@ -311,8 +312,8 @@ const std::vector<Row>& cluster_rows() {
           "copy"},
          path([](Options & o) -> auto& { return o.ca_key_file; })},
         {{"cluster.secrets", "path", "",
-          "file with the cluster's CA and root key, from cmq init --secrets; it keeps them out of "
-          "the data directory, and takes the place of cluster.ca_key"},
+          "file with the cluster's CA and root key, from cmq init --secrets; keeps these secrets "
+          "out of the data directory, and replaces cluster.ca_key"},
          path([](Options & o) -> auto& { return o.secrets_file; })},
         {{"cluster.advertise", "URL", "",
           "https://host:port at which clients reach this node, if not its listen address"},
@@ -324,12 +325,12 @@ const std::vector<Row>& cluster_rows() {
           "availability zone of this node; replicas are spread across zones"},
          path([](Options & o) -> auto& { return o.zone; })},
         {{"cluster.seeds", "list of host:port", "",
-          "peer addresses of 1 to 9 nodes, the same on all nodes; a node without data asks them, "
-          "and joins their cluster or founds one; needs cluster.secrets"},
+          "peer addresses of 1 to 9 seed nodes, the same on all nodes; an empty node contacts the "
+          "seed nodes to join their cluster or to create a new one; needs cluster.secrets"},
          [](Draft& draft, const std::string& text) { return add_seed(draft.options.seeds, text); }},
         {{"cluster.name", "word", "",
-          "name of this node, by default the host name; {name} stands for it in "
-          "cluster.peer_address and cluster.advertise"},
+          "name of this node, by default the host name; replaces {name} in cluster.peer_address "
+          "and cluster.advertise"},
          name_setting(&Options::name)},
         {{"cluster.label", "word", "",
           "name of the cluster in the console's header, such as production; set it on all nodes"},
@@ -346,8 +347,9 @@ const std::vector<Row>& cluster_rows() {
              return {};
          }},
         {{"cluster.replicas", "3 or 5", "",
-          "nodes that hold each shard; further nodes become spares; it is used once, and only in "
-          "a cluster with no more nodes than that; otherwise, use cmq cluster set --replicas"},
+          "number of replicas of each shard; additional nodes become spares; applied once, and "
+          "only if the cluster has at most this many nodes; otherwise, use cmq cluster set "
+          "--replicas"},
          [](Draft& draft, const std::string& text) -> Status {
              if (text != "3" && text != "5")
                  return fail(Code::invalid, '"' + text + "\" is not 3 or 5");
@@ -395,7 +397,7 @@ const std::vector<Row>& push_rows() {
           "CA certificates (PEM) for verifying HTTPS endpoints, instead of the system's"},
          path([](Options & o) -> auto& { return o.push.ca_file; })},
         {{"push.proxy", "URL", "", "HTTP proxy for all pushes, as http://HOST:PORT"}, assign_proxy},
-        {{"push.proxy_credentials_file", "path", "", "file with USER:PASSWORD for that proxy"},
+        {{"push.proxy_credentials_file", "path", "", "file with USER:PASSWORD for push.proxy"},
          path([](Options & o) -> auto& { return o.push.proxy_credentials_file; })},
     };
     return table;
@@ -433,8 +435,8 @@ const std::vector<Row>& listener_limit_rows() {
     constexpr auto most = std::numeric_limits<std::uint32_t>::max();
     static const std::vector<Row> table{
         {{"limits.unauthenticated_per_second", "number", "100",
-          "requests without a valid key that each listener answers at once, per address and "
-          "second; further answers wait for up to a second; 0 for no limit"},
+          "maximum unauthenticated requests per second, per address and listener; responses to the "
+          "excess are delayed by up to a second; 0 for no limit"},
          whole(
              [](Options & o) -> auto& { return o.limits.denials_per_second; }, 0, most)},
         {{"limits.request_line", "size", "64KiB", "maximum size of an HTTP request line"},
@@ -521,10 +523,11 @@ Status check_whole(const Draft& draft, std::string_view file) {
                 return missing(std::string(other->second) + " and " + std::string(name) +
                                " are the same");
     if (!options.advertise.empty() && !net::Endpoint::parse(with_name(options.advertise, "name")))
-        return missing("cluster.advertise is not like https://host:port");
+        return missing("cluster.advertise must have the form https://host:port");
     if (options.replicas != 0 && !options.peer_port)
         return missing("cluster.replicas needs cluster.peer_port");
-    if (draft.keys_file.empty()) return missing("keys is needed; cmq init makes a first key");
+    if (draft.keys_file.empty())
+        return missing("the keys setting is missing; cmq init creates a keys file");
     if (const auto reachable = check_reachable(options); !reachable)
         return missing(reachable.error().message);
     return {};

@@ -71,7 +71,7 @@ Status restore_secrets(store::Files& files, const fs::path& data, const fs::path
     if (!held.find(held.in_use.active))
         return fail(Code::invalid, file.string() + ": lacks the root key of this backup, " +
                                        hex_encode(held.in_use.active) +
-                                       "; it needs the secrets from the time when it was made");
+                                       "; use the secrets from the time when the backup was made");
     // The backup may be from the middle of a rotation, which needs the next generation to finish.
     auto kept = static_cast<std::size_t>(&held.active() - held.generations.data()) + 1;
     if (kept < held.generations.size() && held.active().has_authority() &&

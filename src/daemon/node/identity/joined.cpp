@@ -126,7 +126,7 @@ Result<bool> has_begun_to_join(store::Files& files, const fs::path& data) {
 Status write_joined(store::Files& files, const fs::path& data, const std::string& key,
                     const cluster::JoinAnswer& answer) {
     if (CMQ_TRY(cluster::has_identity(files, data)))
-        return fail(Code::exists, data.string() + ": a node lives here already");
+        return fail(Code::exists, data.string() + ": already contains a node's data");
     CMQ_TRY(write_identity_folder(files, data, key, answer));
     CMQ_TRY(
         cluster::adopt_identity(files, data, cluster::identity_of(answer.node, answer.cluster)));

@@ -73,7 +73,7 @@ Status make_certificates(store::Files& files, const Setup& setup, const fs::path
     } else if (const auto folder = ca_key.parent_path();
                CMQ_TRY(files.exists(folder / "node.pem"))) {  // the CA is that of its cluster
         return fail(Code::corrupt, ca_key.string() +
-                                       ": is missing. See what can be done: cmq repair " +
+                                       ": is missing. To see the repair options: cmq repair " +
                                        shell_word(folder.parent_path().string()));
     } else {
         authority = CMQ_TRY(net::make_authority(authority_name, now));
@@ -191,7 +191,8 @@ Result<StoredPorts> choose_ports(store::Files& files, const fs::path& directory,
         for (std::uint16_t more = 0; more < 5; ++more)
             if (!CMQ_TRY(net::is_free_port(address, default_port + more))) port = 0;
     if (port > UINT16_MAX - 4)
-        return fail(Code::invalid, "--port: at most 65531, because it takes the four above, too");
+        return fail(Code::invalid,
+                    "--port: at most 65531, because the other listeners use the next four ports");
     const auto above = [port](int more) { return static_cast<std::uint16_t>(port + more); };
     if (port != 0) return StoredPorts{port, above(1), above(3), above(2), above(4)};
     auto ports = CMQ_TRY(read_ports(files, directory)).value_or(StoredPorts{});
