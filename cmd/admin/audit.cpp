@@ -29,14 +29,15 @@ struct ShowAudit final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Each control command that took effect has one record. Messages and refused calls "
-            "have none. An admin sees the records of its namespace, and an operator all. The "
-            "oldest is shown first.");
+            "Each control command that took effect has one record. Messages and refused calls have "
+            "none. An admin sees the records of its namespace, and an operator sees all records. "
+            "The oldest record is shown first.");
         arguments.option("--namespace", space, "only records of this namespace")
             .placeholder("NAMESPACE")
             .offers(Offer::name_space);
         arguments
-            .option("--key", key, "only what this key (an id or a name) and its temporary keys did")
+            .option("--key", key,
+                    "only changes made with this key (an id or a name) or its temporary keys")
             .placeholder("ID")
             .offers(Offer::key);
         arguments.option("--action", action, "only this API action, such as DeleteQueue")
@@ -82,8 +83,8 @@ struct ShowAudit final : Command {
         }
         if (records.empty() && key && !key->starts_with("AKID"))
             context.err << "cmq: no record has the key id " << in_quotes(*key)
-                        << "; a name in another namespace needs --namespace, and a deleted or "
-                           "rotated key its id\n";
+                        << "; for a name in another namespace, add --namespace; for a deleted or "
+                           "rotated key, give its id\n";
         std::ranges::reverse(records);
         Table table{"records", audit_columns, {}, audit_columns.size() - 1};
         const bool is_brief = form.format == Format::table && !form.is_wide;
@@ -130,9 +131,9 @@ struct AuditRetention final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "The limits hold for the whole cluster, and only an operator may change them. Records "
-            "beyond new limits are deleted at once. By default they are kept for 90 days, up to "
-            "10000 for each namespace.");
+            "The limits apply to the whole cluster, and only an operator may change them. Records "
+            "beyond new limits are deleted at once. By default, records are kept for 90 days, up "
+            "to 10000 for each namespace.");
         arguments.optional(
             "duration", retention,
             "how long a record is kept, " + seconds_within(broker::audit_retention).text);

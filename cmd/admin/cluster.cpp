@@ -32,7 +32,7 @@ Result<std::string> find_node(client::Client& client, const std::string& name) {
     if (named.size() == 1) return named.front();
     if (named.empty())
         return fail(Code::not_found,
-                    "the cluster has no node \"" + name + "\"; there are: " + joined(all, ", "));
+                    "the cluster has no node \"" + name + " is not within " + joined(all, ", "));
     return fail(Code::invalid, "number " + name + " has more than one incarnation: " +
                                    joined(named, ", ") + "; give the id");
 }
@@ -135,9 +135,9 @@ void print_standbys(std::ostream& out, const client::ClusterDetails& cluster) {
     for (const auto& node : cluster.nodes) {
         if (node.progress != "stands by" || cluster.shards.size() > 1) continue;
         out << "node " << node.number << " stands by: it has a copy of every message, but no vote; "
-            << (cluster.nodes.size() == 2
-                    ? "with two votes neither node could fail, with a third node all three vote\n"
-                    : "it gets the vote of a node that stays down\n");
+            << (cluster.nodes.size() == 2 ? "with two voters, neither node could fail; once a "
+                                            "third node joins, all three vote\n"
+                                          : "it becomes a voter if another voter stays down\n");
     }
 }
 
@@ -240,8 +240,9 @@ struct ClusterToken final : Command {
         auto made = client.admin().create_join_token(lifetime);
         if (!made && api::is(made.error(), broker::Reason::no_cluster))
             made.error().message +=
-                "; in its cmq.yaml set cluster.peer_port and cluster.ca_key, with listen 0.0.0.0 "
-                "or :: also cluster.peer_address and cluster.advertise, and restart it";
+                "; set cluster.peer_port and cluster.ca_key in the broker's cmq.yaml, and restart "
+                "the broker; if it listens on 0.0.0.0 or ::, also set cluster.peer_address and "
+                "cluster.advertise";
         const auto token = CMQ_TRY(made);
         context.out << token << std::endl;
         if (context.reader_of_out() != Reader::terminal) return {};
@@ -304,10 +305,10 @@ struct ClusterRemove final : Command {
     static Status ask(Context& context, const std::string& id) {
         if (!::isatty(context.in) || context.reader_of_out() != Reader::terminal)
             return fail(Code::exists, "without node " + id +
-                                          " all copies would lie in one zone; nothing was done. "
-                                          "To remove it all the same: --yes");
+                                          " all replicas would be in one zone; nothing was done. "
+                                          "To remove the node anyway, add --yes");
         return context.confirm("Without node " + id +
-                               " all copies lie in one zone. Remove it all the same?");
+                               " all replicas would be in one zone. Remove the node anyway?");
     }
 };
 

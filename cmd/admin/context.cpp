@@ -91,8 +91,9 @@ struct ContextAdd final : Command {
             "Over HTTPS, the context learns the addresses of the cluster's nodes whenever it is "
             "used. Commands fall back on them if its own endpoints fail.");
         arguments.required("name", name, "context name: letters, digits, '-', '_' and '.'");
-        arguments.flag("--invite", is_invited,
-                       "read the line of cmq key create --invite from standard input");
+        arguments.flag(
+            "--invite", is_invited,
+            "read an invitation, as printed by cmq key create --invite, from standard input");
         arguments.flag("--replace", replaces, "replace an existing context with the same name");
         arguments.flag("--use", uses, "also make it the current context");
         arguments.connects();
@@ -108,7 +109,8 @@ struct ContextAdd final : Command {
         const auto file = CMQ_TRY(config::user_file(config::surroundings_of_process()));
         const auto added = config::change_contexts(file, [&](config::Contexts& contexts) -> Status {
             if (contexts.find(name) && !replaces)
-                return fail(Code::exists, "context \"" + name + "\" exists already; --replace it");
+                return fail(Code::exists, "context \"" + name +
+                                              "\" exists already; to overwrite it, add --replace");
             if (!authority_.empty()) {  // The file is named by its contents: contexts share it.
                 made.ca_file =
                     file.parent_path() / "ca" / (hex_sha256(authority_).substr(0, 32) + ".pem");
@@ -198,7 +200,7 @@ struct ContextUse final : Command {
         const auto* endpoint = known ? known->find(config::setting::endpoint) : nullptr;
         if (endpoint && endpoint->source == config::Source::environment)
             context.err << "cmq: warning: " << endpoint->origin
-                        << " is set, and goes before any context\n";
+                        << " is set, and overrides any context\n";
         return {};
     }
 };

@@ -46,21 +46,22 @@ struct ClockAdvance final : ClockChange {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Delays, leases, retries, schedules and retention behave as if this much time had "
-            "passed, on all nodes. Displayed times stay correct: earlier timestamps are shifted "
-            "back by the same amount. Works only on brokers started by `cmq serve --dev` or `cmq "
-            "with`.");
+            "Delays, visibility timeouts, retries, schedules and retention behave as if this much "
+            "time had passed, on all nodes. Displayed times stay correct: earlier timestamps are "
+            "shifted back by the same amount. Works only on brokers started by `cmq serve --dev` "
+            "or `cmq with`.");
         arguments.required("duration", by, "how far to advance, up to 366d");
         arguments.flag("--step", is_stepwise,
-                       "stop at each retry, delay, schedule, end of a pause and permit of a rate, "
-                       "and wait until the broker is idle, as cmq wait does; ends no lease");
+                       "stop whenever a retry, delayed message, schedule or rate-limited delivery "
+                       "is due or a pause ends, and wait until the broker is idle, as cmq wait "
+                       "does; never expires a visibility timeout");
         describe_rest(arguments);
         arguments.example(
             "cmq send orders hello --delay 1h; cmq clock advance 1h; "
             "cmq receive orders",
             "receive a delayed message without waiting an hour");
         arguments.example("cmq with --queue jobs -- cmq clock advance 1h --step",
-                          "go through an hour, one due time after the other");
+                          "advance by an hour, stopping at each event that is due");
     }
 
     Status run(Context& context) override {
@@ -121,9 +122,9 @@ struct WaitUntilIdle final : Command {
         arguments.about(
             "Returns once no message is in flight, being pushed, on its way to another shard, or "
             "ready for a consumer. Messages that are delayed, blocked, paused or held by a rate "
-            "do not count, nor do those of a queue that has had no consumer for two seconds. "
-            "When --timeout expires, it names what is busy and exits with 5. Covers all "
-            "namespaces, and needs an operator's key.");
+            "limit do not count, nor do messages in a queue that has had no consumer for two "
+            "seconds. When --timeout expires, the command reports what is busy and exits with 5. "
+            "The command covers all namespaces, and needs an operator's key.");
         arguments.connects();
         arguments.example("cmq with --queue jobs -- cmq wait --timeout 30s",
                           "wait up to 30 seconds for work in progress");
@@ -144,8 +145,9 @@ struct ClockFreeze final : ClockChange {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "No delay, lease or message expires until `cmq clock resume`; `cmq clock advance` "
-            "still works. Works only on brokers started by `cmq serve --dev` or `cmq with`.");
+            "No delay, visibility timeout or message expires until `cmq clock resume`; `cmq clock "
+            "advance` still works. Works only on brokers started by `cmq serve --dev` or `cmq "
+            "with`.");
         describe_rest(arguments);
         arguments.example("cmq clock freeze; cmq clock advance 30s; cmq clock resume",
                           "let exactly 30 seconds pass");
@@ -258,8 +260,8 @@ private:
             return fail(Code::invalid,
                         "specify a fault: --fail-next, --delay-next, --lose-next or --repeat-next; "
                         "see cmq chaos --help");
-        if (code && !fail_next) return fail(Code::invalid, "--code is for --fail-next");
-        if (by && !delay_next) return fail(Code::invalid, "--by is for --delay-next");
+        if (code && !fail_next) return fail(Code::invalid, "--code needs --fail-next");
+        if (by && !delay_next) return fail(Code::invalid, "--by needs --delay-next");
         return all;
     }
 };

@@ -34,7 +34,7 @@ Result<std::string> resolve_key_id(const Context& context, client::Tenants tenan
     const auto elsewhere =
         "the key with that id is in namespace " + in_quotes(by_id->namespace_name);
     if (!named) return fail(Code::not_found, elsewhere);
-    return fail(Code::exists, elsewhere + ", and another has that name; give --namespace");
+    return fail(Code::exists, elsewhere + ", and another key has that name; give --namespace");
 }
 
 }  // namespace cmq::cmd

@@ -67,25 +67,27 @@ struct ClusterRemoveShard final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Retires a shard that holds no queue, topic or schedule; --dry-run lists those that "
-            "are left. The command waits until the shard's outboxes are empty. Its nodes then "
-            "erase their data, with its audit records and traces, and become spares.");
+            "Retires a shard that holds no queue, topic or schedule; --dry-run lists any that "
+            "remain. The command waits until the shard's outboxes are empty. Its nodes then erase "
+            "their data, including the shard's audit records and traces, and become spares.");
         arguments.about(
-            "With --lost, it gives up a shard that has no leader, with all its messages, after "
-            "asking for confirmation. Its nodes are removed from the cluster, and keep their "
+            "With --lost, the command abandons a shard that has no leader, and all its messages, "
+            "after asking for confirmation. Its nodes are removed from the cluster, and keep their "
             "files. This cannot be undone: if a node or a backup of the shard is left, use `cmq "
             "repair --alone` or `cmq restore` instead.");
         arguments.about(
-            "In both cases the shard's names become free in shard 1, which cannot be removed. The "
-            "command needs an operator's key, and can be repeated if it is interrupted.");
+            "In both cases the names that the shard owned can be used again in shard 1. Shard 1 "
+            "itself cannot be removed. The command needs an operator's key, and can be repeated if "
+            "it is interrupted.");
         arguments.required("shard", shard, "shard number, as shown by `cmq cluster status`");
         arguments.flag("--lost", wish.is_lost, "give up the shard and everything in it");
         arguments.flag("--yes", is_sure, "do not ask before --lost; required without a terminal");
         arguments.flag("--dry-run", wish.is_dry_run, "show what would happen, and change nothing");
         arguments.output({Format::plain, Format::json}, keys_of(shard_removal_json({}, {})));
         arguments.connects();
-        arguments.example("cmq cluster remove-shard 2", "make the nodes of an empty shard spares");
-        arguments.example("cmq cluster remove-shard 2 --lost", "go on without a lost shard");
+        arguments.example("cmq cluster remove-shard 2",
+                          "retire an empty shard, so that its nodes become spares");
+        arguments.example("cmq cluster remove-shard 2 --lost", "continue without a lost shard");
     }
 
     Status run(Context& context) override {
@@ -180,7 +182,7 @@ private:
             const auto code = cluster.error().code;
             if (code != Code::unavailable && code != Code::throttled &&
                 code != Code::unknown_outcome)
-                return fail(code, "the cluster goes on removing " + subject() +
+                return fail(code, "the cluster is still removing " + subject() +
                                       "; see: cmq cluster status");
         }
     }

@@ -157,8 +157,8 @@ Result<bool> await_growth(Context& context, client::Client& client,
             const auto code = cluster.error().code;
             if (code != Code::unavailable && code != Code::throttled &&
                 code != Code::unknown_outcome)
-                return fail(code, cluster.error().message + "; the cluster goes on making " + name +
-                                      ", see: cmq cluster status");
+                return fail(code, cluster.error().message + "; the cluster is still creating " +
+                                      name + ", see: cmq cluster status");
             progress.say_news(cluster.error().message);
             continue;
         }
@@ -255,7 +255,7 @@ Status grow(Context& context, client::Client& client, const client::Admin::Shard
     const auto form = CMQ_TRY(context.form());
     const auto plan = CMQ_TRY(plan_growth(context, client, wish));
     if (!wish.is_dry_run && !CMQ_TRY(await_growth(context, client, plan))) {
-        context.err << "cmq: the cluster goes on making shard " << plan.shard
+        context.err << "cmq: the cluster is still creating shard " << plan.shard
                     << "; see: cmq cluster status\n";
         context.status = exit_code::interrupted;
         return {};
@@ -270,9 +270,9 @@ struct ClusterAddShard final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "New namespaces go to the shard that has the fewest; existing queues stay where they "
-            "are. To move some of those, use `cmq cluster split`. The command needs as many spares "
-            "as a shard has replicas, and returns when the new shard has a leader.");
+            "A new namespace goes to the shard with the fewest namespaces; existing queues stay "
+            "where they are. To move existing queues, use `cmq cluster split`. The command needs "
+            "as many spares as a shard has replicas, and returns when the new shard has a leader.");
         describe_growth(arguments, wish.is_dry_run);
         arguments.example("cmq cluster add-shard", "then: cmq namespace create shop");
     }
@@ -294,16 +294,17 @@ struct ClusterSplit final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Spares copy the shard while it keeps serving, and then take over some of its queues "
-            "and topics as a new shard. Requests for those pause briefly; receipt handles, order "
-            "and deduplication survive. Unless you name what moves, the shard chooses about half "
-            "of its load, and keeps linked queues and topics together.");
+            "and topics as a new shard. Requests for these queues and topics pause briefly; "
+            "receipt handles, order and deduplication are preserved. Unless you name what moves, "
+            "the shard chooses about half of its load, and keeps linked queues and topics "
+            "together.");
         arguments.about(
-            "The command returns when both shards have deleted what they do not own. If it is "
-            "interrupted, the split goes on: see `cmq cluster status`. It needs as many spares as "
-            "a shard has replicas, and an operator's key.");
+            "The command returns when both shards have deleted the data that they do not own. If "
+            "the command is interrupted, the split continues: see `cmq cluster status`. A split "
+            "needs as many spares as a shard has replicas, and an operator's key.");
         arguments.optional("shard", shard,
-                           "shard to split; by default the owner of what you name, or else the "
-                           "shard that stores the most");
+                           "shard to split; by default the shard that owns the named namespaces, "
+                           "queues or topics, or else the shard with the most data");
         arguments.option("--namespace", namespaces, "move this namespace; repeatable")
             .placeholder("NAMESPACE")
             .offers(Offer::name_space);
@@ -319,7 +320,7 @@ struct ClusterSplit final : Command {
         arguments.flag("--cancel", cancels,
                        "cancel a split that is still copying, and free its nodes");
         arguments.flag("--yes", is_sure,
-                       "do not ask if none of the named queues and topics exists");
+                       "do not ask for confirmation if none of the named queues and topics exists");
         describe_growth(arguments, is_dry_run);
         arguments.example("cmq cluster split --dry-run", "show what would move, and where");
         arguments.example("cmq cluster split --queue orders", "give orders a shard of its own");
@@ -359,8 +360,7 @@ private:
         names.insert(names.end(), topics.begin(), topics.end());
         const auto text =
             "no such queue or topic: " + joined(names, ", ") + "; the new shard will be empty";
-        if (!is_dry_run && context.can_ask())
-            return context.confirm(text + ". Split all the same?");
+        if (!is_dry_run && context.can_ask()) return context.confirm(text + ". Split anyway?");
         context.err << "cmq: warning: " << printable(text) << '\n';
         return {};
     }
@@ -418,16 +418,16 @@ struct ClusterOutboxes final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Messages for a queue in another shard wait in an outbox of their source. The command "
-            "lists the outboxes "
-            "that hold messages, in all shards and namespaces, the oldest first. It needs an "
-            "operator's key.");
+            "Messages for a queue in another shard wait in an outbox, a hidden queue in the source "
+            "shard. The command lists the outboxes that hold messages, in all shards and "
+            "namespaces, the oldest first. It needs an operator's key.");
         arguments.about(
             "If a shard does not answer, the command lists the outboxes of the others, and exits "
             "with status 12.");
         arguments.output({Format::table, Format::plain, Format::json}, keys_of(outbox_columns));
         arguments.connects();
-        arguments.example("cmq cluster outboxes", "show what waits, since when, and why");
+        arguments.example("cmq cluster outboxes",
+                          "show which messages are waiting, since when, and why");
     }
 
     Status run(Context& context) override {

@@ -147,8 +147,8 @@ struct NamespaceSet final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "A quota below the present usage deletes nothing: it only refuses more. This command "
-            "needs an operator's key.");
+            "A quota below the present usage deletes nothing: the broker only refuses further "
+            "growth. This command needs an operator's key.");
         namespace_argument(arguments, command.space);
         arguments.option("--name", command.name, "new name; the number and the keys stay")
             .placeholder("NAME");
@@ -276,7 +276,8 @@ Status check_may_delete_keys(client::Client& client, const std::string& caller_i
     if (view.usage.keys == 0) return {};
     const auto caller = CMQ_TRY(caller_of(client, caller_id));
     if (!caller.parent.empty() && !caller.for_console)
-        return fail(Code::forbidden, "a temporary key cannot delete its keys; nothing was changed");
+        return fail(Code::forbidden,
+                    "a temporary key cannot delete the namespace's keys; nothing was changed");
     if (caller.id != broker::owner_key_id) return {};  // Any other caller remains as an operator.
     const auto all = CMQ_TRY(client.tenants().keys());
     bool loses_operator = false;
@@ -301,11 +302,12 @@ struct NamespaceDelete final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Without --with-contents it must be empty. Its number is never used again, "
+            "Without --with-contents, the namespace must be empty. Its number is never used again, "
             "and its audit records stay. This command needs an operator's key.");
         namespace_argument(arguments, space);
-        arguments.flag("--with-contents", with_contents,
-                       "suspend it, then delete its schedules, topics, queues, messages and keys");
+        arguments.flag(
+            "--with-contents", with_contents,
+            "suspend the namespace, then delete its schedules, topics, queues, messages and keys");
         arguments.flag("--yes", is_sure,
                        "do not ask before deleting contents; required without a terminal");
         arguments.output({Format::plain, Format::json}, keys_of(record({})));
@@ -348,7 +350,7 @@ struct NamespaceDelete final : Command {
         const broker::SetNamespace suspension{number, {}, {.suspended = true}};
         CMQ_TRY(tenants.set_namespace(suspension));
         auto done = delete_contents(inside, number);
-        if (!done) done.error().message += "; it stays suspended: repeat the command to go on";
+        if (!done) done.error().message += "; it stays suspended: repeat the command to continue";
         return done;
     }
 };
@@ -382,7 +384,8 @@ struct ListAllNamespaces final : Command {
     ListAllNamespaces() : Command("namespace list", "List namespaces with their usage") {}
 
     void describe(Arguments& arguments) override {
-        arguments.about("An operator sees all namespaces, and any other key its own.");
+        arguments.about(
+            "An operator sees all namespaces. Any other key sees only its own namespace.");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          keys_of(namespace_record({})));
         arguments.connects();
@@ -464,7 +467,7 @@ void print_changed_key(Context& context, const Form& form, const client::Client&
         record.fields.emplace_back(Column{"invite", ""}, sentence);
     print(context.out, sentence, record, form);
     if (!changed.links.empty())
-        context.err << "cmq: warning: these were set up with the key, and go on working:\n";
+        context.err << "cmq: warning: the following were set up with the key, and keep working:\n";
     for (const auto& link : links_of_key(changed)) context.err << "  " << printable(link) << '\n';
     for (const auto shard : changed.unlisted_shards)
         context.err << "cmq: warning: shard " << shard.value
@@ -477,7 +480,8 @@ void describe_key_change(Arguments& arguments) {
     arguments.connects();
 }
 
-constexpr auto namespace_of_chosen_key = "namespace of the key; needed for a name outside your own";
+constexpr auto namespace_of_chosen_key =
+    "namespace of the key; needed to find a key by name outside your own namespace";
 
 /// The key that a command is about.
 struct ChosenKey {
@@ -523,8 +527,8 @@ struct KeyTerms {
             .placeholder("VERB:NAME");
         arguments
             .option("--role", role,
-                    "instead of grants: an admin may do everything in its namespace, and an "
-                    "operator in the cluster")
+                    "give a role instead of grants: an admin controls its namespace, and an "
+                    "operator controls the whole cluster")
             .one_of({"admin", "operator"});
         arguments
             .option("--expires", expires,
@@ -619,8 +623,8 @@ public:
                     "write the secret key to this new file (mode 0600) instead of printing it")
             .offers(Offer::file);
         arguments.flag("--invite", invites_,
-                       "print one secret line with the endpoints, the CA and the key, for cmq "
-                       "context add --invite or CMQ_INVITE");
+                       "print an invitation: one secret line with the endpoints, the CA and the "
+                       "key, for cmq context add --invite or CMQ_INVITE");
     }
 
     /// Runs `make`, which creates the key. The file is created first, so that no secret is lost to
@@ -712,13 +716,13 @@ struct KeyCreate final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Prints the id and the secret as variables for the other commands. The key works on "
-            "every reachable node when the command returns. It needs an admin's or operator's key, "
-            "and cannot give more rights than that has.");
+            "every reachable node when the command returns. You need an admin's or operator's key, "
+            "and cannot give the new key more rights than your own key has.");
         arguments.about(
             "With --ttl, any permanent key can create a temporary one, by default with all its "
-            "rights. That key loses what its parent loses, and ends with it. It cannot manage "
-            "keys, "
-            "or create join tokens, backups, subscriptions, dead-letter links or schedules.");
+            "rights. A temporary key loses any right that its parent key loses, and stops working "
+            "when the parent does. A temporary key cannot manage keys, or create join tokens, "
+            "backups, subscriptions, dead-letter links or schedules.");
         arguments.optional("description", key.description, "what the key is for");
         arguments
             .option("--name", key.name,
@@ -732,7 +736,8 @@ struct KeyCreate final : Command {
                          seconds_within(broker::temporary_key_lifetime));
         arguments
             .flag("--console", key.for_console,
-                  "for a person's session: let the temporary key also revoke keys and create links")
+                  "for a person's session: let the temporary key also revoke keys and create "
+                  "links, such as subscriptions")
             .goes_with("--ttl");
         delivery.describe(arguments);
         describe_key_change(arguments);
@@ -860,8 +865,9 @@ Result<broker::KeyChanged> confirming_last_operator(Context& context, bool is_su
     auto changed = change(false);
     if (changed || !client::is_last_operator(changed.error())) return changed;
     if (!is_sure)
-        CMQ_TRY(context.confirm(
-            "it is the last operator key, and only the cluster secrets could replace it. Go on?"));
+        CMQ_TRY(
+            context.confirm("it is the last operator key, and only the cluster secrets could "
+                            "replace it. Continue?"));
     changed = change(true);
     if (changed)
         context.err << "cmq: warning: this was the last operator key; to get another, see: cmq key "
@@ -939,7 +945,7 @@ struct KeyDisable final : Command {
         arguments.about(
             "When the command returns, every reachable node refuses the key and its temporary "
             "keys, and ends their long polls and TCP connections. Subscriptions, dead-letter links "
-            "and schedules that the key created go on working; the command lists them.");
+            "and schedules that the key created keep working; the command lists them.");
         key.describe(arguments);
         arguments.flag("--yes", is_sure, yes_for_last_operator);
         describe_key_change(arguments);
@@ -970,8 +976,8 @@ struct KeyDelete final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Subscriptions, dead-letter links and schedules that the key created go on working; "
-            "the command lists them. A keys file cannot bring the key back.");
+            "Subscriptions, dead-letter links and schedules that the key created keep working; the "
+            "command lists them. A keys file cannot bring the key back.");
         key.describe(arguments);
         arguments.flag("--yes", is_sure,
                        "do not ask for confirmation; required without a terminal");
@@ -1031,8 +1037,8 @@ struct ListAllKeys final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "An operator sees the keys of all namespaces, and an admin those of its own. Nodes "
-            "keep the time of last use in memory, so a restart forgets it.");
+            "An operator sees the keys of all namespaces, and an admin sees the keys of its own "
+            "namespace. Nodes keep the time of last use in memory, so a restart forgets it.");
         namespace_option(arguments, space, "only keys of this namespace");
         arguments.output({Format::table, Format::plain, Format::json, Format::ndjson},
                          keys_of(key_record({}, {})));

@@ -477,13 +477,14 @@ struct Top final : Command {
         arguments.about(
             "Subscriptions follow the queues, with the largest backlog first. Their OUT/S is "
             "deliveries per second; for the other columns, see cmq subscription list. Plain output "
-            "and templates have the queues, or with --subscriptions the subscriptions.");
+            "and templates list only queues, or only subscriptions if --subscriptions is given.");
         arguments.about(
             "On a terminal the display fills the screen: s sorts by the next column, and q or "
             "Ctrl-C quits. Otherwise, or with --count, a report is printed after each interval; "
             "with -o ndjson, each report is one JSON object.");
-        arguments.optional("search", search,
-                           "show only those whose name contains this text, ignoring case");
+        arguments.optional(
+            "search", search,
+            "show only queues and subscriptions whose name contains this text, ignoring case");
         arguments.flag("--subscriptions", only_subscriptions, "show only subscriptions");
         arguments.flag("--shards", with_shards,
                        "also show the size and load of each shard; needs an operator's key");
@@ -505,7 +506,7 @@ struct Top final : Command {
         CMQ_TRY(check_interval(interval));
         const auto form = CMQ_TRY(context.form());
         if (with_shards && form.format != Format::table && form.format != Format::ndjson)
-            return fail(Code::invalid, "--shards goes with -o table or -o ndjson");
+            return fail(Code::invalid, "--shards needs -o table or -o ndjson");
         const bool draws = !count && form.format == Format::table &&
                            can_rewrite_lines(form.reader, config::surroundings_of_process());
         auto options = CMQ_TRY(context.client_options());

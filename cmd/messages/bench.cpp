@@ -244,7 +244,7 @@ void warn_of_unsent(std::ostream& err, const load::LoadOptions& options, const L
     const auto begun = report.sent + report.refused + report.unknown;
     if (due <= begun + due / 100 + options.batch) return;
     err << "cmq: warning: --rate was not reached: " << due - begun
-        << " messages were due but not sent, and are in no figure\n";
+        << " messages were due but not sent, and are not included in the statistics\n";
 }
 
 /// A quarter of the cores, since the broker may run on this machine, too.
@@ -337,8 +337,8 @@ struct Bench final : Command {
         if (interrupt.happened()) context.status = exit_code::interrupted;
         CMQ_TRY(context.flush());
         if (report.verdict && (!report.verdict->good() || !report.drained))
-            return fail(Code::internal, "the queue \"" + options.queue +
-                                            "\" did not do what it promised; see the verdict");
+            return fail(Code::internal,
+                        "the queue \"" + options.queue + "\" failed verification; see the verdict");
         if (is_late) return fail(Code::timed_out, "--timeout ended the run early");
         return {};
     }

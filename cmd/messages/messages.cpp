@@ -137,16 +137,15 @@ struct ByHandleOrSelection {
 
     Status run(Context& context, const ByHandle::Request& by_handle, const Request& by_id) const {
         if (selection.is_given() && !action.handles.empty())
-            return fail(Code::invalid,
-                        in_quotes(action.handles.front()) +
-                            " would be a receipt handle, which does not go with --id or --match; "
-                            "put --id before each id");
+            return fail(Code::invalid, in_quotes(action.handles.front()) +
+                                           " would be a receipt handle, which cannot be used with "
+                                           "--id or --match; put --id before each id");
         if (selection.is_given()) return run_selected(context, by_id);
         if (action.handles.empty())
             return fail(Code::invalid,
                         "HANDLE... is missing: receipt handle, as printed by cmq receive --no-ack "
                         "-o json; or select messages with --id or --match");
-        if (is_dry) return fail(Code::invalid, "--dry-run goes with --id or --match");
+        if (is_dry) return fail(Code::invalid, "--dry-run needs --id or --match");
         return action.run(context, by_handle);
     }
 
@@ -199,7 +198,7 @@ struct DeleteMessages final : Command {
             "With --id or --match, no receipt handle is needed, and a message is deleted whether "
             "it is ready, in flight, delayed or waiting for a retry. A rewind does not bring it "
             "back. If an id is not found, the exit status is 3, or 10 if other messages were "
-            "deleted. If nothing matches a condition, it is 0.");
+            "deleted. If nothing matches a condition, the exit status is 0.");
         arguments.flag("--dry-run", deletion.is_dry,
                        "count the messages that --id or --match select, without deleting any");
         arguments.example("cmq delete orders $(cmq receive orders --no-ack -o 'template={handle}')",
@@ -232,24 +231,26 @@ bool is_about_handle(const Error& error) {
 struct Release final : Command {
     Release() : Command("release", "Return received messages to the queue for redelivery") {}
     ByHandleOrSelection giving_back{
-        {"release", "released"}, "only one that is in flight or waits for a retry can be released"};
+        {"release", "released"},
+        "only a message that is in flight or waits for a retry can be released"};
     std::optional<std::chrono::seconds> delay;
 
     void describe(Arguments& arguments) override {
         giving_back.describe(arguments);
         arguments.about(
             "With --id or --match, no receipt handle is needed, and a message that waits for a "
-            "retry becomes ready at once. If an id is not found, the exit status is 3; if its "
-            "message is neither in flight nor waiting for a retry, 7; and 10 if others were "
-            "released. The attempt always counts, so after the last one the message becomes a dead "
-            "letter.");
+            "retry becomes ready at once. The exit status is 3 if an id is not found, and 7 if a "
+            "message is neither in flight nor waiting for a retry. In both cases it is 10 if other "
+            "messages were released. A release always counts as an attempt, so after the last "
+            "attempt the message becomes a dead letter.");
         arguments.option(
             "--delay", delay,
             "redeliver after this delay, instead of immediately or after the queue's --retry-delay",
             seconds_within({0, broker::visibility_timeout.most, 0}));
-        arguments.flag("--delayed", giving_back.selection.only_delayed,
-                       "make delayed messages ready now, even if they were never received, and "
-                       "leave those in flight; all of them, without --id or --match");
+        arguments.flag(
+            "--delayed", giving_back.selection.only_delayed,
+            "make delayed messages ready now, even if they were never received; messages in flight "
+            "are not affected; without --id or --match, this applies to all delayed messages");
         arguments.example(
             "cmq release orders $(cmq receive orders --no-ack -o 'template={handle}')",
             "receive a message, then make it available to other consumers");
@@ -259,7 +260,8 @@ struct Release final : Command {
         auto which = client::Client::Releasable::received;
         if (giving_back.selection.only_delayed) {
             if (delay || !giving_back.action.handles.empty())
-                return fail(Code::invalid, "--delayed goes without --delay and receipt handles");
+                return fail(Code::invalid,
+                            "--delayed cannot be used with --delay or receipt handles");
             which = client::Client::Releasable::delayed;
             giving_back.why_unhandled = "--delayed releases only delayed messages";
         }
@@ -332,11 +334,11 @@ struct Cancel final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Deletes the message or, with --delay, changes the delivery time of a delayed message. "
-            "A message that has already been received cannot be cancelled (exit status 7). Nor can "
-            "a dead letter or a redriven message; receive those instead.");
+            "A message that has already been received cannot be cancelled (exit status 7). Dead "
+            "letters and redriven messages cannot be cancelled either; receive them instead.");
         arguments.about(
-            "A key that may only send can cancel only delayed messages (exit status 6). The audit "
-            "log records each change.");
+            "A key that has only the send right can cancel only delayed messages; for other "
+            "messages, the exit status is 6. The audit log records each change.");
         arguments.queue(queue);
         arguments.required("id", id, "message id, as printed by cmq send");
         arguments.option("--delay", delay,
@@ -377,7 +379,7 @@ struct EditBody final : Command {
         arguments.about(
             "The message keeps its id, attributes, position, delay, receive count and ticket. "
             "Other copies of a published message do not change. The old body is not kept. The key "
-            "needs the rights manage and peek, and the audit log records the edit.");
+            "needs the manage and peek rights, and the audit log records the edit.");
         arguments.about(
             "The exit status is 3 if the id is not found. It is 7 if the message is in flight, is "
             "an SNS envelope, is on its way to another shard, or does not match --if-sha256.");
@@ -516,9 +518,10 @@ struct TransactionList final : Command {
             "message is dropped after 15 days, regardless of the queue's retention, and is not "
             "dead-lettered.");
         arguments.about(
-            "From NEXT QUERY on, the broker queries a connected producer that uses a TCP SDK, even "
-            "about messages sent by other producers. After the last unanswered query the message "
-            "is dropped, or dead-lettered if the queue has a dead-letter queue. See cmq-api(7).");
+            "Starting at the time in the NEXT QUERY column, the broker queries a connected "
+            "producer that uses a TCP SDK, even about messages sent by other producers. After the "
+            "last unanswered query the message is dropped, or dead-lettered if the queue has a "
+            "dead-letter queue. See cmq-api(7).");
         arguments.queue(queue);
         arguments.option("--count", count, "maximum number of messages to list",
                          count_within(broker::peek));
@@ -542,7 +545,7 @@ struct TransactionList final : Command {
         print(context.out, table, form);
         if (open.next)  // also in a script, which may take the list for complete
             context.err << "cmq: these are the oldest " << open.messages.size()
-                        << "; decide them, and list again\n";
+                        << "; commit them or roll them back, then list again\n";
         return {};
     }
 };

@@ -43,9 +43,9 @@ struct QueueRedrive final : Command {
             "queue, use cmq queue drain. If a queue is full, the command stops without losing "
             "messages; make room and run it again.");
         arguments.about(
-            "A transaction whose producers were queried but never committed or rolled it back also "
-            "becomes a dead letter. Redriving it delivers the message, although it was never "
-            "committed.");
+            "A pending transaction also becomes a dead letter if no producer commits it or rolls "
+            "it back when the broker asks. Redriving it delivers the message, although it was "
+            "never committed.");
         arguments.about(
             "With --id or --match, only the selected dead letters move, even if they are in flight "
             "or wait behind others of their group. If an id is not found, the exit status is 3, or "
@@ -349,9 +349,10 @@ private:
         // Between shards, a deleted target sends messages back after they were counted.
         const auto target = ends.source.queue(to.queue);
         if (target || !is_queue_missing(target.error())) return {};
-        return fail(Code::partial, to.text() +
-                                       " was deleted meanwhile; what had not arrived is back in " +
-                                       in_quotes(queue));
+        return fail(Code::partial,
+                    to.text() +
+                        " was deleted meanwhile; the messages that had not arrived are back in " +
+                        in_quotes(queue));
     }
 
     Status transfer(Context& context, Ends& ends, const Environment& environment,

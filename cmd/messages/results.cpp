@@ -36,19 +36,20 @@ struct Results final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Waits for the jobs of a ticket, and prints their results as `cmq send --results` "
-            "does: all results of a named ticket, and the remaining ones of an unnamed ticket. The "
-            "exit status covers all jobs of the ticket: 0 if all succeeded, 1 if none did, "
-            "otherwise 10. A named ticket whose input has not ended does not exit with 0.");
+            "A ticket is the broker's record of a batch of jobs. This command waits for the jobs "
+            "of a ticket, and prints their results as `cmq send --results` does: all results of a "
+            "named ticket, and the remaining ones of an unnamed ticket. The exit status covers all "
+            "jobs of the ticket: 0 if all succeeded, 1 if none did, otherwise 10. The exit status "
+            "is never 0 for a named ticket whose input has not ended.");
         arguments.about(
-            "Without a ticket, it lists those of your key, or with the right to manage the queue, "
-            "all. See cmq-jobs(7).");
+            "Without a ticket, the command lists the tickets of your key. A key that may manage "
+            "the queue sees all tickets. See cmq-jobs(7).");
         arguments.queue(queue);
         arguments.optional(
             "ticket", ticket,
-            "the name from cmq send --ticket, or what an interrupted sender printed");
+            "the name from cmq send --ticket, or the ticket that an interrupted sender printed");
         arguments.flag("--retry", retries,
-                       "first queue the jobs of a named ticket again that did not succeed");
+                       "first requeue the jobs that did not succeed; needs a named ticket");
         arguments.flag("--detach", options.is_detached, "do not wait for the results")
             .goes_with("--retry");
         arguments.flag("--cancel", cancels,
@@ -80,8 +81,9 @@ struct Results final : Command {
                         "TICKET must be a name from --ticket, or 32 hexadecimal digits, as cmq "
                         "send printed");
         if (retries)
-            return fail(Code::invalid,
-                        "--retry needs a named ticket, as only that keeps the inputs");
+            return fail(
+                Code::invalid,
+                "--retry needs a named ticket, because unnamed tickets do not keep their inputs");
         return {};
     }
 
@@ -123,7 +125,7 @@ struct Results final : Command {
 
     Status cancel(Context& context, const Form& form, const std::string& name) const {
         CMQ_TRY(check_template_keys(form.pattern, {"ticket", "cancelled"},
-                                    "does not go with --cancel or --delete"));
+                                    "cannot be used with --cancel or --delete"));
         auto client = CMQ_TRY(context.connect());
         const auto* attempt = deletes ? "delete a ticket of" : "cancel jobs in";
         CMQ_TRY(list_tickets(client, queue, attempt, "--cancel and --delete"));

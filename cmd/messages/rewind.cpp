@@ -59,7 +59,8 @@ struct Rewind final : Command {
                           "count the messages that a rewind would restore");
         arguments.example("cmq rewind orders --to 10m",
                           "replay the messages sent in the last ten minutes");
-        arguments.example("cmq rewind orders --to oldest", "replay all that the queue has kept");
+        arguments.example("cmq rewind orders --to oldest",
+                          "replay all messages that the queue has kept");
     }
 
     Status run(Context& context) override {

@@ -108,10 +108,10 @@ private:
 
     Status nothing(client::Client& client) const {
         if (queue.empty())
-            return fail(Code::empty,
-                        "nothing is known of message " + *id +
-                            ": there was none, or its queue had --trace off; see cmq queue set "
-                            "--trace");
+            return fail(
+                Code::empty,
+                "nothing is known of message " + *id +
+                    ": it never existed, or its queue had --trace off; see cmq queue set --trace");
         const auto details = client.queue(queue);
         if (!details && is_queue_missing(details.error()) && !client.topics().find(queue))
             return explained(client, "trace", queue, details.error());

@@ -76,7 +76,7 @@ Status reported(const Result<broker::KeyChanged>& changed, const std::string& at
     if (!changed) return fail_in("could not " + attempt, changed.error());
     for (const auto& link : changed->links)
         err << "cmq: warning: this was set up with the key " << printable(changed->view.key.id)
-            << ", and goes on working: " << printable(link.kind + ' ' + link.from) << '\n';
+            << ", and keeps working: " << printable(link.kind + ' ' + link.from) << '\n';
     if (!changed->lacking.empty() || !changed->unlisted_shards.empty())
         err << "cmq: warning: not all nodes have confirmed the change of the key "
             << printable(changed->view.key.id) << "; see: cmq cluster status\n";
@@ -208,7 +208,7 @@ private:
         if (!seen_names_.insert(lower(wish.name)).second || !seen_ids_.insert(id).second)
             return fail(Code::exists, "this key is in the file already");
         if (wish.keep_old_secret && !wish.id)
-            return fail(Code::invalid, "keep_old_secret needs an id; a new one rotates the key");
+            return fail(Code::invalid, "keep_old_secret needs an id; a new id rotates the key");
         const auto found = present_.find(id);
         const bool exists = found != present_.end();
         const auto known = exists ? found->second : CMQ_TRY(history_of(id));
@@ -363,8 +363,8 @@ private:
         const bool checks = after.enabled && can_check(wish, before);
         if (checks && !CMQ_TRY(has_secret(wish, before)))
             return fail(Code::exists,
-                        "the key has another secret than secret_file; to rotate it, give it a new "
-                        "id and keep_old_secret");
+                        "the key's secret differs from secret_file; to rotate it, give it a new id "
+                        "and keep_old_secret");
         auto all = differences(settings_of(before), settings_of(after));
         if (after.name != before.name)
             all.push_back({"name", before.name.empty() ? "none" : before.name, after.name});

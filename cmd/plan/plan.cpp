@@ -252,10 +252,11 @@ private:
         const auto view = context_.home.tenants().name_space();
         if (!view && !lacks_tenants(view.error())) return tl::unexpected(view.error());
         if (view && names_.contains(lower(view->name)))
-            return fail(
-                Code::invalid,
-                wanted_.file + ": the queues, topics and schedules at the top are those of " +
-                    in_quotes(view->name) + ", which is in namespaces too; move them there");
+            return fail(Code::invalid,
+                        wanted_.file +
+                            ": the queues, topics and schedules at the top are those of " +
+                            in_quotes(view->name) +
+                            ", which is in namespaces too; move them into that section");
         auto& own = plan_.emplace_back();
         own.steps = CMQ_TRY(plan_resources(context_, context_.home, wanted_));
         if (view) own.view = *view;

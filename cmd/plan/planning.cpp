@@ -92,7 +92,7 @@ Status check_schedule(const client::Schedule& schedule, const broker::Attributes
                                static_cast<std::size_t>(queue.max_message_bytes));
     if (schedule.body.size() > most)
         return fail(Code::invalid, "body has " + counted(schedule.body.size(), "byte") +
-                                       ", and may have " + std::to_string(most));
+                                       ", but the limit is " + std::to_string(most));
     if (!is_utf8(schedule.body))
         return fail(Code::invalid, "the message of a schedule must be UTF-8 text");
     if (std::max(schedule.cron.size(), schedule.time_zone.size()) > broker::cron_bytes_max)
@@ -125,7 +125,7 @@ Status check_subscription(const client::SubscriptionDetails& after,
     if (attributes.burst > 0 && attributes.rate == 0)
         return fail(Code::invalid, "burst needs rate");
     if (attributes.dead_letters.empty() != (attributes.max_receives == 0))
-        return fail(Code::invalid, "dead_letter and max_receives need each other");
+        return fail(Code::invalid, "dead_letter and max_receives must be given together");
     if (!attributes.dead_letters.empty() && after.to.starts_with("queue:"))
         return fail(Code::invalid, "dead_letter is not for a subscription to queue:NAME");
     if (attributes.final_4xx && (after.to.empty() || after.to.starts_with("queue:")))
@@ -189,7 +189,8 @@ public:
     /// Adds a name of the file. errors  exists: it is taken; throttled: there would be too many.
     Status add(const std::string& name, const std::string& kind) {
         if (!in_file_.insert(upper(name)).second)
-            return fail(Code::exists, in_quotes(name) + " is in the file already, in other case");
+            return fail(Code::exists,
+                        in_quotes(name) + " is in the file already, in different letter case");
         const auto [known, is_new] = all_.emplace(upper(name), name);
         if (known->second != name)
             return fail(Code::exists, in_quotes(name) + " differs only in case from the " + kind +
@@ -260,9 +261,9 @@ private:
                        bool present) const {
         if (wanted.value_or(present && !resets_) == present) return {};
         const auto* advice = wanted ? "take another name" : "add it to the file";
-        return wanted_.wrong(place,
-                             Error{Code::exists, what + " is " + (present ? "true" : "false") +
-                                                     " there, and cannot be changed; " + advice});
+        return wanted_.wrong(
+            place, Error{Code::exists, what + " is " + (present ? "true" : "false") +
+                                           " on the broker, and cannot be changed; " + advice});
     }
 
     void require(Step& step, const broker::Needs& needs, std::string_view name) const {
@@ -591,7 +592,7 @@ private:
         if (resets_ && after.to.starts_with("http") && !before.secret.empty() &&
             !wish.given.secret_file)
             err_ << "cmq: warning: subscription " << in_quotes(wish.full_name())
-                 << " keeps its secret; to remove that, delete the subscription first\n";
+                 << " keeps its secret; to remove the secret, delete the subscription first\n";
         const auto hidden = hidden_settings(before, *options);
         const auto is_hidden = [&](const std::string& key) {
             return std::ranges::count(hidden, key) > 0;

@@ -163,7 +163,7 @@ bool warn_of_uncompared(const Context& context, const Step& step) {
                     << ": secret_file cannot be compared while the key is disabled or expired\n";
     if (step.has_unchecked_secret || !step.conflict.empty()) return true;
     if (!step.hidden.empty()) {
-        context.err << warning << ": only a key with the right manage can compare these: "
+        context.err << warning << ": only a key with the manage right can compare these: "
                     << joined(step.hidden, ", ") << '\n';
         return true;
     }
@@ -183,12 +183,12 @@ struct Apply final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "The file describes queues, topics with their subscriptions, and schedules. Its keys "
-            "are the options of `cmq queue create`, `cmq topic create`, `cmq subscribe` and `cmq "
-            "schedule add`, with _ in place of -. Existing objects are updated to match; settings "
-            "that the file omits keep their values, unless --defaults is given. `messages` is a "
-            "list of bodies, which are sent only if the queue has never had a message. Errors in "
-            "the file are reported before anything changes.");
+            "The file, called a seed file, describes queues, topics with their subscriptions, and "
+            "schedules. Its keys are the options of `cmq queue create`, `cmq topic create`, `cmq "
+            "subscribe` and `cmq schedule add`, with _ in place of -. Existing objects are updated "
+            "to match; settings that the file omits keep their values, unless --defaults is given. "
+            "`messages` is a list of bodies, which are sent only if the queue has never had a "
+            "message. Errors in the file are reported before anything changes.");
         arguments.about(
             "With the line `rules: amazon`, queues, topics and subscriptions get the settings that "
             "they would have if created through SQS and SNS; see cmq-sqs(7).");
@@ -217,7 +217,7 @@ struct Apply final : Command {
                        "delete queues, topics and subscriptions that are not in the file, and "
                        "schedules that send to those queues; if the file has a `schedules` key, "
                        "also delete every schedule that it does not list, and likewise for `keys`; "
-                       "never a namespace or your own key");
+                       "never deletes a namespace or your own key");
         arguments
             .flag("--yes", is_sure,
                   "do not ask for confirmation before --prune deletes; required without a terminal")
@@ -263,9 +263,9 @@ private:
         if (is_empty && !prunes)
             context.err << "cmq: warning: " << printable(file.string()) << " names nothing\n";
         if (is_empty && prunes)
-            return fail(Code::invalid, file.string() +
-                                           ": names nothing, and --prune would delete all that "
-                                           "the broker has");
+            return fail(Code::invalid,
+                        file.string() +
+                            ": names nothing, and --prune would delete everything on the broker");
         const PlanOptions options{prunes ? Others::go : Others::stay,
                                   resets ? Omitted::reset : Omitted::keep, secrets};
         const auto plan = CMQ_TRY(make_plan(context, wanted, options));

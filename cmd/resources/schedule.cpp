@@ -116,7 +116,7 @@ struct ScheduleRemove final : Command {
         if (const auto removed = client.remove_schedule(name); !removed)
             return fail(removed.error().code, "could not remove \"" + name +
                                                   "\": " + removed.error().message +
-                                                  ". Those that exist: cmq schedule list");
+                                                  ". To list schedules: cmq schedule list");
         print(context.out, "removed " + name, schedule_record(name), form);
         return {};
     }

@@ -117,10 +117,10 @@ struct SubscriptionSet final : SubscriptionCommand {
         describe_filter(arguments, given.tags, given.bindings);
         arguments.flag("--all-tags", wants_all, "remove the tag filter; same as --tag ''");
         describe_target(arguments, given);
-        arguments.option(
-            "--keep-old-secret", keep_old_secret,
-            "also sign a webhook's pushes with its previous secret for this long; 0s ends that",
-            seconds_within({0, broker::rotation_grace.most, 0}));
+        arguments.option("--keep-old-secret", keep_old_secret,
+                         "also sign a webhook's pushes with its previous secret for this long; 0s "
+                         "stops using the previous secret",
+                         seconds_within({0, broker::rotation_grace.most, 0}));
         loss.describe(arguments);
         describe_result(arguments);
         arguments.example("cmq subscription set news audit --tag sport --tag money",
@@ -139,10 +139,9 @@ struct SubscriptionSet final : SubscriptionCommand {
             wants_all = true;
         }
         if (wants_all && !(options.tags.empty() && options.bindings.empty()))
-            return fail(Code::invalid, "--all-tags goes without --tag and --binding-key");
+            return fail(Code::invalid, "--all-tags cannot be used with --tag or --binding-key");
         if (!wants_all && options == client::SubscribeOptions{})
-            return fail(Code::invalid,
-                        "nothing to change is given. See: cmq subscription set --help");
+            return fail(Code::invalid, "nothing to change. See: cmq subscription set --help");
         if (options.to == present) options.to.clear();
         const auto form = CMQ_TRY(context.form());
         auto client = CMQ_TRY(context.connect());
@@ -219,7 +218,7 @@ struct SubscriptionTest final : SubscriptionCommand {
                             << (test.answer.empty() ? "" : "\n");
         }
         if (test.failure.empty()) return {};
-        return fail(Code::unreachable, "the endpoint did not take the message: " + test.failure);
+        return fail(Code::unreachable, "the endpoint did not accept the message: " + test.failure);
     }
 
 private:
@@ -281,9 +280,9 @@ struct Pausing final : SubscriptionCommand {
         }
         if (pauses) {
             arguments.about(
-                "New messages are still accepted, and those in flight can be finished. A receive "
-                "waits as on an empty queue. Messages still expire at the end of their retention. "
-                "A new pause replaces the one before.");
+                "New messages are still accepted, and consumers can finish the messages in flight. "
+                "A receive waits as on an empty queue. Messages still expire at the end of their "
+                "retention. A new pause replaces the one before.");
             arguments.option("--for", length, "resume after this time",
                              seconds_within({1, broker::year, 0}));
             loss.describe(arguments);

@@ -89,7 +89,7 @@ struct TopicCreate final : TopicCommand {
         (void)broker::change(broker::topic_table, wanted.attributes, given);
         CMQ_TRY(check_same("topic \"" + topic + '"', settings_of(present), settings_of(wanted),
                            wanted.by_routing_key != present.by_routing_key
-                               ? "That cannot be changed; take another name"
+                               ? "That cannot be changed; choose another name"
                                : "To change it: cmq topic set " + topic));
         print(context.out, "unchanged " + topic, topic_record(topic), form);
         return {};
@@ -109,7 +109,7 @@ struct TopicSet final : TopicCommand {
 
     Status run(Context& context) override {
         if (!attributes.are_given())
-            return fail(Code::invalid, "nothing to change is given. See: cmq topic set --help");
+            return fail(Code::invalid, "nothing to change. See: cmq topic set --help");
         return change(context, "change", "changed", [this](client::Client& client) {
             return client.topics().set(topic, attributes.changes());
         });

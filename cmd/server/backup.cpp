@@ -168,9 +168,8 @@ Status leave_cluster(store::Files& files, client::Client& client, const fs::path
     if (!member) return {};
     const auto left = client.admin().remove_node(*member, client::Admin::Zones::may_be_one);
     if (left) return {};
-    return fail(left.error().code,
-                "the node of the backup is still a member: " + left.error().message +
-                    ". Take it out: cmq cluster remove " + *member);
+    return fail(left.error().code, "the backup node is still a member: " + left.error().message +
+                                       ". To remove it: cmq cluster remove " + *member);
 }
 
 /// For the node of `place`, or those of its shards. One that fails does not keep the others in.
@@ -197,21 +196,22 @@ struct Backup final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Creates DIR/TIME, a consistent snapshot of the broker or cluster: queues, topics, "
-            "messages, leases and keys, as of one moment after the command started. Clients are "
-            "not affected. The path is printed once the backup has been read back and verified. If "
-            "messages are damaged on every node, the backup omits them, they are listed, and the "
-            "exit status is 10.");
+            "messages with their delivery state, and keys, as of one moment after the command "
+            "started. Clients are not affected. The path is printed once the backup has been read "
+            "back and verified. If messages are damaged on every node, the backup omits them, they "
+            "are listed, and the exit status is 10.");
         arguments.about(
             "The command joins the cluster as a non-voting node that never delays client requests, "
             "and leaves when it is done, so the nodes must be able to connect to this machine. If "
             "the command is killed, the cluster removes that node within two minutes.");
         arguments.about(
-            "With several shards, one such node joins for each, and the backup has a directory for "
-            "each. Messages between shards wait for a moment at the end.");
+            "With several shards, one backup node joins each shard, and the backup has one "
+            "directory per shard. Delivery between shards pauses briefly at the end of the "
+            "backup.");
         arguments.about(
             "A backup contains the cluster secrets, and so all keys; only its owner can read it "
-            "(mode 0700). With --without-secrets, keys and the secrets of subscriptions are in it "
-            "only encrypted; messages are never encrypted. See cmq-recovery(7).");
+            "(mode 0700). With --without-secrets, the backup holds keys and subscription secrets "
+            "only in encrypted form; messages are never encrypted. See cmq-recovery-reference(7).");
         arguments.required("dir", directory, "directory for backups; created if it does not exist")
             .offers(Offer::directory);
         arguments
@@ -220,8 +220,8 @@ struct Backup final : Command {
                 "local address that the nodes connect to (default: the address used to reach them)")
             .placeholder("ADDRESS");
         arguments.option("--port", port,
-                         "local port that the nodes connect to; further shards take the next ones "
-                         "(default: any free port)");
+                         "local port that the nodes connect to; further shards use the following "
+                         "ports (default: any free port)");
         arguments.flag(
             "--without-secrets", without_secrets,
             "leave out the CA's key and the root key; a restore then needs them from a file");
@@ -241,9 +241,9 @@ struct Backup final : Command {
     void describe_following(Arguments& arguments) {
         arguments.about(
             "With --follow, the command keeps one copy in DIR current until it is stopped, and "
-            "prints its lag every second. `cmq restore DIR` takes that copy however the command "
-            "ended. It also copies purges and deletions, so keep making dated backups in another "
-            "directory.");
+            "prints its lag every second. `cmq restore DIR` can restore that copy no matter how "
+            "the command ended. Purges and deletions are copied too, so keep making dated backups "
+            "in another directory.");
         arguments.flag("--follow", follows, "keep running, and keep the copy in DIR current");
         arguments
             .option(
@@ -255,7 +255,7 @@ struct Backup final : Command {
     Status check_options(store::Files& files) const {
         if (follows && (without_secrets || is_partial || only_shard))
             return fail(Code::invalid,
-                        "--follow copies everything, so it does not go with --without-secrets, "
+                        "--follow copies everything, so it cannot be used with --without-secrets, "
                         "--partial or --shard");
         if (!follows && files.exists(directory / following_name).value_or(false))
             return fail(
@@ -354,7 +354,7 @@ struct Backup final : Command {
         const auto moment = SystemClock().wall();
         if (!with.interrupt.happened() && CMQ_TRY(with.client.admin().cluster()).shards.size() > 1)
             return fail(Code::unavailable,
-                        "the cluster has got a second shard meanwhile; try again");
+                        "the cluster gained a second shard during the backup; try again");
         return Taken{moment};
     }
 
@@ -441,7 +441,7 @@ struct Backup final : Command {
         const auto drawn = CMQ_TRY(node::choose_ports(with.files, place, options.listen, 0));
         const auto chosen = port.value_or(0) == 0 ? std::size_t{drawn.peer} : *port + earlier;
         if (chosen > UINT16_MAX)
-            return fail(Code::invalid, "--port: too high, as each shard takes one");
+            return fail(Code::invalid, "--port: too high, as each shard needs its own port");
         options.peer_port = static_cast<std::uint16_t>(chosen);
 
         Joining joining;
@@ -481,7 +481,7 @@ struct Backup final : Command {
             const auto copied = node.copied();
             if (copied.is_removed)
                 return fail(Code::unavailable,
-                            "the node of the backup was removed from the cluster; try again");
+                            "the backup node was removed from the cluster; try again");
             if (copied.entries >= entries && copied.has_bodies && node.has_declared_keys())
                 return true;
             if (!copied.lacks_room.empty())
@@ -496,10 +496,10 @@ struct Backup final : Command {
             // Nothing more is requested while the end of a large state is checked.
             if (now - moved > std::chrono::seconds{copied.has_leader ? 60 : 15})
                 return fail(Code::unreachable,
-                            "nothing comes any more. The nodes must be able to connect to " +
+                            "no more data is arriving. The nodes must be able to connect to " +
                                 net::local_authority(options.listen, *options.peer_port) +
-                                " (--listen, --port), and this machine to them: see PEERS in cmq "
-                                "cluster status -o wide");
+                                " (--listen, --port), and this machine must be able to connect to "
+                                "the nodes: see PEERS in cmq cluster status -o wide");
             if (with.deadline && now >= *with.deadline)
                 return fail(Code::timed_out, "the backup was not finished in time");
             if (with.progress.is_due())
@@ -517,9 +517,8 @@ struct Backup final : Command {
         }
         if (CMQ_TRY(node::read_secrets_in_use(files, places.front())).old_tokens_until >
             SystemClock().wall())
-            context.err
-                << "cmq: warning: for a day after the upgrade, the backup has what it takes "
-                   "to make a join token\n";
+            context.err << "cmq: warning: for a day after the upgrade, the backup can be used to "
+                           "make a join token\n";
         for (const auto& place : places) CMQ_TRY(node::remove_secrets(files, place));
         return {};
     }
@@ -539,7 +538,7 @@ struct Backup final : Command {
         }
         if (report.sound()) return report.state.messages;
         return fail(Code::corrupt, "the copy is damaged: " + problem_in(report) +
-                                       ". Try again, on another disk if it comes again");
+                                       ". Try again; if the damage recurs, use another disk");
     }
 
     /// Verifies the copy and gives it its name. Does nothing if the command was interrupted.
@@ -593,13 +592,14 @@ struct Restore final : Command {
     void describe(Arguments& arguments) override {
         arguments.about(
             "Copies the latest backup in DIR to --data, and writes a cmq.yaml for `cmq serve`. A "
-            "damaged backup is rejected. Queues, messages, leases, client keys and the CA are "
-            "restored. The new broker is a single node, even if the backup came from a cluster; "
-            "other nodes can join it as usual. It treats the time since the backup as downtime.");
+            "damaged backup is rejected. Queues, messages with their delivery state, client keys "
+            "and the CA are restored. The new broker is a single node, even if the backup came "
+            "from a cluster; other nodes can join it as usual. It treats the time since the backup "
+            "as downtime.");
         arguments.about(
-            "A backup of several shards becomes one node for each, in the directories shard-1, "
-            "shard-2 and so on of --data. Start them all. With --port, each takes a port 10 above "
-            "that of the one before.");
+            "A backup of several shards becomes one node per shard, in the directories shard-1, "
+            "shard-2 and so on of --data. Start them all. With --port, each node's port is 10 "
+            "higher than the previous node's.");
         arguments.about(
             "Only the owner can read the restored files, whatever their modes in the backup. "
             "--data may be the root of a new volume that contains lost+found.");
@@ -624,14 +624,13 @@ struct Restore final : Command {
             .never_empty();
         arguments
             .option("--secrets", secrets,
-                    "for a backup without secrets, or --shard after a rotation: the file of "
-                    "cluster.secrets, or "
-                    "identity/secrets.pem of a node")
+                    "file with the cluster secrets: the file that cluster.secrets names, or a "
+                    "node's identity/secrets.pem; needed for a backup without secrets, and for "
+                    "--shard after a rotation")
             .offers(Offer::file);
-        arguments.flag(
-            "--new-secrets", new_secrets,
-            "for a backup without secrets, if they are lost: keep all messages, and give "
-            "up all keys and the secrets of subscriptions");
+        arguments.flag("--new-secrets", new_secrets,
+                       "restore a backup without secrets when the cluster secrets are lost; keeps "
+                       "all messages, but discards all keys and subscription secrets");
         describe_shards(arguments);
         joining.describe_place(arguments);
         arguments.flag("--with-settings", joining.copies_settings,
@@ -643,10 +642,10 @@ struct Restore final : Command {
 
     void describe_shards(Arguments& arguments) {
         arguments.about(
-            "With --shard and --join, the new node instead continues one lost shard in its running "
-            "cluster, from the latest backup that has the shard, or else from one made before it "
-            "split off. The shard's old nodes are removed, and the other shards keep their data. "
-            "See cmq-scaling(7).");
+            "With --shard and --join, the new node instead takes over one lost shard in a running "
+            "cluster. The data comes from the latest backup that has the shard, or else from a "
+            "backup made before the shard split off. The shard's old nodes are removed, and the "
+            "other shards keep their data. See cmq-shard-recovery(7).");
         arguments
             .option("--shard", only_shard, "restore only this shard into its cluster",
                     shard_numbers())
@@ -659,9 +658,9 @@ struct Restore final : Command {
             .goes_with("--shard");
         arguments.flag("--yes", is_sure, "do not ask for confirmation; required without a terminal")
             .goes_with("--shard");
-        arguments.flag(
-            "--partial", is_partial,
-            "make a new cluster of a partial backup, in which the missing shards are down");
+        arguments.flag("--partial", is_partial,
+                       "restore a partial backup as a new cluster; the missing shards are down in "
+                       "that cluster");
     }
 
     Status run(Context& context) override {
@@ -675,8 +674,8 @@ struct Restore final : Command {
             latest = CMQ_TRY(parse_time("--to-time", until, context.err));
             if (until.find(':') == std::string::npos)
                 return fail(Code::invalid,
-                            "--to-time: that leaves out the backups of the day itself; add a time "
-                            "of day, such as " +
+                            "--to-time: a date alone leaves out the backups of the day itself; add "
+                            "a time of day, such as " +
                                 shell_quoted(until + " 23:59"));
         }
         CMQ_TRY(check_followed(context, *files));
@@ -711,7 +710,7 @@ struct Restore final : Command {
                       "keys again, and set the secrets of subscriptions again\n"
                     : "cmq: warning: keys that were revoked or narrowed after the backup work "
                       "again as they did then; after the start, check: cmq key list\n");
-        context.err << "cmq: so that the commands find it:\n"
+        context.err << "cmq: to connect cmq commands to this broker, run:\n"
                     << context_command(joining.data, configured.front().access) << '\n';
         for (const auto& one : configured)
             context.err << "cmq: start " << (nodes.size() > 1 ? "each shard" : "it")
@@ -723,9 +722,9 @@ struct Restore final : Command {
     Status restore_shard(Context& context, store::Files& files, ShardId shard, Stamp latest,
                          const Form& form) const {
         if (new_secrets || is_partial)
-            return fail(
-                Code::invalid,
-                "--new-secrets and --partial make a new cluster, so they do not go with --shard");
+            return fail(Code::invalid,
+                        "--new-secrets and --partial make a new cluster, so they cannot be used "
+                        "with --shard");
         auto there = joining;
         there.copies = shard;
         if (const auto warning = loopback_warning(joining); !warning.empty())
@@ -733,9 +732,9 @@ struct Restore final : Command {
         const auto source = CMQ_TRY(shard_backup_in(files, directory, latest, there, secrets));
         if (!is_sure)
             CMQ_TRY(context.confirm("Shard " + std::to_string(shard.value) +
-                                    " loses all that happened in it after " + source.string() +
-                                    ", and its nodes are removed for good. Nodes that are merely "
-                                    "cut off go on serving old data. Restore it?"));
+                                    " loses all changes made after " + source.string() +
+                                    ", and its nodes are removed permanently. Nodes that are only "
+                                    "disconnected keep serving old data. Restore it?"));
         there.data = CMQ_TRY(clear_place(files));
         const auto messages = restore(context, files, source, there, there.data);
         const auto entered = messages ? restore_into_cluster(files, there, secrets)
@@ -775,7 +774,7 @@ struct Restore final : Command {
         return fail(Code::invalid,
                     backup.string() + " lacks " + shard_names(manifest.missing) +
                         ". Take an earlier backup with --to-time, or one shard with --shard" +
-                        (has_first ? ", or do without what is missing: --partial" : ""));
+                        (has_first ? ", or restore without the missing shards: --partial" : ""));
     }
 
     /// Returns the directory in which the new nodes are made.
@@ -793,7 +792,7 @@ struct Restore final : Command {
         const auto moment = parse_rfc3339(backup.filename().string());
         if (!moment || SystemClock().wall() - *moment >= std::chrono::days{1})
             context.err
-                << "cmq: messages that are older than their queue keeps them go ten minutes "
+                << "cmq: messages that are older than their queue's retention expire ten minutes "
                    "after the start; to keep them: cmq queue set QUEUE --retention forever\n";
     }
 
@@ -805,8 +804,8 @@ struct Restore final : Command {
             if (!CMQ_TRY(files.exists(backup / ".." / manifest_name)))
                 return std::vector<Joining>{joining};
             return fail(Code::invalid, backup.string() +
-                                           " is one shard of a backup; name the directory above "
-                                           "it, which has them all, or give --shard");
+                                           " is one shard of a backup; name the parent directory, "
+                                           "which has all shards, or give --shard");
         }
         if (!joining.advertise.empty() || !joining.peer_address.empty())
             return fail(Code::invalid,
@@ -819,7 +818,7 @@ struct Restore final : Command {
             const std::size_t base = joining.port.value_or(0);
             const auto own_port = base == 0 ? base : base + ports_apart * nodes.size();
             if (own_port > UINT16_MAX)
-                return fail(Code::invalid, "--port: too high, as each shard takes ten");
+                return fail(Code::invalid, "--port: too high, as each shard needs ten ports");
             if (!nodes.empty()) one.port = static_cast<std::uint16_t>(own_port);
             nodes.push_back(std::move(one));
         }
@@ -888,15 +887,14 @@ struct Restore final : Command {
         progress.show(bytes_in(place) / MiB, std::nullopt, "reading them back");
         const auto report = CMQ_TRY(node::verify(files, place));
         if (!report.sound_alone())
-            return fail(Code::corrupt,
-                        backup.string() +
-                            " is damaged, and was not restored: " + problem_in(report) +
-                            ". Take an earlier one with --to-time, or see what can be saved of a "
-                            "copy: cmq repair --help");
+            return fail(Code::corrupt, backup.string() + " is damaged, and was not restored: " +
+                                           problem_in(report) +
+                                           ". Choose an earlier backup with --to-time, or try to "
+                                           "repair a copy of this one: cmq repair --help");
         if (only_shard) return report.state.messages;  // Its cluster gives it keys and secrets.
         if (const auto keys = config::read_keys(place / "identity" / "keys.yaml"); !keys)
             return fail(Code::corrupt, backup.string() + " lacks the keys of clients: " +
-                                           keys.error().message + ". Take an earlier one");
+                                           keys.error().message + ". Choose an earlier backup");
         return report.state.messages;
     }
 

@@ -112,7 +112,7 @@ public:
         for (bool has_asked = false; !stop.wait_for(follow_poll_interval);) {
             const auto now = clock_.steady();
             if (deadline && now >= *deadline)
-                return fail(Code::timed_out, "the time for following is up");
+                return fail(Code::timed_out, "--timeout expired while following the cluster");
             for (auto& [id, shard] : shards_) CMQ_TRY(advance(id, shard));
             CMQ_TRY(list_new_copies());
             if (std::exchange(has_asked, false)) CMQ_TRY(report(form));
@@ -198,7 +198,7 @@ private:
         must_stop_ = true;
         return fail(Code::exists, directory_.string() +
                                       " has the copy of another cluster, or from before a restore; "
-                                      "it is unchanged. Follow into a new directory");
+                                      "it is unchanged. Use --follow with a new directory");
     }
 
     Status open(ShardId id, FollowedShard& shard) {
@@ -215,7 +215,7 @@ private:
             own.peer_port = place->port;
         }
         if (options_.port + id.value - 1 > UINT16_MAX)
-            return fail(Code::invalid, "--port: too high, as each shard takes one");
+            return fail(Code::invalid, "--port: too high, as each shard needs its own port");
         if (options_.port != 0)
             own.peer_port = static_cast<std::uint16_t>(options_.port + id.value - 1);
         own.advertise = broker::copier_endpoint;
@@ -286,9 +286,10 @@ private:
                                    &client::ClusterNode::id) > 0;
             if ((is_member || shard.is_new) && clock_.steady() - since < follow_stall_timeout)
                 return {};
-            const auto why = is_member ? "nothing arrives. The nodes must be able to connect to " +
-                                             shard.address + " (--listen, --port)"
-                                       : "its node is no member of the cluster";
+            const auto why = is_member
+                                 ? "no data is arriving. The nodes must be able to connect to " +
+                                       shard.address + " (--listen, --port)"
+                                 : "its backup node is not a member of the cluster";
             if (is_listed(broker::first_shard)) {
                 give_up(id, shard, why);
             } else {
@@ -311,7 +312,8 @@ private:
             return same;
         }
         say("copying " + shard_names({id}) +
-            (shard.is_listed ? " afresh; the old copy stays until the new one is whole" : ""));
+            (shard.is_listed ? " from the start; the old copy stays until the new one is complete"
+                             : ""));
         shard.is_new = true;
         auto opened = open(id, shard);
         if (opened) return {};
@@ -363,7 +365,7 @@ private:
         if (!copied.lacks_room.empty())
             return fail(Code::disk_full, copied.lacks_room + "; make room there");
         if (copied.is_removed) {
-            give_up(id, shard, "its node was removed from the cluster");
+            give_up(id, shard, "its backup node was removed from the cluster");
         } else if (shard.guard->needs_snapshot()) {
             give_up(id, shard, "the cluster no longer has the log that it needs");
         } else if (shard.goal && copied.has_bodies &&
@@ -496,8 +498,9 @@ Result<std::optional<Stamp>> followed_until(store::Files& files, const fs::path&
                                     ": cmq backup --follow is still writing there; stop it first");
     if (!lock) return tl::unexpected(lock.error());
     if (!CMQ_TRY(files.exists(directory / manifest_name)))
-        return fail(Code::not_found,
-                    directory.string() + ": the follower ended before its first copy was whole");
+        return fail(
+            Code::not_found,
+            directory.string() + ": cmq backup --follow ended before its first copy was complete");
     const auto noted = CMQ_TRY(node::read_whole(files, directory / following_name));
     return parse_rfc3339(noted).value_or(Stamp{});
 }

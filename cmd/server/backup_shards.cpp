@@ -207,7 +207,7 @@ Result<Manifest> read_manifest(store::Files& files, const std::filesystem::path&
     const auto opened = CMQ_TRY(files.open(file, store::Open::reading));
     const auto text = CMQ_TRY(opened->read(0, manifest_bytes_max));
     std::istringstream lines(text);
-    const auto damaged = fail(Code::corrupt, file.string() + ": is no list of shards");
+    const auto damaged = fail(Code::corrupt, file.string() + ": is not a list of shards");
     std::vector<std::filesystem::path> folders;
     std::vector<ShardId> missing;
     for (std::string name; lines >> name;) {
@@ -251,9 +251,9 @@ Result<std::filesystem::path> shard_backup_in(store::Files& files,
         return fail(Code::not_found,
                     directory.string() + " has no backup of " + shard_names({joining.copies}));
     if (!secrets.empty() || !CMQ_TRY(node::lacks_secrets(files, found))) return found;
-    return fail(Code::invalid,
-                found.string() +
-                    " was made without secrets: give those of the cluster with --secrets FILE");
+    return fail(
+        Code::invalid,
+        found.string() + " was made without secrets: give the cluster secrets with --secrets FILE");
 }
 
 Result<ShardId> restore_into_cluster(store::Files& files, const Joining& joining,

@@ -149,10 +149,10 @@ struct CertificateReissue final : Command {
         const auto authority = CMQ_TRY(read_authority_of(*files, broker));
         if (extends_ca) {
             context.out << CMQ_TRY(net::extend_authority(authority, SystemClock().wall()));
-            context.err
-                << "cmq: make this the CA file of the clients, then replace the CA: cmq "
-                   "cluster rotate start\n"
-                   "cmq: that prints the old certificate, so append this one to its output\n";
+            context.err << "cmq: make this the CA file of the clients, then replace the CA: cmq "
+                           "cluster rotate start\n"
+                           "cmq: that command prints the old certificate, so append this "
+                           "certificate to its output\n";
             return {};
         }
         // The broker takes the same lock when it renews its certificate.
@@ -166,9 +166,10 @@ struct CertificateReissue final : Command {
                    const net::Identity& authority) const {
         const auto present = CMQ_TRY(node::read_if_there(files, broker.certificate)).value_or("");
         if (net::is_of_another(authority.certificate, present))
-            return fail(Code::invalid, broker.certificate.string() +
-                                           " is from another CA, and clients may trust only that "
-                                           "one; get a new certificate there, or remove this one");
+            return fail(Code::invalid,
+                        broker.certificate.string() +
+                            " is from another CA, and clients may trust only that CA; get a new "
+                            "certificate from that CA, or remove this one");
         auto wanted = replaces ? std::vector<std::string>() : net::names_in(present);
         // is_for also recognises another spelling of a name, such as LOCALHOST.
         for (const auto& name : names)

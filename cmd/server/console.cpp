@@ -98,16 +98,15 @@ struct OpenConsole final : Command {
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Creates a temporary key with the rights of your own, which must be permanent, and "
-            "hands it "
-            "to the page in the fragment of its address. Treat that address as a secret. "
-            "`cmq key delete` ends the session early.");
+            "Creates a temporary key with the same rights as your key, which must be a permanent "
+            "key. The console gets the temporary key in the fragment of its address (after the #). "
+            "Treat that address as a secret. `cmq key delete` ends the session early.");
         arguments.about(
             "On a terminal, the command in $BROWSER is started, or xdg-open if there is a display. "
-            "It gets the name of a private file that redirects to the address, so that other users "
-            "cannot read the key from its command line. Otherwise the address is printed. A "
-            "development broker on this machine is opened over plain HTTP, without a certificate "
-            "warning.");
+            "The browser gets the name of a private file that redirects to the address, so that "
+            "other users cannot read the key from its command line. Otherwise the address is "
+            "printed. A development broker on this machine is opened over plain HTTP, without a "
+            "certificate warning.");
         arguments.flag("--print", prints, "print the address instead of starting a browser");
         arguments.option("--ttl", lifetime, "how long the key lasts",
                          seconds_within(broker::temporary_key_lifetime));

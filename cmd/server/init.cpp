@@ -79,9 +79,9 @@ struct Init final : Command {
             "other nodes. Without a name, its peer port stays off, so that no node can join and no "
             "backup can be made.");
         arguments.about(
-            "With --secrets instead of a directory, it only creates new cluster secrets, a CA and "
-            "a root key, for the setting cluster.secrets. It prints the CA's certificate, which "
-            "clients need. See cmq-security(7).");
+            "With --secrets instead of a directory, the command only creates new cluster secrets "
+            "(a CA and a root key) for the setting cluster.secrets. It prints the CA's "
+            "certificate, which clients need. See cmq-security-reference(7).");
         arguments
             .optional("directory", directory,
                       "where to write the files; created if it does not exist")
@@ -157,7 +157,7 @@ struct Init final : Command {
             return fail(Code::exists, file.string() + " exists already; nothing was changed");
         if (port == 0 || port > UINT16_MAX - 4)
             return fail(Code::invalid,
-                        "--port must be 1 to 65531: the four above are for other listeners");
+                        "--port must be 1 to 65531: the next four ports are for other listeners");
         CMQ_TRY(net::listen_addresses(listen));
         CMQ_TRY(net::check_names(names));
         CMQ_TRY(node::check_place({{}, advertised().empty() ? "" : endpoint(), zone}));
@@ -176,10 +176,11 @@ struct Init final : Command {
         for (const auto* folder : {"identity", "data"}) hide_from_git(directory / folder);
         explain_peer_port(context.err);
         context.err << "cmq: wrote " << printable(file.string())
-                    << "; so that the commands find it:\n"
+                    << "; to connect cmq commands to this broker, run:\n"
                     << context_command(directory, {endpoint(), setup.ca_file, setup.secret_id,
                                                    setup.secret_key_file})
-                    << "\ncmq: that key controls the whole broker; once it runs, give each "
+                    << "\n"
+                       "cmq: that key controls the whole broker; once the broker runs, give each "
                        "application a key of its own:\n"
                        "cmq key create my-app --allow send:orders --allow receive:orders"
                     << "\ncmq: start it:" << std::endl;

@@ -67,11 +67,11 @@ Status check_typed(store::Files& files, const Joining& joining) {
     if (joining.token.empty())
         return fail(Code::invalid, "--token is missing; `cmq cluster token` prints one");
     if (joining.data.empty())
-        return fail(Code::invalid, "--data is missing: the directory that the node will live in");
+        return fail(Code::invalid, "--data is missing: the data directory for the new node");
     if (CMQ_TRY(cluster::has_identity(files, joining.data)))
-        return fail(Code::exists,
-                    joining.data.string() +
-                        ": a node lives here already; nothing was done. Choose an empty directory");
+        return fail(Code::exists, joining.data.string() +
+                                      ": this directory already belongs to a node; nothing was "
+                                      "done. Choose an empty directory");
     // The new node would not start beside these, and the token would be used up.
     const auto may_start = node::check_may_start(files, joining.data);
     if (!may_start && may_start.error().code == Code::io) return may_start;
@@ -145,7 +145,8 @@ Result<ChosenSettings> choose_settings(store::Files& files, const Joining& joini
         if (const auto valid = check_shared_setting(key, value); !valid) {
             note("warning: not copied: " + setting + "; " + valid.error().message);
         } else if (names_file(key)) {
-            note("warning: not copied: " + key + "; bring that file here, and name it in cmq.yaml");
+            note("warning: not copied: " + key +
+                 "; copy that file to this machine, and name it in cmq.yaml");
         } else if (has_file) {
             note("not copied, as cmq.yaml exists: " + setting);
         } else if (!copies) {
@@ -298,8 +299,8 @@ struct ClusterJoin final : Command {
             "the data directory with mode 0600. The command writes a cmq.yaml there and prints the "
             "node's id. Once started, the node replicates all data.\n\n"
             "The node listens on the address from which it reaches the cluster, and joins only if "
-            "the cluster can connect back to it. The settings by which a leader decides are copied "
-            "and printed; see cmq-cluster(7).\n\n"
+            "the cluster can connect back to it. The settings that all nodes share are copied and "
+            "printed; see cmq-cluster-reference(7).\n\n"
             "A second node is a non-voting replica, so that the first can keep running without it. "
             "Once a third node is in sync, all three vote. `cmq serve --dev --join` joins and "
             "starts a node in one step.");
@@ -379,7 +380,7 @@ std::string loopback_warning(const Joining& joining) {
     const auto own = address_towards(joining.addresses).value_or("");  // The join reports errors.
     if (own.empty()) return {};
     return "nodes on other machines cannot reach this one at " + joining.listen +
-           "; for them it needs --listen " + own;
+           "; to be reachable, this node needs --listen " + own;
 }
 
 void Joining::describe(Arguments& arguments) {

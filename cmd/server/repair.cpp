@@ -95,7 +95,8 @@ struct Verify final : Command {
         }
         CMQ_TRY(context.flush());
         if (report.sound()) return {};
-        return fail(Code::corrupt, data.string() + " is damaged. What can be done: cmq repair " +
+        return fail(Code::corrupt, data.string() +
+                                       " is damaged. To see how to repair it: cmq repair " +
                                        shell_word(data.string()));
     }
 
@@ -175,14 +176,14 @@ struct Repair final : Command {
         arguments.about(
             "A cluster that has permanently lost a majority of its voters cannot serve requests. "
             "With --alone, one surviving node continues without the others, and anything it had "
-            "not replicated is lost; without --apply it shows the last term and index of the log, "
-            "so that you can choose the most recent survivor. The others can return only by "
-            "joining as new nodes, so stop "
-            "them all first. If the command is interrupted, the node does not start until it is "
-            "run again. See cmq-recovery(7).");
+            "not replicated is lost; without --apply the command shows the last term and index of "
+            "the log, so that you can choose the most recent survivor. The others can return only "
+            "by joining as new nodes, so stop them all first. If the command is interrupted, the "
+            "node does not start until you run the command again. See cmq-damage(7).");
         arguments.about(
-            "If the cluster has other shards, the node stays in it, and continues only its own "
-            "shard; spares then take the places of the lost members. See cmq-scaling(7).");
+            "If the cluster has other shards, the node stays in the cluster, and --alone applies "
+            "only to the node's own shard; spares then replace the lost members. See "
+            "cmq-shard-recovery(7).");
         arguments.required("dir", data, "data directory of a stopped broker")
             .offers(Offer::directory);
         arguments.output({Format::plain, Format::json}, keys_of(json_of({}, {})));
@@ -216,11 +217,11 @@ struct Repair final : Command {
     Status mend(Context& context, store::Files& files, const node::RepairPlan& plan) const {
         if (!apply)
             return fail(Code::corrupt,
-                        std::string("nothing was changed. To do what is said above") +
+                        std::string("nothing was changed. To carry out this repair") +
                             (alone ? ", and give up the other members" : "") + ": cmq repair " +
                             shell_word(data.string()) + (alone ? " --alone" : "") + " --apply");
         CMQ_TRY(node::apply_repair(files, data, plan));
-        context.err << "cmq: repaired; the files as they were before are in "
+        context.err << "cmq: repaired; the original files are in "
                     << printable((data / "log" / "damaged").string()) << '\n';
         if (!plan.certificates_problem.empty())
             context.err << "cmq: give all clients the new CA: "
@@ -231,19 +232,19 @@ struct Repair final : Command {
     Status leave_others(Context& context, store::Files& files) const {
         if (!apply)
             return fail(Code::exists,
-                        "nothing was changed. To give up the other members, and what only they "
-                        "have: cmq repair " +
+                        "nothing was changed. To give up the other members, and the data that only "
+                        "they have: cmq repair " +
                             shell_word(data.string()) + " --alone --apply");
         const bool was_removed = CMQ_TRY(node::was_removed(files, data));
         if (const auto shard = CMQ_TRY(node::go_on_alone(files, data))) {
-            context.err << "cmq: it continues shard " << shard->value
+            context.err << "cmq: this node continues shard " << shard->value
                         << " alone, and serves once the other shards have answered; never start "
                            "the other members of this shard again\n";
             return {};
         }
-        context.err << "cmq: it is a cluster of its own now; "
+        context.err << "cmq: this node is a cluster of its own now; "
                     << (was_removed ? "its old cluster is not affected, but no client may have "
-                                      "both among its endpoints\n"
+                                      "both clusters among its endpoints\n"
                                     : "never start the other members again, and take their "
                                       "addresses out of the endpoints of all clients\n");
         return {};

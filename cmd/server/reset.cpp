@@ -142,7 +142,7 @@ Result<Description> description_of_seed(const Seed& seed, const Description& at_
     if (std::error_code none; std::filesystem::is_regular_file(seed.file, none))
         wanted = CMQ_TRY(read_description(seed.file, seed.variables, err));
     else if (seed.file != at_start.file)
-        return fail(Code::invalid, seed.file.string() + ": the seed cannot be read again");
+        return fail(Code::invalid, seed.file.string() + ": the seed file cannot be read again");
     return wanted;
 }
 
@@ -192,14 +192,14 @@ Status request_reset(const client::Endpoint& endpoint, const client::Options& op
 }
 
 struct ResetCommand final : Command {
-    ResetCommand() : Command("reset", "Return a development broker to its seed, for tests") {}
+    ResetCommand() : Command("reset", "Reset a development broker to its seed file, for tests") {}
 
     void describe(Arguments& arguments) override {
         arguments.about(
-            "Leaves only the queues, topics, subscriptions, schedules and messages of the broker's "
-            "--seed and --queue, and does not ask for confirmation. Deduplication ids, results, "
-            "pauses and faults are forgotten, and the clock resumes. Ports, keys and queue URLs "
-            "stay, and consumers of the seed's queues go on.");
+            "Leaves only the queues, topics, subscriptions, schedules and messages from the "
+            "broker's seed file (--seed) and --queue options, and does not ask for confirmation. "
+            "Deduplication ids, results, pauses and faults are forgotten, and the clock resumes. "
+            "Ports, keys and queue URLs stay, and consumers of the remaining queues keep running.");
         arguments.about(
             "Works only on brokers started by `cmq serve --dev` or `cmq with`. The HTTP request "
             "POST /_cmq/reset does the same, and needs no key. See cmq-testing(7).");

@@ -29,9 +29,10 @@ struct ClusterRotate final : Command {
         arguments.about(
             "`start` creates a new CA and a new root key, and gives them to every member, so first "
             "remove the nodes that must not have them. Where cluster.secrets is set, you supply "
-            "them: append a file from `cmq init --secrets` to that file on every node. The nodes "
-            "then trust both CAs, and refuse join tokens of the old root key. The command prints "
-            "the certificates of both CAs, for the CA files of all clients.");
+            "the new secrets: append a file from `cmq init --secrets` to the cluster.secrets file "
+            "on every node. The nodes then trust both CAs, and refuse join tokens of the old root "
+            "key. The command prints the certificates of both CAs, for the CA files of all "
+            "clients.");
         arguments.about(
             "`finish` reissues the certificates of all nodes, encrypts all secrets under the new "
             "root key, and retires the old CA and root key. From then on, clients must trust the "
@@ -64,7 +65,8 @@ struct ClusterRotate final : Command {
                         << joined(rotation.nodes, ", ") << '\n';
         if (!rotation.lacking.empty())
             context.err << "cmq: warning: these members "
-                        << (starts ? "do not have them yet: " : "still trust the old CA: ")
+                        << (starts ? "do not have the new secrets yet: "
+                                   : "still trust the old CA: ")
                         << joined(rotation.lacking, ", ") << '\n';
         context.err
             << (starts ? "cmq: once all clients trust both CAs, run: cmq cluster rotate finish\n"
@@ -80,19 +82,19 @@ Record owner_record(const std::string& secret) {
 }
 
 struct KeyOwner final : Command {
-    KeyOwner() : Command("key owner", "Print the operator key that follows from the root key") {}
+    KeyOwner() : Command("key owner", "Print the operator key that is derived from the root key") {}
     std::filesystem::path file;
 
     void describe(Arguments& arguments) override {
         arguments.about(
             "Every cluster has a built-in operator key that cannot be disabled or deleted. Its "
-            "secret is derived from the root key, so use it if all other operator keys are lost. "
-            "It changes when a rotation of the cluster secrets starts. The command only reads the "
-            "file; it needs no broker.");
+            "secret is derived from the root key, so you can use this key if all other operator "
+            "keys are lost. The secret changes when a rotation of the cluster secrets starts. The "
+            "command only reads the file; it needs no broker.");
         arguments
             .required("file", file,
-                      "the file of cluster.secrets, or identity/secrets.pem in the data directory "
-                      "of any node")
+                      "the file that cluster.secrets names, or identity/secrets.pem in the data "
+                      "directory of any node")
             .offers(Offer::file);
         arguments.output({Format::plain, Format::json}, keys_of(owner_record({})));
         arguments.example("export $(cmq key owner broker/data/identity/secrets.pem)",

@@ -44,9 +44,10 @@ Result<int> find_broker(const fs::path& data) {
                                                holder->host + "; stop it there");
         if (holder->is_certain) return holder->process;
         if (steady_clock::now() < end) continue;
-        return fail(Code::busy, data.string() +
-                                    ": in use, but not by a broker that can be stopped from here: "
-                                    "by another command, as cmq verify, or from a container");
+        return fail(Code::busy,
+                    data.string() +
+                        ": in use, but not by a broker that can be stopped from here; another "
+                        "command, such as cmq verify, or a container may be using it");
     }
 }
 
@@ -149,8 +150,8 @@ struct Stop final : Command {
         for (; Lock::is_held_by(broker, directory); pause_between_looks()) {
             if (steady_clock::now() < late) continue;
             context.err << "cmq: waiting: process " << broker
-                        << " has not ended yet; nothing that it acknowledged is lost when it is "
-                           "killed: kill -9 "
+                        << " has not ended yet; you can kill it without losing acknowledged "
+                           "messages: kill -9 "
                         << broker << std::endl;
             late = steady_clock::time_point::max();
         }

@@ -189,10 +189,10 @@ TEST_SUITE("cli") {
         const std::string stands_by =
             "node 3 stands by: it has a copy of every message, but no vote";
         const auto of_three = status();
-        CHECK(of_three.find(stands_by + "; it gets the vote of a node") != std::string::npos);
+        CHECK(of_three.find(stands_by + "; it becomes a voter if another") != std::string::npos);
         nodes.erase(1);
         const auto of_two = status();
-        CHECK(of_two.find(stands_by + "; with two votes neither") != std::string::npos);
+        CHECK(of_two.find(stands_by + "; with two voters, neither") != std::string::npos);
     }
 
     TEST_CASE("cluster status names the zones whose loss would stop service") {

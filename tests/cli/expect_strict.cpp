@@ -173,7 +173,7 @@ TEST_SUITE("cli") {
              {"--ends-empty", "--ignore a", "--lease-grace 1s", "--quiet-period 1s"})
             test.check("cmq expect out " + option, 2, {"need --strict"});
         test.check("cmq expect out --strict --lease-grace 2h", 2, {"from 1ms to 1h"});
-        test.check("cmq expect out --var A=b", 2, {"--var is for --file"});
+        test.check("cmq expect out --var A=b", 2, {"--var needs --file"});
         test.check(test.expect("{strikt: true, expect: [{queue: out}]}"), 2, {"did you mean"});
     }
 }

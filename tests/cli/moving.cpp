@@ -129,7 +129,8 @@ TEST_SUITE("cli") {
         good(broker, {"send", "dead", "--transaction", "open"});
         good(broker, {"queue", "pause", "dead"});
         const auto file = good(broker, {"export", "dead"});
-        for (const auto* loss : {"pause", "origin of 1 dead", "lease of 1 message", "1 undecided"})
+        for (const auto* loss :
+             {"pause", "origin of 1 dead", "in-flight state of 1 message", "1 undecided"})
             CHECK_MESSAGE(has(file.err, loss), file.err);
         const auto said = good(broker, {"import", "slow"}, file.out + file.out).err;
         for (const auto* loss : {"lose their origin", "count as new", "the queue's delay"})

@@ -129,7 +129,7 @@ TEST_SUITE("cli") {
         const auto configured =
             user.cmq({"serve", "--config", "cmq.yaml", "--background", "--if-not-running"});
         CHECK(configured.status == 2);
-        CHECK(has(configured.err, "goes with --dev"));
+        CHECK(has(configured.err, "needs --dev"));
     }
 
     SCENARIO("a temporary broker takes its context with it, and leaves the others") {

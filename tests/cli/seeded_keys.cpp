@@ -300,13 +300,13 @@ TEST_SUITE("cli") {
     SCENARIO("seeded keys: neither a rate quota nor the last operator key stops a start") {
         SeededBroker site("app: {role: operator, id: A1, secret_file: A1.key, enabled: false}");
         site.out("cmq key enable A1; cmq key delete --yes $(. ./env; echo $CMQ_SECRET_ID)");
-        CHECK(has(good(site.restart()).err, "the rest of the seed is skipped"));
+        CHECK(has(good(site.restart()).err, "the rest of the seed file is skipped"));
         CHECK(site.works("A1"));
 
         SeededBroker limited("");
         limited.home.write("seed.yaml", "queues: {q: {}}");
         limited.out("cmq namespace set default --control-per-second 0");
-        CHECK(has(good(limited.restart()).err, "the rest of the seed is skipped"));
+        CHECK(has(good(limited.restart()).err, "the rest of the seed file is skipped"));
     }
 
     SCENARIO("seeded keys: another id does not revive a deleted or rotated secret") {

@@ -276,7 +276,7 @@ TEST_SUITE("cli") {
         const auto peeked = tcp.cmq({"queue", "peek", "q"});
         CHECK(peeked.status == 4);
         CHECK(peeked.err ==
-              "cmq: \"q\" is empty but for 2 undecided transactions: cmq transaction list q\n");
+              "cmq: \"q\" is empty except for 2 undecided transactions: cmq transaction list q\n");
         CHECK(tcp.cmq({"queue", "purge", "q", "--yes"}).status == 0);
         CHECK(undecided() == 0);
         CHECK(tcp.cmq({"queue", "peek", "q"}).err == "cmq: \"q\" is empty\n");

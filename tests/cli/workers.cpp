@@ -839,7 +839,7 @@ TEST_SUITE("cli") {
             {{"--runtime=lambda"}, "--runtime needs a program"},
             {{"--runtime=azure", "--", "true"}, "scf"},
             {{"--runtime=scf", "--arg", "--", "true"}, "--runtime works on batches"},
-            {{"--runtime=lambda", "--lambda-event", "--", "true"}, "give one of"},
+            {{"--runtime=lambda", "--lambda-event", "--", "true"}, "give only one of"},
             {{"-j4", "--", "true"}, R"(did you mean "--parallel")"},
             {{"-P", "4", "--", "true"}, R"(did you mean "--parallel")"},
             {{"--jobs=4", "--", "true"}, R"(did you mean "--parallel")"},

@@ -189,7 +189,8 @@ TEST_SUITE("cluster") {
         good(broker.cmq({"verify", copy}));
         check_follow_refusal(broker.cmq({"backup", copy}), "another directory");
         check_follow_refusal(broker.cmq({"backup", "--follow", dated}), "of its own");
-        check_follow_refusal(broker.cmq({"backup", "--follow", copy, "--partial"}), "does not go");
+        check_follow_refusal(broker.cmq({"backup", "--follow", copy, "--partial"}),
+                             "cannot be used with");
         check_follow_refusal(broker.cmq({"backup", dated, "--metrics-file", dated}),
                              "regular file");
         broker.stop();

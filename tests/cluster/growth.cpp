@@ -212,7 +212,7 @@ TEST_SUITE("cluster") {
             {support::cmq_binary(), "cluster", "split", "--queue", "odrers"},
             {.environment = nodes.environment(), .on_terminal = support::OnTerminal::all});
         asking.type("n\n");
-        CHECK(has(asking.finish().out, "Split all the same?"));
+        CHECK(has(asking.finish().out, "Split anyway?"));
         CHECK(cluster.status().shards.size() == 2);
         CHECK(has(good(cluster.cmq({"cluster", "split", "--queue", "odrers"})).err,
                   "warning: no such queue or topic: odrers"));
