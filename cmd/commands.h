@@ -48,6 +48,7 @@ MadeCommand make_topic_delete();
 MadeCommand make_topic_match();
 MadeCommand make_publish();
 MadeCommand make_subscribe();
+MadeCommand make_subscription_create();
 MadeCommand make_subscription_list();
 MadeCommand make_subscription_show();
 MadeCommand make_subscription_test();

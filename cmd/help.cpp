@@ -38,7 +38,7 @@ struct Help final : Command {
         std::vector<std::string> paths;
         for (const auto& command : context.commands) {
             paths.push_back(command->path);
-            if (command->path != wanted && command->alias != wanted) continue;
+            if (!is_same_command(command->path, wanted) && command->alias != wanted) continue;
             context.out << help_text(*command, cmd::describe(*command), color);
             return {};
         }

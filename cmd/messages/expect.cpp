@@ -238,6 +238,16 @@ struct Expect final : Command {
     Pairs variables;
     fs::path file, ready_file, junit;
 
+    static void describe_headings(Arguments& arguments) {
+        arguments.heading("Expected messages", {"--count", "--match", "--none", "--no-extra",
+                                                "--order-by", "--unique-by", "--consume"});
+        arguments.heading("Topics", {"--topic", "--tag", "--binding-key"});
+        arguments.heading("Time", {"--within", "--settle", "--advance"});
+        arguments.heading("Strict mode", {"--strict", "--ends-empty", "--ignore", "--quiet-period",
+                                          "--lease-grace"});
+        arguments.heading("Files", {"--file", "--var", "--ready-file", "--junit"});
+    }
+
     void describe(Arguments& arguments) override {
         arguments.about(
             "Watches the queue until the expected messages have arrived. It sees the undeleted "
@@ -312,6 +322,7 @@ struct Expect final : Command {
                     "write a JUnit XML report to this file, creating its directory")
             .offers(Offer::file);
         arguments.connects_to_namespace();
+        describe_headings(arguments);
         arguments.example("cmq expect orders --count 2 --within 5s",
                           "expect two messages within 5 seconds");
         arguments.example("cmq expect orders --match '/type == \"paid\"' --none --within 1s",

@@ -65,13 +65,14 @@ struct Taking : Command {
             "also reaches the program), deletes or releases its message, and exits with 130. A "
             "run that fails after the signal uses up no attempt. A second signal kills the program "
             "with its descendants.");
-        arguments.words_behind(
-            "program", words,
-            "program to run for each message, and its arguments; with --exec, only the arguments");
+        arguments.words_behind("program", words,
+                               "program to run for each message, and its arguments");
         arguments
-            .option("--exec", program, "run this program for each message instead of printing it")
+            .option("--exec", program,
+                    "older form of -- PROGRAM; the words after -- are then its arguments")
             .placeholder("PROGRAM")
-            .offers(Offer::file);
+            .offers(Offer::file)
+            .man_page_only();
         arguments.flag(
             "--arg", rules.body_as_argument,
             "pass the body as the last argument, or in place of each that is exactly {}");
@@ -341,6 +342,20 @@ struct Receive final : Taking {
             "delete the printed messages when they finish.");
     }
 
+    static void describe_headings(Arguments& arguments) {
+        arguments.heading("Receiving", {"--count", "--wait", "--follow", "--drain", "--until-empty",
+                                        "--no-ack", "--visibility-timeout", "--name"});
+        arguments.heading("Message format", {"--output", "--null", "--base64"});
+        arguments.heading("Running a program", {"--parallel", "--arg", "--replace", "--colsep",
+                                                "--job-timeout", "--dead-letter-exit", "--exec"});
+        arguments.heading("Program output", {"--keep-together", "--log", "--output-to", "--exact"});
+        arguments.heading("Serverless functions", {"--runtime", "--lambda-event", "--sns-event",
+                                                   "--lambda-timing", "--batch-size"});
+        arguments.show_defaults(
+            {{"--wait", "all of --timeout if given, else the queue's --polling-wait"},
+             {"--job-timeout", "no limit"}});
+    }
+
     void describe(Arguments& arguments) override {
         describe_rules(arguments);
         arguments.queue(queue);
@@ -374,6 +389,7 @@ struct Receive final : Taking {
         arguments.option("--visibility-timeout", hides_for,
                          "override the queue's visibility timeout",
                          seconds_within(broker::visibility_timeout));
+        describe_headings(arguments);
         arguments.example("cmq receive orders --wait 5s",
                           "print the next message, or exit with 4 if none arrives in 5 seconds");
         arguments.example("cmq receive orders --follow -o 'template={id} {body:json}'",
@@ -417,7 +433,8 @@ struct Receive final : Taking {
     }
 };
 
-struct Subscribe final : Taking {
+struct Subscribe : Taking {
+    using Taking::Taking;
     Subscribe() : Taking("subscribe", "Subscribe to a topic, or print what is published to it") {}
     std::string topic;
     std::optional<std::string> name;
@@ -436,7 +453,11 @@ struct Subscribe final : Taking {
         arguments.optional("name", name, "name of the durable subscription to create");
         describe_filter(arguments, given.tags, given.bindings);
         describe_target(arguments, given);
+        show_subscription_defaults(arguments);
         describe_output(arguments);
+        arguments.heading(
+            "Printing or running a program (without NAME)",
+            {"--output", "--null", "--base64", "--arg", "--replace", "--colsep", "--exec"});
         arguments.example("cmq subscribe news --tag sport",
                           "print messages tagged sport as they are published");
         arguments.example("cmq subscribe news audit --to queue:audit",
@@ -515,7 +536,27 @@ private:
     std::optional<LiveSubscription> live_;  // without a NAME
 };
 
+struct SubscriptionCreate final : Subscribe {
+    SubscriptionCreate() : Subscribe("subscription create", "Create a durable subscription") {}
+
+    void describe(Arguments& arguments) override {
+        arguments.about(
+            "Does the same as `cmq subscribe TOPIC NAME`. Without --to, the messages are kept for "
+            "`cmq receive TOPIC.NAME`.");
+        arguments.required("topic", topic, "topic name");
+        arguments.required("name", name, "subscription name");
+        describe_filter(arguments, given.tags, given.bindings);
+        describe_target(arguments, given);
+        show_subscription_defaults(arguments);
+        arguments.connects_to_namespace();
+        arguments.example("cmq subscription create news audit --to queue:audit",
+                          "deliver a copy of every message to the queue \"audit\"");
+    }
+};
+
 }  // namespace
+
+MadeCommand make_subscription_create() { return std::make_unique<SubscriptionCreate>(); }
 
 MadeCommand make_subscribe() { return std::make_unique<Subscribe>(); }
 

@@ -185,6 +185,10 @@ struct Putting : Command {
                        "with --base64");
         arguments.output({Format::plain, Format::json, Format::ndjson}, std::move(keys));
         arguments.connects_to_namespace();
+        arguments.heading("Input",
+                          {"--lines", "--null", "--ndjson", "--file", "--exact", "--base64"});
+        arguments.heading("Message properties", {"--tag", "--routing-key", "--attribute", "--group",
+                                                 "--priority", "--dedup-id"});
     }
 
     Status run(Context& context) override {
@@ -519,13 +523,13 @@ struct Send : Putting {
         arguments
             .option("--attempts", common.attempts,
                     "runs after which a job fails for good, in a queue without a dead-letter "
-                    "queue; 3 by default",
+                    "queue",
                     count_within(broker::job_attempts))
             .goes_with("--results");
         arguments
             .option("--redeliveries", common.redeliveries,
                     "deliveries of a job that do not count as attempts if no worker reports a run, "
-                    "as when a worker or broker dies; 0 by default",
+                    "as when a worker or broker dies",
                     count_within(broker::job_redeliveries))
             .goes_with("--results");
         arguments
@@ -540,6 +544,12 @@ struct Send : Putting {
                   "only send the jobs; cmq results prints their results")
             .goes_with("--ticket");
         result_options.describe(arguments, "--results");
+        arguments.heading("Delivery time", {"--delay", "--at", "--transaction"});
+        arguments.heading("Jobs and results", {"--results", "--attempts", "--redeliveries",
+                                               "--ticket", "--detach", "--halt", "--unordered"});
+        arguments.show_defaults(
+            {{"--attempts", std::to_string(broker::job_attempts.usual)},
+             {"--redeliveries", std::to_string(broker::job_redeliveries.usual)}});
         arguments.example("echo hello | cmq send orders", "send standard input as one message");
         arguments.example("seq 100 | cmq send orders --lines --delay 5s",
                           "send 100 messages, to be delivered in five seconds");

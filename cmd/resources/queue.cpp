@@ -52,6 +52,7 @@ struct QueueCreate final : Command {
         arguments.required("queue", queue,
                            "queue name: up to 80 letters, digits, '-' or '_'; may end in .fifo");
         attributes.describe(arguments);
+        show_queue_defaults(arguments);
         arguments.flag("--fifo", is_fifo,
                        "deliver each group in strict order; implied by a name that ends in .fifo; "
                        "cannot be changed later");

@@ -243,6 +243,21 @@ struct Serve final : Command {
     SystemClock clock;
     const ServiceManager service;
 
+    static void describe_headings(Arguments& arguments) {
+        arguments.heading("Basics", {"--dev", "--config", "--data", "--background",
+                                     "--if-not-running", "--verbose"});
+        arguments.heading("Network", {"--listen", "--port", "--http-port", "--name", "--no-console",
+                                      "--remote-queue-metrics"});
+        arguments.heading("Initial queues and key",
+                          {"--queue", "--seed", "--var", "--secret-id", "--secret-key-file"});
+        arguments.heading("SQS and SNS", {"--account-id", "--strict-aws", "--cors"});
+        arguments.heading("Cluster", {"--join", "--token", "--node-name", "--zone", "--peer",
+                                      "--copies", "--election-timeout", "--timer-speedup"});
+        arguments.heading(
+            "When the broker is ready",
+            {"--print-env", "--save-context", "--port-file", "--ready-line", "--ready-fd"});
+    }
+
     void describe(Arguments& arguments) override {
         arguments.about("Requires --dev or a configuration file, which `cmq init DIR` creates.");
         arguments.about(
@@ -295,6 +310,7 @@ struct Serve final : Command {
         describe_timers(arguments);
         describe_process(arguments);
         arguments.from_environment();
+        describe_headings(arguments);
         arguments.example("cmq serve --dev", "start a local development broker");
         arguments.example("cmq serve --dev --queue orders",
                           "start a development broker with a queue");
@@ -312,7 +328,8 @@ struct Serve final : Command {
             .option("--timer-speedup", timers.speedup,
                     "for test clusters only: divide the waits for bootstrap, reports and automatic "
                     "splits by this number, 1 to 10 (default: 1, unless set in the configuration)")
-            .placeholder("N");
+            .placeholder("N")
+            .man_page_only();
     }
 
     void describe_process(Arguments& arguments) {

@@ -255,6 +255,15 @@ struct With final : Command {
             .goes_with("--ready");
     }
 
+    static void describe_headings(Arguments& arguments) {
+        arguments.heading("Initial queues", {"--queue", "--seed", "--var"});
+        arguments.heading("Background services", {"--service", "--ready", "--ready-timeout"});
+        arguments.heading("Temporary broker",
+                          {"--nodes", "--port", "--http-port", "--data", "--keep-on-failure"});
+        arguments.heading("SQS and SNS", {"--account-id", "--strict-aws"});
+        arguments.show_defaults({{"--port", "free ports"}, {"--data", "a temporary directory"}});
+    }
+
     void describe(Arguments& arguments) override {
         arguments.about(
             "Starts a broker, runs the command, and removes the broker and all its data when the "
@@ -308,6 +317,7 @@ struct With final : Command {
                        "60s; see cmq-sqs(7)");
         arguments.flag("--keep-on-failure", keeps,
                        "if the command fails, keep the data and logs and print their location");
+        describe_headings(arguments);
         arguments.example("cmq with --queue orders -- sh -c 'cmq send orders hello'",
                           "run a shell command against a broker that has the queue orders");
         arguments.example("cmq with -- cmq queue list", "run a command against an empty broker");

@@ -21,6 +21,12 @@ void check_width(const std::string& text) {
     for (std::string line; std::getline(lines, line);) CHECK_MESSAGE(line.size() <= 80, line);
 }
 
+std::string help_of(const std::string& command) {
+    const auto help = run({"/bin/sh", "-c", "\"$0\" help " + command, cmq_binary()});
+    REQUIRE_MESSAGE(help.status == 0, help.err);
+    return help.out;
+}
+
 }  // namespace
 
 TEST_SUITE("cli") {
@@ -46,6 +52,60 @@ TEST_SUITE("cli") {
         CHECK(help.find("[-- PROGRAM...]\n\nExamples:\n") != std::string::npos);
         CHECK(help.find("see: man cmq-receive\n\nArguments:\n") != std::string::npos);
         CHECK(help.find("batchItemFailures") == std::string::npos);
+    }
+
+    TEST_CASE("a long help groups its options by purpose") {
+        for (const auto* command : {"serve", "receive", "send", "subscribe", "expect", "with",
+                                    "queue create", "queue set", "subscription create"}) {
+            std::istringstream lines(help_of(command));
+            int options = 0;
+            for (std::string line; std::getline(lines, line);) {
+                if (line.empty()) options = 0;
+                if (line.starts_with("  -")) CHECK_MESSAGE(++options <= 8, line);
+            }
+        }
+    }
+
+    TEST_CASE("help shows defaults where omitting an option means the default") {
+        for (const auto* value : {" 30s)", " 4d)", " 1h)", " 64KiB)", " off)"})
+            CHECK(help_of("queue create").find(value) != std::string::npos);
+        CHECK(help_of("subscribe").find(" 10GiB)") != std::string::npos);
+        CHECK(help_of("queue set").find("(default:") == std::string::npos);
+    }
+
+    TEST_CASE("superseded and test-only options are in the man page, and not in the help") {
+        CHECK(help_of("serve").find("--timer-speedup") == std::string::npos);
+        CHECK(help_of("receive").find("  --exec PROGRAM") == std::string::npos);
+        CHECK(run({"/bin/sh", "-ec", R"sh(
+            pages=$(mktemp -d); trap 'rm -r "$pages"' EXIT
+            "$0" docs man "$pages"
+            grep -F '.B \-\-timer\-speedup' "$pages/cmq-serve.1"
+            grep -F '.B \-\-exec' "$pages/cmq-receive.1")sh",
+                   cmq_binary()})
+                  .status == 0);
+    }
+
+    TEST_CASE("add is a synonym of create, and remove of delete") {
+        CHECK(help_of("context create") == help_of("context add"));
+        CHECK(help_of("cluster delete-shard") == help_of("cluster remove-shard"));
+        CHECK(help_of("remove") == help_of("delete"));
+        const auto session = run({cmq_binary(), "with", "--", "/bin/sh", "-ec", R"sh(
+            "$0" queue add orders
+            "$0" topic add news
+            "$0" subscription create news all --to queue:orders
+            "$0" subscription add news all --to queue:orders
+            "$0" subscription create news || echo "status $?"
+            "$0" publish news hello >&2
+            "$0" receive orders --wait 30s
+            "$0" schedule create often --every 1h --to orders tick >&2
+            "$0" schedule delete often >&2
+            "$0" subscription remove news all --yes >&2
+            "$0" queue remove orders --yes)sh",
+                                  cmq_binary()});
+        CHECK_MESSAGE(session.status == 0, session.err);
+        CHECK(session.out ==
+              "created orders\ncreated news\nsubscribed news.all\nunchanged news.all\nstatus "
+              "2\nhello\ndeleted orders\n");
     }
 
     TEST_CASE("the overview names every command") {

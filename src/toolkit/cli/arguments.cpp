@@ -295,6 +295,11 @@ Argument& Argument::never_empty() {
     return *this;
 }
 
+Argument& Argument::man_page_only() {
+    is_in_help = false;
+    return *this;
+}
+
 Argument& Argument::offers(Offer what) {
     offer = what;
     return *this;
@@ -428,6 +433,35 @@ void Arguments::example(std::string line, std::string what) {
 }
 
 void Arguments::about(std::string paragraph) { paragraphs_.push_back(std::move(paragraph)); }
+
+void Arguments::heading(std::string title, Words options) {
+    headings_.emplace_back(std::move(title), std::move(options));
+}
+
+void Arguments::show_defaults(const Pairs& defaults) {
+    for (auto& argument : all_)
+        for (const auto& [option, value] : defaults)
+            if (argument.name == option) argument.initial = value;
+}
+
+std::vector<OptionSection> Arguments::sections() const {
+    std::vector<const Argument*> others;
+    for (const auto& argument : all_)
+        if (argument.kind != Argument::Kind::positional && argument.group == Argument::Group::own)
+            others.push_back(&argument);
+    std::vector<OptionSection> result;
+    for (const auto& [title, names] : headings_) {
+        result.push_back({title, {}});
+        for (const auto& name : names) {
+            const auto found = std::ranges::find(others, name, &Argument::name);
+            if (found == others.end()) continue;
+            result.back().options.push_back(*found);
+            others.erase(found);
+        }
+    }
+    result.push_back({headings_.empty() ? "Options" : "Other options", std::move(others)});
+    return result;
+}
 
 Status parse(Arguments& arguments, const Words& words) {
     Sorting sorting(arguments);

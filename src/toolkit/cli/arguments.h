@@ -198,6 +198,7 @@ struct Argument {
     bool is_required = false;
     bool is_repeated = false;
     bool is_behind = false;            // a positional argument that follows `--`
+    bool is_in_help = true;            // false: only in the man page
     std::vector<std::string> choices;  // nothing: any value
     Offer offer = Offer::nothing;
     /// Environment variable that is read when the option is absent: true or false for a flag, with
@@ -212,6 +213,8 @@ struct Argument {
     /// Refuses an empty value, as an unset shell variable leaves it, where that would count as
     /// absent and so widen or redirect the command.
     Argument& never_empty();
+    /// Leaves a superseded option, or one for the tests of cmq, out of --help.
+    Argument& man_page_only();
     Argument& offers(Offer what);
     Argument& placeholder(std::string text);
     Argument& one_of(std::vector<std::string> values);
@@ -221,6 +224,12 @@ struct Argument {
 struct Example {
     std::string line;
     std::string what;
+};
+
+/// The options that --help and the man page list under one heading.
+struct OptionSection {
+    std::string title;
+    std::vector<const Argument*> options;
 };
 
 /// Filled while parsing: connection settings and the output, by setting name.
@@ -279,6 +288,12 @@ public:
     /// Shown in --help and the manual page; `line` can be pasted into a shell.
     void example(std::string line, std::string what);
     void about(std::string paragraph);
+    /// Lists these options under `title`, in this order. Skips those that the command lacks.
+    void heading(std::string title, Words options);
+    /// Shows these defaults, by option, where the broker or the running command chooses the value.
+    void show_defaults(const Pairs& defaults);
+    /// The command's own options by heading. The last section has those without one.
+    std::vector<OptionSection> sections() const;
 
     std::vector<Argument>& all() { return all_; }
     const std::vector<Argument>& all() const { return all_; }
@@ -304,6 +319,7 @@ private:
     Argument& setting(std::string name, std::string help);
 
     std::vector<Argument> all_;
+    std::vector<std::pair<std::string, Words>> headings_;
     std::vector<Example> examples_;
     std::vector<std::string> paragraphs_;
     std::vector<std::string> keys_;

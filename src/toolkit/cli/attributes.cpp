@@ -141,6 +141,17 @@ void add_texts_and_booleans(Pairs& settings, const auto& table, const auto& valu
             settings.emplace_back(key_of(row.option), values.*row.value ? "on" : "off");
 }
 
+void show_table_defaults(Arguments& arguments, const auto& table, const auto& values) {
+    Pairs defaults;
+    for (const auto& row : table.numbers)
+        if (const auto number = values.*row.value; row.range.holds(number))
+            defaults.emplace_back(row.option, text_of(number, row.unit));
+    for (const auto& row : table.booleans)
+        defaults.emplace_back(row.option, values.*row.value ? "on" : "off");
+    arguments.show_defaults(defaults);
+    arguments.show_defaults({{"--rate", "no limit"}, {"--max-in-flight", "no limit"}});
+}
+
 Result<std::int64_t> parse_quota(const std::string& text, bool is_size) {
     if (text == "unlimited") return broker::unlimited;
     const auto number = is_size ? config::parse_size(text) : config::parse_whole(text);
@@ -288,6 +299,32 @@ void QueueAttributes::describe(Arguments& arguments) {
         "--max-queries", max_queries_,
         "number of queries after which a pending transaction is dropped or dead-lettered",
         count_within(broker::max_queries));
+    arguments.heading("Delivery", {"--visibility-timeout", "--polling-wait", "--delay",
+                                   "--max-in-flight", "--rate", "--burst"});
+    arguments.heading("Storage", {"--retention", "--rewind", "--max-message-size", "--max-messages",
+                                  "--refuse-loss"});
+    arguments.heading("Retries and dead letters",
+                      {"--retry-delay", "--dead-letter", "--max-receives", "--max-age"});
+    arguments.heading("Order and deduplication", {"--fifo", "--priorities", "--fair",
+                                                  "--dedup-by-content", "--dedup-by-group"});
+    arguments.heading("Jobs and transactions", {"--results", "--query-interval", "--max-queries"});
+    arguments.heading("SQS compatibility", {"--sqs-redrive", "--sqs-sizes"});
+    arguments.heading("Diagnostics", {"--trace", "--accept"});
+}
+
+void show_queue_defaults(Arguments& arguments) {
+    auto usual = broker::usual_attributes();
+    usual.rewind = new_rewind(usual.retention);
+    show_table_defaults(arguments, broker::queue_table, usual);
+    arguments.show_defaults({{"--retry-delay", "0"}});
+}
+
+void show_subscription_defaults(Arguments& arguments) {
+    show_table_defaults(arguments, broker::subscription_table,
+                        client::SubscriptionDetails{}.attributes);
+    arguments.show_defaults({{"--retry", "decay"},
+                             {"--filter-scope", "attributes"},
+                             {"--content", "json for a webhook, body for a queue"}});
 }
 
 Result<broker::AttributeChanges> QueueAttributes::changes(
@@ -600,6 +637,16 @@ void describe_filter(Arguments& arguments, Words& tags, Words& bindings) {
 }
 
 void describe_target(Arguments& arguments, SubscribeOptions& options) {
+    arguments.heading(
+        "Filters", {"--tag", "--all-tags", "--binding-key", "--filter-policy", "--filter-scope"});
+    arguments.heading("Delivery",
+                      {"--to", "--content", "--parallel", "--rate", "--burst", "--sns-rules"});
+    arguments.heading("Webhooks and functions",
+                      {"--secret-file", "--keep-old-secret", "--header-file", "--basic-auth-file",
+                       "--content-type"});
+    arguments.heading("Retries and dead letters",
+                      {"--retry", "--max-receives", "--dead-letter", "--final-4xx"});
+    arguments.heading("Backlog", {"--retention", "--max-messages", "--max-size", "--refuse-loss"});
     auto& to = arguments.option(
         "--to", options.to,
         "delivery target: queue:NAME, https://HOST/PATH (a webhook), function:URL (a serverless "

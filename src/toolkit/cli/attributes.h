@@ -168,6 +168,10 @@ private:
     std::optional<std::int64_t> max_queries_;
 };
 
+/// Shows in the help what a new queue or subscription gets for the options that are omitted.
+void show_queue_defaults(Arguments& arguments);
+void show_subscription_defaults(Arguments& arguments);
+
 /// The options of `topic create` and `topic set`.
 using TopicAttributes = TableOptions<broker::topic_table>;
 

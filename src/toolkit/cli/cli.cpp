@@ -93,7 +93,7 @@ Match find_command(const Commands& commands, const Words& words, std::size_t fro
         const auto count = count_words(path);
         if (path.empty() || from + count > words.size()) return false;
         for (std::size_t at = 0; at < count; ++at) typed += (at == 0 ? "" : " ") + words[from + at];
-        return typed == path;
+        return is_same_command(path, typed);
     };
     for (const auto& command : commands)
         for (const auto& path : {command->path, command->alias})
@@ -118,14 +118,10 @@ std::optional<std::string> by_another_name(const Commands& commands, const std::
         {"rm", "remove"},
         {"del", "delete"},
         {"del", "remove"},
-        {"remove", "delete"},
-        {"delete", "remove"},
         {"drop", "delete"},
         {"ls", "list"},
         {"ls", "queue list"},
         {"new", "create"},
-        {"add", "create"},
-        {"create", "add"},
         {"consume", "receive"},
         {"work", "receive"},
         {"worker", "receive"},
@@ -362,6 +358,17 @@ bool is_on_this_machine(const std::string& url) {
     const auto where = client::parse_endpoint(url);
     return where && (where->host == "localhost" || where->host == "::1" ||
                      (where->host.starts_with("127.") && net::is_private_host(where->host)));
+}
+
+bool is_same_command(const std::string& path, const std::string& typed) {
+    const auto normalized = [](std::string text) {
+        const auto begin = text.rfind(' ') + 1;                               // 0 for a single word
+        const auto verb = text.substr(begin, text.find('-', begin) - begin);  // as in add-shard
+        if (verb == "add") text.replace(begin, verb.size(), "create");
+        if (verb == "remove") text.replace(begin, verb.size(), "delete");
+        return text;
+    };
+    return normalized(path) == normalized(typed);
 }
 
 int run_command_line(const Commands& commands, const Words& words, std::ostream& out,

@@ -42,6 +42,9 @@ struct Command {
 };
 using Commands = std::vector<std::unique_ptr<Command>>;
 
+/// Compares two paths. The verbs `add` and `create` are synonyms, and so are `remove` and `delete`.
+bool is_same_command(const std::string& path, const std::string& typed);
+
 /// The arguments of `command`, with those that every command has.
 Arguments describe(Command& command);
 

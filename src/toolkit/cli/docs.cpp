@@ -58,6 +58,17 @@ std::string options(const char* title, const Arguments& arguments, Argument::Gro
     });
 }
 
+std::string own_options(const Arguments& arguments) {
+    const auto groups = arguments.sections();
+    std::string text;
+    for (const auto& group : groups) {
+        if (groups.size() > 1 && !group.options.empty()) text += ".SS " + roff(group.title) + '\n';
+        for (const auto* option : group.options)
+            text += tagged(label_of(*option), explanation_of(*option));
+    }
+    return text.empty() ? text : ".SH OPTIONS\n" + text;
+}
+
 std::string paragraphs(const Arguments& arguments) {
     std::string text;
     for (const auto& paragraph : arguments.paragraphs()) {
@@ -86,7 +97,7 @@ Page command_page(const Described& described) {
     text += tagged_arguments("ARGUMENTS", arguments, [](const Argument& argument) {
         return argument.kind == Argument::Kind::positional;
     });
-    text += options("OPTIONS", arguments, Argument::Group::own);
+    text += own_options(arguments);
     const auto keys = keys_text(arguments);
     if (!keys.empty()) text += ".SH KEYS OF TEMPLATES\n" + roff(keys) + '\n';
     text += options("BROKER", arguments, Argument::Group::connection);

@@ -63,6 +63,14 @@ std::string rows(const Arguments& arguments, Argument::Group group) {
     });
 }
 
+std::string rows(const OptionSection& group) {
+    std::string text;
+    for (const auto* option : group.options)
+        if (option->is_in_help)
+            text += row(label_of(*option), explanation_of(*option), option_column);
+    return text;
+}
+
 /// Breaks a line that is too long with a backslash, so that it can still be pasted.
 std::string example_line(std::string line) {
     constexpr std::size_t width = 78;
@@ -150,7 +158,7 @@ std::string help_text(const Command& command, const Arguments& arguments, Color 
     add("Arguments", rows(arguments, [](const Argument& argument) {
             return argument.kind == Argument::Kind::positional;
         }));
-    add("Options", rows(arguments, Argument::Group::own));
+    for (const auto& group : arguments.sections()) add(group.title, rows(group));
     const auto keys = keys_text(arguments);
     add("Keys of -o template=", keys.empty() ? keys : "  " + wrapped(keys, 2) + '\n');
     add("Broker", rows(arguments, Argument::Group::connection));
