@@ -580,6 +580,16 @@ private:
         return check_endpoints(endpoints, options, findings);
     }
 
+    /// The readiness route gives its reason only as text.
+    static Finding not_ready(const std::string& reason) {
+        return {"not-ready", reason, "messages are refused meanwhile",
+                reason.find("its disk is ") != reason.npos
+                    ? "cmq health --wait 30s   # after making room on that disk"
+                    : "cmq health --wait 30s   # start the other nodes; if all have new "
+                      "addresses: cmq serve --peer; if they are lost for good: cmq "
+                      "repair --alone, which gives up what only they held"};
+    }
+
     /// Returns the broker's findings, and adds to `findings` what goes wrong with asking for them.
     Findings ask(const Context& context, const client::Options& options, std::vector<Page>& pages,
                  Findings& findings) const {
@@ -589,11 +599,7 @@ private:
             return {};
         }
         if (const auto ready = client->admin().ready(); !ready)
-            findings.push_back({"not-ready", ready.error().message,
-                                "messages are refused meanwhile",
-                                "cmq health --wait 30s   # start the other nodes; if all have new "
-                                "addresses: cmq serve --peer; if they are lost for good: cmq "
-                                "repair --alone, which gives up what only they held"});
+            findings.push_back(not_ready(ready.error().message));
         const auto told = client->admin().diagnose(idle);
         const bool is_old = !told && told.error().code == Code::invalid;
         Result<client::ClusterDetails> described = client::ClusterDetails{};

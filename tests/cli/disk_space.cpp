@@ -261,6 +261,20 @@ TEST_SUITE("cli") {
         person.await_end("shard-full");
     }
 
+    SCENARIO("doctor frees a disk that rewind fills, and keeps the unprocessed messages") {
+        SmallDisk disk(small_megabytes);
+        const Broker broker(disk.path() / "data");
+        OnCall person{{.environment = broker.environment()}};
+        good(person.shell(R"sh(cmq queue create q &&
+            yes "$(printf %50000d 1)" | head -n 400 | cmq send q --lines &&
+            cmq receive q --drain > /dev/null && cmq send q kept)sh"));
+        disk.fill(6 << 20);
+        CHECK(has(person.await_finding("disk-full"), "cmq queue set q --rewind 0s"));
+        CHECK(has(person.await_finding("not-ready"), "making room"));
+        person.cure("disk-full");
+        CHECK(broker.cmq({"receive", "q"}).out == "kept\n");
+    }
+
     SCENARIO("a leader with room refuses sends before its followers are full") {
         bool needs_all = false;
         WHEN("no majority has room") { needs_all = false; }

@@ -159,21 +159,31 @@ void check_shard(Report& report, const ShardSummary& shard) {
 }
 
 /// Names a queue to purge only if that would make enough room.
+/// Gives up deleted messages before those that no consumer has processed.
+std::string advice_on_space(const Report& report, const std::vector<const QueueFacts*>& queues,
+                            std::uint64_t needed) {
+    for (const auto* queue : queues)
+        if (queue->type == Type::queue && queue->rewind_bytes >= needed)
+            return report.set(*queue, "--rewind 0s") + "   # gives up " +
+                   rounded_size(queue->rewind_bytes) +
+                   " of deleted messages; or make room on that disk";
+    for (const auto* queue : queues)
+        if ((queue->type == Type::queue || queue->type == Type::subscription) &&
+            queue->bytes >= needed)
+            return report.command("queue purge", *queue) + "   # deletes " +
+                   rounded_size(queue->bytes) + "; or make room on that disk";
+    return "df -h   # there; make room on that disk, or enlarge it";
+}
+
 void check_disk(Report& report, const NodeView& node, const broker::NodeHealth& health) {
     const auto left = health.disk_free_bytes, reserve = health.disk_reserve_bytes;
     const bool refuses = health.is_disk_low || left < reserve;
     if (!refuses && (left / 2 >= reserve || !report.facts.asked.is_for_operator())) return;
     const auto queues = report.largest_in(node.shard);
     check_rewind(report, queues, notable_bytes);
-    const auto helps = std::ranges::find_if(queues, [&](const QueueFacts* queue) {
-        return (queue->type == Type::queue || queue->type == Type::subscription) &&
-               queue->bytes >= notable_bytes &&
-               left + queue->bytes >= (refuses ? reserve : 2 * reserve);
-    });
-    const auto remedy = helps == queues.end()
-                            ? "df -h   # there; make room on that disk, or enlarge it"
-                            : report.command("queue purge", **helps) + "   # deletes " +
-                                  rounded_size((*helps)->bytes) + "; or make room on that disk";
+    const auto wanted = refuses ? reserve : 2 * reserve;
+    const auto remedy =
+        advice_on_space(report, queues, std::max(notable_bytes, wanted - std::min(wanted, left)));
     report.add(about_node(
         node,
         {refuses ? "disk-full" : "disk-nearly-full",
