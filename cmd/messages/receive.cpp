@@ -204,7 +204,7 @@ private:
             return fail(Code::invalid, "--exact needs --output-to");
         if (program) return check_program(context);
         if (rules.lambda) return fail(Code::invalid, event_option() + " needs a program after --");
-        if (parallel > 1) return fail(Code::invalid, "--parallel is for the programs of --exec");
+        if (parallel > 1) return fail(Code::invalid, "--parallel needs a program after --");
         if (rules.timeout || rules.dead_letter_exit)
             return fail(Code::invalid,
                         "--job-timeout and --dead-letter-exit need a program after --");
@@ -223,9 +223,7 @@ private:
 
     Status check_program(const Context& context) const {
         if (keeps || has_nuls || context.has_given(config::setting::output))
-            return fail(
-                Code::invalid,
-                "--exec neither prints messages nor keeps them: leave out -o, --null and --no-ack");
+            return fail(Code::invalid, "-o, --null and --no-ack cannot be used with a program");
         if (rules.lambda && is_base64)
             return fail(Code::invalid,
                         event_option() + " passes bodies as they are: leave out --base64");
@@ -522,10 +520,11 @@ private:
         CMQ_TRY(rules.placeholders.check(words));
         if (program || has_nuls || is_base64 || !words.empty() || rules.body_as_argument ||
             context.has_given(config::setting::output))
-            return fail(Code::invalid,
-                        "with a NAME nothing is printed: leave out --exec, --arg, -o, --null and "
-                        "--base64; cmq receive " +
-                            topic + '.' + *name + " has them");
+            return fail(
+                Code::invalid,
+                "with a NAME nothing is printed: leave out the program, --arg, -o, --null and "
+                "--base64; cmq receive " +
+                    topic + '.' + *name + " has them");
         if (options.to.empty() && is_pushed(options))
             return fail(Code::invalid,
                         "--parallel, --retry, --content and --secret-file need --to and an "

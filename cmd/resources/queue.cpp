@@ -570,7 +570,8 @@ struct Tail final : Looking {
         arguments.queue(queue);
         arguments.option("--count", count, "exit after this many messages").initial.clear();
         arguments.flag("--follow", follows, "has no effect: this command always follows")
-            .short_name("-f");
+            .short_name("-f")
+            .man_page_only();
         describe_messages(arguments, {Format::table, Format::plain, Format::ndjson, Format::raw});
         arguments.example("cmq tail orders -o ndjson",
                           "print one JSON object per message until interrupted");

@@ -311,6 +311,8 @@ struct Serve final : Command {
         describe_process(arguments);
         arguments.from_environment();
         describe_headings(arguments);
+        arguments.show_defaults(
+            {{"--data", "with --dev, cmq/dev in $XDG_STATE_HOME or ~/.local/state"}});
         arguments.example("cmq serve --dev", "start a local development broker");
         arguments.example("cmq serve --dev --queue orders",
                           "start a development broker with a queue");
